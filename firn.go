@@ -45,15 +45,17 @@ type (
 	RestoredPartition = restore.RestoredPartition
 	// RestoreClamp is a committed offset that the restore moved back.
 	RestoreClamp = restore.RestoreClamp
-	// RestoreChangelog is a rewound group whose state is ahead of its input.
+	// RestoreChangelog describes a Kafka Streams application whose changelog topics are newer than its rewound group
+	// offsets. The application would apply some input records to its state stores twice.
 	RestoreChangelog = restore.RestoreChangelog
 	// RestoreRange is a range of lost offsets, from Start (inclusive) to End (exclusive).
 	RestoreRange = restore.RestoreRange
-	// RestoreLimit is a setting that deletes more on the restored node than it did in the old cluster, or may.
+	// RestoreLimit is a broker setting, such as a retention limit, whose value on the restored node may delete records
+	// that the old cluster would have kept.
 	RestoreLimit = restore.RestoreLimit
-	// RestoredBackup is what a restore takes from the continuous backup.
+	// RestoredBackup describes the data that a restore recovers from the continuous backup.
 	RestoredBackup = restore.RestoredBackup
-	// InexactPartition is a partition that does not come back as it was at the restore point.
+	// InexactPartition is a partition that cannot be restored exactly as it was at the restore point.
 	InexactPartition = restore.InexactPartition
 )
 
@@ -124,7 +126,7 @@ type (
 	FetchConfig = config.FetchConfig
 	// TierConfig configures tiered storage.
 	TierConfig = config.TierConfig
-	// MetricsConfig sets the level of detail of /metrics.
+	// MetricsConfig sets the level of detail of the /metrics endpoint.
 	MetricsConfig = config.MetricsConfig
 	// Settings holds every broker setting of a node, with its source.
 	Settings = config.Settings
@@ -136,12 +138,13 @@ type (
 
 // The flush policies of firn.log.flush.policy.
 const (
-	FlushAuto  = config.FlushAuto  // FlushGroup while the ISR is on one broker or rack, else flush within a second
+	// Like FlushGroup while the ISR is on one broker or rack; otherwise like FlushOS, with an fsync within a second.
+	FlushAuto  = config.FlushAuto
 	FlushOS    = config.FlushOS    // acknowledge after the write to the page cache
 	FlushGroup = config.FlushGroup // acknowledge after an fsync, which concurrent appends share
 )
 
-// OriginDefault is the origin of a value that no source sets.
+// OriginDefault is reported as the origin of a setting that no file, environment variable or flag sets.
 const OriginDefault = config.OriginDefault
 
 // Defaults returns the configuration of a node without any settings.

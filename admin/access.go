@@ -16,24 +16,26 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// Logins authenticates a caller at HOST:PORT. It limits the work, and delays and audits failures.
+// Logins authenticates callers by password or bearer token; remote is the caller's HOST:PORT. An implementation limits
+// the work spent on logins, and delays and audits failed attempts.
 type Logins interface {
 	PasswordTicket(ctx context.Context, remote, name, password string) (login.Ticket, error)
 	TokenTicket(ctx context.Context, remote, token string) (login.Ticket, error)
 }
 
-// Access says who may use the listener. With the zero value everybody may do everything.
+// Access configures the listener's authentication and authorization. The zero value allows every request.
 type Access struct {
-	// TLS has the listener's key, and the CAs of its clients; nil is plain HTTP.
+	// TLS holds the listener's key pair and the CAs for client certificates. Nil means plain HTTP.
 	TLS *keystore.Store
-	// Logins authenticates callers and sessions. If it is nil, the client certificate identifies the caller.
+	// Logins verifies passwords and bearer tokens. If it is nil, the client certificate identifies the caller.
 	Logins Logins
-	// Catalog is nil if Logins is, or if the listener has no Iceberg catalog.
+	// Catalog issues and verifies tokens for the Iceberg catalog. It is nil if Logins is nil or the listener has no
+	// catalog.
 	Catalog CatalogLogins
-	// Authorizer enforces ACLs, and so requires authentication. Nil allows everything.
+	// Authorizer enforces ACLs. Setting it makes authentication mandatory, unless Anonymous is set. Nil allows everything.
 	Authorizer *acl.Authorizer
 	Audit      *audit.Log
-	// Memory is the node's budget, from which authorized callers reserve; nil is no limit.
+	// Memory is the node's memory budget, from which authorized requests reserve memory. Nil means no limit.
 	Memory *memory.Budget
 	// Closed requires authentication even without an Authorizer. ClosedMetrics requires it for /metrics.
 	Closed, ClosedMetrics bool
@@ -50,7 +52,8 @@ type identity struct {
 	holds func() bool
 }
 
-// admit calls the handler of a route if the caller has the route's permission.
+// admit returns a handler that authenticates the caller, checks the route's permission and calls the route's handler.
+// Public routes skip both checks.
 func (s *Server) admit(route call.Route) http.HandlerFunc {
 	serve := func(w http.ResponseWriter, r *http.Request, c *call.Caller) {
 		if err := route.Handler(w, c.Guard(r, route), c); err != nil {
@@ -75,7 +78,8 @@ func (s *Server) admit(route call.Route) http.HandlerFunc {
 		if declared && changes(r) { // CheckedByHandler routes write their own audit line
 			c.Audit("change asked for", "path", cutText(r.URL.RequestURI()))
 		}
-		if declared && s.options.Access.NeedsLogin() { // CheckedByHandler routes check expiry, or end within 30 s
+		// CheckedByHandler routes check for expired credentials themselves, or finish within 30 s.
+		if declared && s.options.Access.NeedsLogin() {
 			ctx, cancel := context.WithCancel(r.Context())
 			defer cancel()
 			cancelWhenInvalid(ctx, cancel, c)
@@ -97,16 +101,18 @@ func (a *Access) readOnly() string {
 		"firn.http.security.listener on the node, or firn.http.write=true if everyone who can reach it is trusted"
 }
 
-// cutText bounds what a caller can put into a line of the audit log.
+// cutText truncates caller-supplied text, to limit the length of an audit log line.
 func cutText(text string) string { return text[:min(len(text), 1024)] }
 
-// identify authenticates the caller. If a login is required, it does not fall back to User:ANONYMOUS (but see
-// Access.Anonymous): clusters with plaintext inter-node traffic make that a super user.
+// identify authenticates the caller. If a login is required, a caller without credentials is rejected instead of being
+// treated as User:ANONYMOUS, which is a super user in clusters with plaintext inter-node traffic. See also
+// Access.Anonymous.
 func (s *Server) identify(r *http.Request) (who identity, err error) {
 	a := &s.options.Access
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is not an IP address
 	who.Who = audit.Who{Principal: access.Anonymous, Address: remote.Addr().Unmap()}
-	certified := a.Anonymous && hasCertificate(r) // with ssl.client.auth=requested
+	// An optional certificate (ssl.client.auth=requested) still identifies the caller.
+	certified := a.Anonymous && hasCertificate(r)
 	if !certified && !a.NeedsLogin() && (!a.ClosedMetrics || r.URL.Path != "/metrics") {
 		return who, nil
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is what the JSON API shows of the cluster's metadata.
+// Metadata provides the current image of the cluster's metadata.
 type Metadata interface {
 	Image() *image.Image
 }
@@ -28,23 +28,25 @@ type Options struct {
 	Logger   *slog.Logger
 	NodeID   kafka.BrokerID
 	Gatherer prometheus.Gatherer
-	// Metadata is nil while the node still waits for it: then there is nothing but metrics and health.
+	// Metadata is nil while the node is waiting for the cluster's metadata. Such a server serves only metrics and health
+	// probes.
 	Metadata Metadata
 	// Ready returns nil if the broker can serve clients, and otherwise the reason.
 	Ready func() error
-	// InSync returns an error if some replicas have not been in sync since the broker started. The field may be nil.
+	// InSync returns an error if any of the broker's replicas has yet to catch up after startup. The field may be nil.
 	InSync func() error
-	// Console serves the files of the web console; nil leaves it out.
+	// Console serves the files of the web console. Nil disables the console.
 	Console http.Handler
 	// Profiles mounts net/http/pprof (firn.http.pprof).
 	Profiles bool
 	// Hosts are the host names that the listener accepts, besides localhost and IP addresses.
 	Hosts []string
-	// Sites are the trusted origins, as hosts with any non-default port.
+	// Sites are the origins trusted to make cross-origin requests, each as HOST, or as HOST:PORT for a non-default port.
 	Sites []string
 	// Access configures authentication and authorization.
 	Access Access
-	// Routes are served by other packages. Kafka runs the Kafka requests that they make for their callers.
+	// Routes are the routes supplied by other packages. Kafka executes the Kafka requests that their handlers make on
+	// behalf of a caller.
 	Routes []call.Route
 	Kafka  call.Kafka
 	// Service, if it is not nil, is served in place of all routes.
@@ -61,7 +63,8 @@ type Server struct {
 // headerTimeout limits the time to read a request header, so that a slow client cannot hold a connection forever.
 const headerTimeout = 10 * time.Second
 
-// idleTimeout is longer than the pause between two scrapes of metrics.
+// idleTimeout is how long an idle connection stays open. It is long enough to reuse a connection between metrics
+// scrapes.
 const idleTimeout = 5 * time.Minute
 
 const (
@@ -69,11 +72,12 @@ const (
 	requestTimeout = time.Minute
 	// responseTimeout limits the time to write a response. A profile request adds its duration.
 	responseTimeout = 10 * time.Minute
-	// maxHeaderBytes has room for the largest token, and for a query that names a thousand topics.
+	// maxHeaderBytes limits the size of a request header. It allows for the largest bearer token, and for a query string
+	// that names a thousand topics.
 	maxHeaderBytes = 384 << 10
 )
 
-// New makes a server that Run serves.
+// New returns a Server. Call Run to start serving.
 func New(options Options) *Server {
 	s := &Server{options: options}
 	s.server = http.Server{

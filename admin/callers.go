@@ -20,7 +20,7 @@ func (s *Server) caller(r *http.Request, who identity) *call.Caller {
 	}, r.Pattern, holds)
 }
 
-// validityInterval is how long a call may continue after the credentials of its caller have become invalid.
+// validityInterval is how often the caller's credentials are rechecked while a request is running.
 const validityInterval = time.Second
 
 // cancelWhenInvalid checks the credentials of a caller until ctx ends, and cancels the call once they are invalid.

@@ -26,7 +26,7 @@ func (s *Server) issueToken(w http.ResponseWriter, r *http.Request) {
 		s.write(w, status, map[string]string{"error": code, "error_description": description})
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
-	malformed := r.ParseForm() != nil // its error may quote the password
+	malformed := r.ParseForm() != nil // discard the parse error, which may quote the password
 	name, password, basic := r.BasicAuth()
 	if !basic {
 		name, password = r.PostForm.Get("client_id"), r.PostForm.Get("client_secret")
@@ -58,7 +58,8 @@ func (s *Server) issueToken(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// bearerTicket checks a bearer token. Engines pass the catalog's tokens around, so those are valid for no other route.
+// bearerTicket verifies a bearer token. Iceberg catalog tokens are accepted only for the catalog's GET routes, because
+// query engines pass these tokens around.
 func (s *Server) bearerTicket(r *http.Request, token string) (login.Ticket, error) {
 	a := &s.options.Access
 	if a.Catalog != nil && strings.HasPrefix(token, login.CatalogTokenPrefix) &&

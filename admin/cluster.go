@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// isSpelling reports whether text is a cluster id, in Kafka's form or in hexadecimal.
+// isSpelling reports whether text represents id, in Kafka's format or in hexadecimal.
 func isSpelling(text string, id kafka.UUID) bool {
 	return text == id.String() || strings.EqualFold(text, id.Hex())
 }

@@ -15,23 +15,24 @@ import (
 )
 
 const (
-	// maxConnectionsOfAddress has room for a proxy with forty browsers behind it.
+	// maxConnectionsOfAddress limits the connections from one client address. It allows for forty browsers behind a proxy.
 	maxConnectionsOfAddress = 256
 	// maxRequestMemory bounds the estimated memory of the headers, bodies and responses of all requests in progress.
 	maxRequestMemory = 128 << 20
-	// maxRequestMemoryOfAddress is the share of maxRequestMemory for one client address. It fits the largest request,
-	// which creates a pin, and leaves a quarter to other addresses.
+	// maxRequestMemoryOfAddress is the share of maxRequestMemory that one client address may use. It is enough for the
+	// largest request (creating a pin), and leaves a quarter of the total to other addresses.
 	maxRequestMemoryOfAddress = 96 << 20
-	// freeRequestMemory is not charged, so probes, scrapes and other small requests are always served.
+	// freeRequestMemory is the memory that each request may use without counting against the limits, so that probes,
+	// scrapes and other small requests are never rejected for lack of memory.
 	freeRequestMemory = 128 << 10
-	// headerByteCost is the memory that a byte of a header takes if the header has many short lines.
+	// headerByteCost is the memory charged per byte of a request header. It assumes the worst case of many short lines.
 	headerByteCost = 16
-	// rejectionReminder is how often rejections are logged.
+	// rejectionReminder is the minimum interval between log messages about rejected connections or requests.
 	rejectionReminder = time.Minute
 )
 
-// limitedListener limits the connections of each address, and the memory of their requests. It rejects a request that
-// does not fit: requests that wait with a part of their memory could block each other.
+// limitedListener limits the number of connections per client address and the memory used by requests. A request over
+// the memory limit is rejected, not queued: requests that wait while already holding memory could deadlock.
 type limitedListener struct {
 	net.Listener
 	logger *slog.Logger
@@ -64,7 +65,8 @@ func newLimitedListener(listener net.Listener, logger *slog.Logger) *limitedList
 	return &limitedListener{Listener: listener, logger: logger, addresses: map[string]*addressUse{}}
 }
 
-// Accept implements net.Listener. At the limit of an address, a new connection replaces an idle one, or is closed.
+// Accept implements net.Listener. If the client's address is at its connection limit, Accept closes an idle connection
+// from that address, or the new connection if none is idle.
 func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		accepted, err := l.Listener.Accept()
@@ -83,7 +85,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// add counts a connection. It returns the one to close if the address then has too many.
+// add registers conn. If its address now exceeds the connection limit, add returns the connection to close: an idle one
+// if possible, and otherwise conn.
 func (l *limitedListener) add(conn *limitedConn) (surplus *limitedConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +118,8 @@ func (l *limitedListener) logRejection(address string, reason error) {
 	}
 }
 
-// Read implements net.Conn. It charges headers; Caller.Guard charges a body, since an unread one costs nothing.
+// Read implements net.Conn. It charges header bytes against the memory limits. Caller.Guard charges body bytes as the
+// handler reads them, because an unread body uses no memory.
 func (c *limitedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.listener.mu.Lock()
@@ -142,7 +146,8 @@ func (c *limitedConn) Charge(bytes int64) error {
 	return err
 }
 
-// setCost changes the cost of the current request, unless it would not fit. The listener's lock is held.
+// setCost sets the memory charged to the current request, or fails if a memory limit would be exceeded. The caller
+// holds c.listener.mu.
 func (c *limitedConn) setCost(cost int64) error {
 	more := max(cost, freeRequestMemory) - max(c.cost, freeRequestMemory)
 	switch {

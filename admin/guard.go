@@ -23,7 +23,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if strings.HasPrefix(r.URL.Path, "/api/") {
-			w.Header().Set("Cache-Control", "no-store") // responses must not outlive the login
+			w.Header().Set("Cache-Control", "no-store") // cached responses would remain readable after logout
 		}
 		if err := protection.Check(r); err != nil {
 			site := r.Header.Get("Origin")
@@ -57,7 +57,7 @@ func (s *Server) knows(host string) bool {
 	return slices.ContainsFunc(s.options.Hosts, func(known string) bool { return strings.EqualFold(hostOf(known), host) })
 }
 
-// hostOf is a host without its port, without the brackets of an address and without the dot that ends a full name.
+// hostOf returns the host in address, without a port, IPv6 brackets or a trailing dot.
 func hostOf(address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		address = host

@@ -2,8 +2,8 @@ package admin
 
 import "github.com/firnlog/firn/admin/call"
 
-// pageRoutes serve the console's files. They are public, because they include the login page. The console routes by URL
-// fragment, so it needs no other paths.
+// pageRoutes returns the routes for the console's files. They are public, because they include the login page. The
+// console navigates by URL fragment, so it needs no other paths.
 func (s *Server) pageRoutes() []call.Route {
 	if s.options.Console == nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/admin/call"
 )
 
-// Service is an API with a listener, routes and an error format of its own, such as the schema registry. It gets the
-// same guards as a route of the HTTP listener that is call.CheckedByHandler.
+// Service is an API with its own listener, routes and error format, such as the schema registry. Its requests are
+// treated like those of a call.CheckedByHandler route: the Server authenticates them, and Serve must authorize them.
 type Service interface {
 	Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller)
 	Fail(w http.ResponseWriter, status int, err error)

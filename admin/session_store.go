@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// sessionLifetime is a long working day.
+	// sessionLifetime is the maximum duration of a console session. It covers a long working day.
 	sessionLifetime = 12 * time.Hour
-	// maxPrincipalSessions is enough for a team that shares one user. A script that logs in repeatedly evicts only its
-	// own user's sessions.
+	// maxPrincipalSessions limits the sessions per user, so that a script that logs in repeatedly evicts only its own
+	// user's sessions. It is enough for a team that shares one user.
 	maxPrincipalSessions = 64
 	// maxSessions limits the memory of all sessions to a few megabytes.
 	maxSessions = 10_000
 )
 
-// session is one login.
+// session is the state of one console login.
 type session struct {
 	Principal string
 	Expires   time.Time
@@ -30,15 +30,16 @@ type session struct {
 // sessionKey is the hash of a session secret, so that lookup timing reveals nothing about secrets.
 type sessionKey [sha256.Size]byte
 
-// sessionStore keeps the console's sessions in memory, by a secret that the browser stores. Its zero value is ready.
+// sessionStore keeps the console's sessions in memory. Each is identified by a secret in the browser's cookie. The zero
+// value is ready to use.
 type sessionStore struct {
 	mu       sync.Mutex // guards the fields below; a leaf lock
 	sessions map[sessionKey]session
 	opened   uint64
 }
 
-// Open starts a session. It ends when holds returns false, after sessionLifetime, or at a non-zero until. If there are
-// too many sessions, the oldest is evicted.
+// Open starts a session and returns it with its secret. The session ends when holds returns false, after
+// sessionLifetime, or at the time until if that is not zero. If there are too many sessions, the oldest is evicted.
 func (s *sessionStore) Open(principal string, until time.Time, holds func() bool) (secret string, one session) {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // it never fails
@@ -60,8 +61,8 @@ func (s *sessionStore) Open(principal string, until time.Time, holds func() bool
 	return secret, one
 }
 
-// makeRoom deletes expired sessions. If counts is true for at least limit of the rest, it evicts the oldest of those.
-// The caller holds mu.
+// makeRoom deletes expired sessions. Then, if at least limit sessions match the filter counts, it evicts the oldest
+// match. The caller holds mu.
 func (s *sessionStore) makeRoom(limit int, counts func(session) bool) {
 	var oldest sessionKey
 	count, now := 0, time.Now()
@@ -79,7 +80,7 @@ func (s *sessionStore) makeRoom(limit int, counts func(session) bool) {
 	}
 }
 
-// Find finds a session that has not ended.
+// Find returns the session with the given secret, unless it has expired or its credentials are no longer valid.
 func (s *sessionStore) Find(secret string) (session, bool) {
 	s.mu.Lock()
 	one, found := s.sessions[sha256.Sum256([]byte(secret))]
@@ -91,7 +92,7 @@ func (s *sessionStore) Find(secret string) (session, bool) {
 	return session{}, false
 }
 
-// End ends a session, if there is one.
+// End deletes the session with the given secret, if it exists.
 func (s *sessionStore) End(secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

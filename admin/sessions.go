@@ -13,17 +13,19 @@ import (
 	"github.com/firnlog/firn/broker/auth/login"
 )
 
-// maxLoginBytes has room for the largest token. Anybody may send a login.
+// maxLoginBytes limits the body of a login request, which needs no authentication. It allows for the largest bearer
+// token.
 const maxLoginBytes = call.MaxPublicBodyBytes
 
-// securePrefix makes browsers accept a cookie only if it is Secure and for one host.
+// securePrefix is the cookie name prefix that makes browsers require the cookie to be Secure and restricted to one
+// host.
 const securePrefix = "__Host-"
 
 // cookieName returns the name of the session cookie. It includes the node id, because browsers share cookies between
 // the ports of a host.
 func (s *Server) cookieName() string { return "firn-" + strconv.Itoa(int(s.options.NodeID)) }
 
-// cookie is the session cookie for the browser that has sent a request.
+// cookie returns the session cookie to set in the response to r.
 func (s *Server) cookie(r *http.Request, secret string, maxAge int) *http.Cookie {
 	cookie := &http.Cookie{ //nolint:gosec // Secure is omitted only on loopback
 		Name: securePrefix + s.cookieName(), Value: secret, Path: "/", MaxAge: maxAge,
@@ -64,7 +66,7 @@ func (s *Server) sessionOf(r *http.Request) (session, bool) {
 	return s.sessions.Find(secret)
 }
 
-// noLogin tells why a caller cannot have a session.
+// noLogin returns the reason why the caller cannot log in to a session, or "" if it can.
 func (s *Server) noLogin(r *http.Request) string {
 	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is not an IP address
 	switch a := &s.options.Access; {
@@ -80,7 +82,8 @@ func (s *Server) noLogin(r *http.Request) string {
 	return ""
 }
 
-// whoAmI describes the caller, and is public. It returns 401 only if the request itself has invalid credentials.
+// whoAmI responds with the caller's view.Session. It needs no authentication, and responds with 401 only if the request
+// carries invalid credentials. An expired session cookie counts as no credentials.
 func (s *Server) whoAmI(w http.ResponseWriter, r *http.Request) {
 	current, inSession := s.sessionOf(r)
 	_, _, basic := r.BasicAuth()
@@ -133,7 +136,7 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 	s.writeSession(w, r, "session", opened)
 }
 
-// ticket checks the login in the body of a request.
+// ticket authenticates the password or token in the body of a login request.
 func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 	if why := s.noLogin(r); why != "" {
 		return ticket, call.Reject(http.StatusConflict, "%s", why)
@@ -142,7 +145,8 @@ func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 		return ticket, call.Reject(http.StatusUnauthorized, "%w", err)
 	}
 	var asked view.Login
-	if call.Read(r, &asked) != nil || (asked.Token == "") == (asked.Name == "") { // its error may quote the password
+	// Discard the decoding error, which may quote the password.
+	if call.Read(r, &asked) != nil || (asked.Token == "") == (asked.Name == "") {
 		return ticket, call.Reject(http.StatusBadRequest, `a login is {"name":"…","password":"…"} or {"token":"…"}`)
 	}
 	if asked.Token != "" {

@@ -12,7 +12,7 @@ import (
 )
 
 // secured wraps a listener in TLS, if configured. The handshake accepts clients without a certificate, because health
-// probes have none. checkCertificate rejects them on the other routes.
+// probes have none. If a certificate is required, checkCertificate enforces that when a request is authenticated.
 func (s *Server) secured(listener net.Listener) net.Listener {
 	store := s.options.Access.TLS
 	if store == nil {
@@ -53,7 +53,8 @@ func (s *Server) noteHandshake(conn net.Conn, state http.ConnState) {
 	if !ok || state != http.StateClosed {
 		return
 	}
-	err := secured.HandshakeContext(context.Background()) // only returns the result of the first handshake
+	// The handshake has already run; this call just returns its result.
+	err := secured.HandshakeContext(context.Background())
 	var broken *net.OpError
 	if err == nil || errors.Is(err, io.EOF) || errors.As(err, new(tls.RecordHeaderError)) ||
 		errors.As(err, &broken) && (broken.Op == "read" || broken.Op == "write") {

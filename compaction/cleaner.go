@@ -30,7 +30,7 @@ type Cleaner struct {
 	woken              chan struct{} // closed to wake idle workers
 	jobs               map[target]*job
 	awaited            bool      // a requested pass is waiting for segments to become cleanable
-	remoteBackoffUntil time.Time // remote copies are skipped until then, after a store failure
+	remoteBackoffUntil time.Time // after an object store failure, remote copies are skipped until this time
 }
 
 // target identifies the local or the remote copy of a log.
@@ -39,11 +39,11 @@ type target struct {
 	of storage.Copy
 }
 
-// job is what the cleaner remembers of one copy of a log.
+// job is the cleaner's state for the local or the remote copy of one log. It persists across passes.
 type job struct {
 	cleaning     bool
-	forced       bool      // a pass was requested; set until nothing is left to clean
-	forcedAt     time.Time // time of the last request
+	forced       bool      // true from a call of Compact until nothing is left to clean or a pass fails
+	forcedAt     time.Time // time of the last call of Compact
 	backoffUntil time.Time // end of the backoff after an interrupted pass
 	failure      error     // why the copy is uncleanable, or nil
 	retryAt      time.Time // when to retry a repairable failure; otherwise zero
@@ -51,7 +51,8 @@ type job struct {
 	toldWithoutKey bool
 	// lastInterruption is the transient error that interrupted the last pass, or nil.
 	lastInterruption error
-	// begin is the log's first offset when it became uncleanable. If that changes, the bad segment may be gone.
+	// begin is the base offset of the first segment at the time of the failure. When the first segment changes, the
+	// failure is cleared, because the bad segment may have been deleted.
 	begin     int64
 	stats     Stats // the progress of the current or last pass
 	passes    int64
@@ -90,7 +91,8 @@ func (c *Cleaner) SetConfig(config Config) {
 	c.wake() // the new backoff may already have elapsed
 }
 
-// workers returns only the settings whose change restarts the workers.
+// workers returns c with the settings zeroed that apply without restarting the workers. If two configs still differ, a
+// restart is needed.
 func (c Config) workers() Config {
 	c.MaxBytesPerSecond, c.Backoff = 0, 0
 	return c
@@ -175,7 +177,7 @@ func (c *Cleaner) cleanAll(ctx context.Context, config Config, as role, first pi
 	defer c.busy.Add(-1)
 	memory := newWorkspace(config.mapBytes(as), config.LoadFactor)
 	for next, found := first, true; found; {
-		c.clean(ctx, next, memory) // even if ctx has ended, to clear the mark that pick has set
+		c.clean(ctx, next, memory) // call clean even if ctx is done, because it clears job.cleaning, which pick has set
 		if ctx.Err() != nil {
 			return
 		}
@@ -183,13 +185,13 @@ func (c *Cleaner) cleanAll(ctx context.Context, config Config, as role, first pi
 	}
 }
 
-// picked is a log that a worker is to clean now.
+// picked is the copy of a log that pick has chosen for a worker to clean.
 type picked struct {
 	target
 	log Log
 }
 
-// seen is a worker's assessment of a log.
+// seen is a copy of a log together with its assessment, from which pick chooses.
 type seen struct {
 	picked
 	assessed assessment
@@ -199,8 +201,9 @@ type seen struct {
 	forcedAt time.Time // job.forcedAt before the assessment
 }
 
-// assessAll assesses all logs that are not being cleaned. It holds no lock during an assessment, which may read the
-// bucket.
+// assessAll assesses the log copies that a worker with the given role may clean now. It skips copies that are being
+// cleaned, backing off, offline, held, or deferred without a requested pass. It holds no lock during an assessment,
+// which may read the bucket.
 func (c *Cleaner) assessAll(now time.Time, as role) (all []seen) {
 	partitions := c.options.Partitions()
 	c.mu.Lock()
@@ -233,7 +236,8 @@ func (c *Cleaner) assessAll(now time.Time, as role) (all []seen) {
 	return all
 }
 
-// free reports whether a copy may be assessed now, and records in at whether a pass was requested.
+// free reports whether a copy of a log is neither being cleaned nor backing off. It also copies the job's forced and
+// forcedAt into at.
 func (c *Cleaner) free(at *seen, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -243,15 +247,16 @@ func (c *Cleaner) free(at *seen, now time.Time) bool {
 	return !job.cleaning && !now.Before(job.backoffUntil) && !away
 }
 
-// leaveRemoteAlone skips remote copies for one backoff, so that an unresponsive store does not delay local ones.
+// leaveRemoteAlone makes the workers skip remote copies for Config.Backoff, so that an unresponsive object store does
+// not delay the cleaning of local copies.
 func (c *Cleaner) leaveRemoteAlone(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.remoteBackoffUntil = now.Add(c.config.Backoff)
 }
 
-// pick chooses the next log: a requested one first, then one that exceeds max.compaction.lag.ms, then the dirtiest. It
-// marks the log so that no other worker takes it.
+// pick chooses the next log to clean. It prefers a log requested through Compact, then the log furthest beyond
+// max.compaction.lag.ms, then the dirtiest. It sets job.cleaning so that no other worker takes the log.
 func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
 	all := c.assessAll(now, as)
 	c.mu.Lock()
@@ -267,7 +272,8 @@ func (c *Cleaner) pick(now time.Time, as role) (best picked, found bool) {
 		if job.cleaning || failed && !job.mayRetry(now) {
 			continue
 		}
-		if !failed { // a failure stays visible until a pass succeeds
+		// Clear a failure if the log's first segment has changed; a timed retry keeps it visible until a pass succeeds.
+		if !failed {
 			job.failure = nil
 		}
 		if at.forced && at.forcedAt.Equal(job.forcedAt) && !at.assessed.HasWork() {
@@ -317,7 +323,8 @@ func (c *Cleaner) job(at target) *job {
 	return known
 }
 
-// forget drops the jobs of logs that are no longer listed. The caller holds mu.
+// forget drops the idle jobs of logs that are not in partitions. It does nothing unless there are more jobs than
+// partitions. The caller holds mu.
 func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
 	there := make(map[kafka.TopicPartition]struct{}, len(partitions))
 	for _, tp := range partitions {
@@ -330,7 +337,7 @@ func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
 	}
 }
 
-// clean makes one pass over a copy of a log that pick has marked.
+// clean runs one compaction pass over the log copy that pick returned, and records and logs the outcome.
 func (c *Cleaner) clean(ctx context.Context, at picked, memory *workspace) {
 	started := time.Now()
 	stats, err := clean(ctx, at.log, memory, passOptions{
@@ -348,7 +355,8 @@ func (c *Cleaner) clean(ctx context.Context, at picked, memory *workspace) {
 	took := time.Since(started)
 	c.metrics.passed(stats, took, err == nil)
 	c.tellWithoutKey(at, stats.WithoutKey)
-	state, _ := at.log.State() // a log that is gone need not be marked uncleanable
+	// Ignore the error: the state is needed only to mark a log uncleanable, which is moot if the log is gone.
+	state, _ := at.log.State()
 	logger := c.options.Logger.With("partition", at.tp.String(), "copy", at.of.String())
 	switch c.passed(ctx, at.target, stats, took, state.begin(), err) {
 	case finished:
@@ -372,7 +380,7 @@ type outcome int
 const (
 	finished    outcome = iota
 	stopped             // the pool stopped or was reconfigured
-	setAside            // the next pass would fail, too
+	setAside            // a persistent failure: the log is marked uncleanable
 	overtaken           // the log changed during the pass
 	interrupted         // a transient failure: the next pass may succeed
 )
@@ -391,8 +399,9 @@ func outcomeOf(ctx context.Context, err error) outcome {
 	return interrupted
 }
 
-// passed records how a pass ended. After a transient failure, such as a full disk, the log backs off for the duration
-// of the pass, and at least for Config.Backoff. If the object store failed, all remote copies back off.
+// passed records how a pass ended. After a transient failure, such as a full disk, the copy backs off for the duration
+// of the pass, and at least for Config.Backoff. If it is a remote copy, all remote copies back off for that long, and
+// the failed one for twice as long.
 func (c *Cleaner) passed(
 	ctx context.Context, at target, stats Stats, took time.Duration, begin int64, err error,
 ) outcome {
@@ -413,7 +422,7 @@ func (c *Cleaner) passed(
 		rest := max(c.config.Backoff, took)
 		job.backoffUntil = now.Add(rest)
 		if at.of != storage.LocalCopy {
-			// the other remote copies go first
+			// Pause all remote copies, and this one for twice as long, so that the other copies are tried first.
 			c.remoteBackoffUntil, job.backoffUntil = job.backoffUntil, job.backoffUntil.Add(rest)
 		}
 	case overtaken:
@@ -455,7 +464,7 @@ var ErrNotCompacted = errors.New("not a compacted log on this broker; set cleanu
 	"alter`")
 
 // Compact rolls the active segment and requests a pass. The pass ignores the dirty ratio and earlier failures, but
-// respects min.compaction.lag.ms. Compact does not wait for it; see Status.
+// respects min.compaction.lag.ms. Compact returns without waiting for the pass; use Status to follow it.
 func (c *Cleaner) Compact(tp kafka.TopicPartition) error {
 	if !c.enabled() {
 		return errors.New("the log cleaner is disabled; set log.cleaner.enable=true and log.cleaner.threads")

@@ -12,8 +12,8 @@ import (
 // It is an open-addressing table sorted by hash, so a lookup of a missing key, the common case, stops early.
 type keyMap struct {
 	maxSlots   int64  // capacity allowed by the memory limit
-	used       []slot // the table for this pass, with an overflow tail
-	home       uint64 // hashes point to used[:home]
+	used       []slot // the table for this pass, including the overflow area at its end
+	home       uint64 // number of slots that a hash can map to; used[home:] is the overflow area
 	loadFactor float64
 	limit      int // maximum number of keys
 	keys       int
@@ -21,7 +21,7 @@ type keyMap struct {
 	touched    int64
 }
 
-// slot is one key. The offset is stored plus one: zero is a free slot.
+// slot is a keyMap entry: a key's hash and its latest offset plus one. An offset field of zero marks a free slot.
 type slot struct {
 	hash   keyHash
 	offset int64
@@ -29,8 +29,9 @@ type slot struct {
 
 const (
 	slotBytes = int64(unsafe.Sizeof(slot{}))
-	// tailSlots is the size of the overflow area at the end of the table. If a run of occupied slots exceeds it, which is
-	// rare, the map counts as full.
+	// tailSlots is the size of the overflow area at the end of the table, which lets probing run past the last hashed slot
+	// without wrapping around. In the rare case that an insertion finds no free slot before the end, the map counts as
+	// full.
 	tailSlots = 1 << 12
 	// minRecordBytes is a lower bound on the size of an uncompressed record with a key. It is used to estimate the number
 	// of keys from a size.
@@ -62,7 +63,7 @@ func (m *keyMap) reset(expectedKeys int64) {
 	m.keys = 0
 }
 
-// hasMore reports whether a reset could give the map more room than it has.
+// hasMore reports whether the memory limit allows reset to make the table larger than it is now.
 func (m *keyMap) hasMore() bool { return int64(len(m.used)) < m.maxSlots }
 
 // keyHash is the 128-bit hash of a key.
@@ -124,7 +125,7 @@ func (m *keyMap) put(hash keyHash, offset int64) bool {
 	return true
 }
 
-// last is the last offset of a key, −1 if it has none.
+// last returns the latest offset of the key with the given hash, or −1 if the key is not in the map.
 func (m *keyMap) last(hash keyHash) int64 {
 	if at, found := m.find(hash); found {
 		return m.used[at].offset - 1
@@ -132,5 +133,5 @@ func (m *keyMap) last(hash keyHash) int64 {
 	return -1
 }
 
-// load is how much of the buffer is in use, 0 to 1.
+// load returns the fraction of the map's memory limit that its keys occupy, from 0 to 1.
 func (m *keyMap) load() float64 { return float64(m.keys) / float64(m.maxSlots) }

@@ -5,30 +5,32 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// Log is the cleaner's interface to one copy of a log. If the log is truncated or deleted during a pass, its methods
-// return errors that end the pass safely.
+// Log is the cleaner's interface to the local or the remote copy of a log. If the log is truncated or deleted during a
+// pass, its methods return errors that end the pass safely.
 type Log interface {
 	// State returns the current state of the log.
 	State() (LogState, error)
-	// Open opens the sealed segment with a base offset.
+	// Open opens the sealed segment with the given base offset.
 	Open(baseOffset int64) (Source, error)
-	// Replace begins a segment that takes the place of the sealed ones in [firstBase, endBase).
+	// Replace starts writing a segment that, once committed, replaces the sealed segments with base offsets in [firstBase,
+	// endBase).
 	Replace(firstBase, endBase int64) (Sink, error)
 	// SetCleaned durably records the cleaned offset, and the tombstones and markers left for a later pass.
 	SetCleaned(cleaned storage.Cleaned) error
 	Transactions
 }
 
-// Prefetcher is a Log whose segments are slow to open.
+// Prefetcher is an optional interface for a Log whose segments are slow to open and should be fetched in advance.
 type Prefetcher interface {
-	// ReadAhead announces that segments will be opened in order, one at a time, up to an offset, until stop is called.
+	// ReadAhead announces that the caller will open the segments below endOffset in order, one at a time. Calling stop
+	// ends the prefetching.
 	ReadAhead(endOffset int64) (stop func())
 }
 
 // Transactions gives access to a log's transaction and producer state.
 type Transactions interface {
-	// AbortedTransactions lists the aborted transactions that overlap [start, end), by their first offsets; the end is
-	// not above the last stable offset.
+	// AbortedTransactions returns the aborted transactions that overlap [start, end), sorted by first offset. end must not
+	// exceed the last stable offset.
 	AbortedTransactions(start, end int64) ([]storage.AbortedTransaction, error)
 	// LastRecordsOfProducers returns the last record of each known producer, by producer id.
 	LastRecordsOfProducers() map[int64]storage.LastRecord
@@ -55,12 +57,12 @@ type Sink interface {
 
 // LogState is the input for deciding which part of a log may be cleaned, and whether a pass is worthwhile.
 type LogState struct {
-	Segments   []Segment // of this copy, oldest first; the last is the active one
+	Segments   []Segment // oldest first; the last is the active segment
 	LastStable int64     // the last stable offset
 	Cleaned    storage.Cleaned
-	// CleanedElsewhere is the offset that all other copies of the log (replicas, the bucket, coordinator views) are
-	// cleaned up to, or math.MaxInt64 if there are none. Tombstones above it are kept, because another copy could bring
-	// the deleted record back.
+	// CleanedElsewhere is the offset up to which all other copies of the log (replicas, the bucket, a coordinator's loaded
+	// state) are cleaned, or math.MaxInt64 if there are none. Tombstones above it are kept, because another copy could
+	// bring the deleted record back.
 	CleanedElsewhere int64
 	// Replicated is set if other replicas may build their producer state from the batches of this copy.
 	Replicated bool
@@ -79,10 +81,10 @@ func (v LogState) begin() int64 {
 	return v.Segments[0].BaseOffset
 }
 
-// Segment is one segment of a LogState. Times are ms since 1970, −1 if unknown.
+// Segment is one segment of a LogState. Times are Unix milliseconds, or −1 if unknown.
 type Segment struct {
 	BaseOffset     int64
-	EndOffset      int64 // where the next one begins, or the end of the log
+	EndOffset      int64 // the next segment's base offset, or the log end offset
 	Size           int64
 	IndexBytes     int64 // the size of the larger of its indexes
 	FirstTimestamp int64 // max timestamp of the first batch
@@ -103,7 +105,7 @@ type Settings struct {
 	Level int
 }
 
-// level is the level at which batches of a codec are compressed again.
+// level returns the compression level for recompressing a batch with the given codec.
 func (s Settings) level(codec record.Codec) int {
 	if codec == s.Codec {
 		return s.Level

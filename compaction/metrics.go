@@ -79,7 +79,7 @@ func newMetrics(cleaner *Cleaner, registry prometheus.Registerer) *metrics {
 	return m
 }
 
-// passed counts a pass.
+// passed updates the metrics after a compaction pass. finished is false if the pass ended with an error.
 func (m *metrics) passed(stats Stats, took time.Duration, finished bool) {
 	result := "failed"
 	if finished {

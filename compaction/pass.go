@@ -14,12 +14,13 @@ import (
 
 // passOptions are the parameters of one pass.
 type passOptions struct {
-	Now int64 // ms since 1970
+	Now int64 // Unix milliseconds
 	// Throttle blocks until the given number of bytes may be read or written. An error ends the pass. It may be nil.
 	Throttle func(ctx context.Context, bytes int) error
 	// Heavy is the budget for background work. It may be nil.
 	Heavy *heavy.Budget
-	// Progress is called after each segment that was mapped or written; it may be nil.
+	// Progress is called after each segment is added to the key map, and after each group of segments is rewritten. It may
+	// be nil.
 	Progress func(Stats)
 }
 
@@ -28,14 +29,14 @@ type Stats struct {
 	StartOffset   int64   // the first dirty offset
 	EndOffset     int64   // the log is now clean below this offset
 	TargetOffset  int64   // the first offset that may not be cleaned; above EndOffset if the map could not hold all keys
-	BytesToRead   int64   // the total for building the key map and for rewriting
+	BytesToRead   int64   // estimated total for building the key map and for rewriting
 	MapBytesRead  int64   // read to build the key map
 	BytesRead     int64   // read in the rewrite phase
 	BytesWritten  int64   // written in the rewrite phase
 	RecordsRead   int64   // read in the rewrite phase
 	RecordsKept   int64   // kept in the rewrite phase
 	WithoutKey    int64   // records removed because they had no key
-	GroupsWritten int64   // groups of segments that were replaced by one
+	GroupsWritten int64   // number of segment groups rewritten, each into one segment
 	BufferUsed    float64 // the fraction of the key map in use, 0 to 1
 }
 
@@ -63,13 +64,14 @@ func newWorkspace(bufferBytes int64, loadFactor float64) *workspace {
 }
 
 const (
-	// writeBytes is how much is written at once.
+	// writeBytes is how much output is buffered before it is appended to the Sink.
 	writeBytes = 256 << 10
 	// throttleBytes is the number of bytes between calls to the throttle. It is small to avoid bursts at low rates.
 	throttleBytes = 64 << 10
 )
 
-// pass is one run over one log. It maps as many keys of the dirty part as fit, then rewrites all segments up to there.
+// pass is the state of one compaction pass over a log. It adds as many keys of the dirty part to the key map as fit,
+// and then rewrites all segments up to the last mapped offset.
 type pass struct {
 	*workspace
 	log         Log
@@ -120,7 +122,8 @@ func (p *pass) run(ctx context.Context) (err error) {
 // mapKeys fills the map with the keys of the dirty part. It sizes the map from dirtyBytes, and retries with a larger
 // one if compressed records made that estimate too low.
 func (p *pass) mapKeys(ctx context.Context, dirtyBytes int64) error {
-	// There are no more keys than offsets. Sizing for twice that number keeps the map half empty, and so fast.
+	// There are at most as many keys as offsets. Sizing for twice that number keeps the map half empty, which makes
+	// lookups fast.
 	ample := 2 * min(p.stats.TargetOffset-p.stats.StartOffset, maxKeys)
 	p.keys.reset(min(dirtyBytes/minRecordBytes, ample))
 	full, err := p.mapSegments(ctx)
@@ -169,7 +172,7 @@ func (p *pass) mapSegment(ctx context.Context, s Segment, tracked *transactions)
 	return full, err
 }
 
-// errStop ends a walk over batches early, without being an error.
+// errStop is returned by a visit function to make walk stop early and return nil.
 var errStop = errors.New("the offset map is full")
 
 // mapBatch puts the keys of a batch into the map, unless its transaction was aborted.
@@ -201,8 +204,9 @@ func (p *pass) mapBatch(b record.Batch, tracked *transactions) (full bool, err e
 	return false, nil
 }
 
-// hashKeys hashes the next dirty keys of the batch and returns their number. A short count means that the batch has
-// ended.
+// hashKeys reads the next keyed records of the current batch that are in the dirty part, and stores their key hashes in
+// p.hashes and their offsets in p.shown. It returns their number, which is less than len(p.hashes) at the end of the
+// batch.
 func (p *pass) hashKeys() (known int) {
 	for known < len(p.hashes) && p.records.Next() {
 		key, offset := p.records.Record().Key, p.records.Offset()
@@ -237,7 +241,8 @@ func (p *pass) eachBatch(ctx context.Context, s Segment, visit func(record.Batch
 	})
 }
 
-// largestStep is the size of the largest compressed batch that is recompressed as one step of background work.
+// largestStep is the size of the largest compressed batch that a worker processes itself under live traffic. A codec
+// cannot yield, so larger batches are processed on a low-priority thread.
 const largestStep = 32 << 10
 
 // walk visits b, unless it is nil, and then the remaining batches of source.
@@ -270,7 +275,8 @@ func (p *pass) walk(ctx context.Context, source Source, b record.Batch, visit fu
 	}
 }
 
-// throttle accounts for bytes that were read or written.
+// throttle counts bytes that were read or written. Each time throttleBytes have accumulated, it checks ctx and waits
+// for the rate limit.
 func (p *pass) throttle(ctx context.Context, bytes int) error {
 	if p.unthrottled += bytes; p.unthrottled < throttleBytes {
 		return nil

@@ -2,20 +2,22 @@ package compaction
 
 import "math"
 
-// assessment is how much of a log can be cleaned, and how urgent that is.
+// assessment describes how much of a log can be cleaned, and how urgently.
 type assessment struct {
 	StartOffset    int64 // the first dirty offset
 	EndOffset      int64 // the first offset that may not be cleaned; a segment's base offset
 	CleanBytes     int64 // the size of the segments before StartOffset
 	CleanableBytes int64 // the size of the dirty segments below EndOffset
 	DelayMs        int64 // how long the oldest dirty record has been waiting beyond max.compaction.lag.ms
-	// SomeLeft is set if a pass could remove tombstones or markers, or set their delete horizon, even with nothing dirty.
-	// AllLeft is set if that applies to all of them and justifies a pass.
+	// SomeLeft and AllLeft concern the tombstones and markers that earlier passes left in the clean part. SomeLeft is true
+	// if a pass could now remove at least one, or set its delete horizon. AllLeft is true if they alone justify a pass:
+	// all are removable or a horizon can be set, and recent writes do not postpone the pass (see restMs).
 	SomeLeft, AllLeft bool
 	Awaited           bool // copied from LogState.Awaited
 }
 
-// restMs is the minimum time for which dirty segments postpone a pass that is due only because of tombstones.
+// restMs limits how often tombstones trigger a pass over a log that is still being written. Such a pass waits until the
+// oldest cleanable dirty segment is older than both restMs and delete.retention.ms.
 const restMs = 24 * 60 * 60 * 1000
 
 // assess finds the part of a log that may be cleaned: it ends before the active segment, before the last stable offset
@@ -29,7 +31,7 @@ func assess(state LogState, now int64) assessment {
 	a.EndOffset = a.StartOffset
 	sealed := state.Segments[:len(state.Segments)-1]
 	earliest := int64(math.MaxInt64)
-	written := int64(math.MaxInt64) // when the oldest segment that may be cleaned was finished
+	written := int64(math.MaxInt64) // the lowest LastTimestamp among the cleanable segments
 	open := true                    // the cleanable range has not ended yet
 	for _, s := range sealed {
 		if s.EndOffset <= a.StartOffset {
@@ -71,15 +73,15 @@ func (a assessment) Ratio() float64 {
 // HasWork reports whether a pass would find anything to do.
 func (a assessment) HasWork() bool { return a.EndOffset > a.StartOffset || a.SomeLeft }
 
-// Due reports whether a pass is needed: by the dirty ratio, by max.compaction.lag.ms (KIP-354), or because an idle log
-// would otherwise keep its tombstones forever. In that case one pass removes them all when the last is due. An active
-// log gets regular passes anyway.
+// Due reports whether a pass is needed: the dirty ratio exceeds minRatio, a record has exceeded max.compaction.lag.ms
+// (KIP-354), or AllLeft is set. Without the last condition, an idle log would keep its tombstones forever. It waits
+// until the last tombstone is removable, so that one pass removes them all.
 func (a assessment) Due(minRatio float64) bool {
 	return a.CleanableBytes > 0 && (a.DelayMs > 0 || a.Ratio() > minRatio) || a.AllLeft
 }
 
-// group splits the segments that start before endOffset into runs that are each merged into one segment. A run is
-// limited by segment.bytes, the index size, and the range of an index's relative offsets.
+// group splits the segments that start before endOffset into groups of consecutive segments, each to be merged into
+// one. A group is limited by segment.bytes, segment.index.bytes, and the int32 range of an index's relative offsets.
 func group(segments []Segment, settings Settings, endOffset int64) [][]Segment {
 	var groups [][]Segment
 	for start := 0; start < len(segments) && segments[start].BaseOffset < endOffset; {

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// A damaged segment or object may be repaired at any time, so its log is tried again: after repairWait, or later if the
-// retries would otherwise read more than retryBytesPerSecond on average.
+// A log that is uncleanable because of a damaged segment or object is retried, since the damage may be repaired at any
+// time. The wait is repairWait, or longer if retries would otherwise read more than retryBytesPerSecond on average.
 const (
 	repairWait          = time.Minute
 	retryBytesPerSecond = 1 << 20
 )
 
-// retryWait returns the wait after a failed pass. The pass's duration does not count, because a stalled disk or store
-// would then postpone the retry for hours.
+// retryWait returns how long to wait before retrying a failed pass. The wait depends on the bytes that the pass read
+// and not on its duration, because a stalled disk or store would otherwise postpone the retry for hours.
 func retryWait(failed Stats) time.Duration {
 	return max(repairWait, time.Duration((failed.MapBytesRead+failed.BytesRead)/retryBytesPerSecond)*time.Second)
 }

@@ -15,12 +15,12 @@ type writing struct {
 	horizon      int64 // delete horizon for tombstones and markers that have none yet
 	left         storage.Leftovers
 	sink         Sink
-	changed      bool  // the output of the current group differs from its input
-	withoutKey   int64 // records without a key in the current group
+	changed      bool  // true if the rewrite of the current segment group differs from its input
+	withoutKey   int64 // records without a key removed from the current segment group
 
 	// State of the current batch.
 	baseOffset   int64
-	tombstonesGo bool // its delete horizon has passed
+	tombstonesGo bool // true if the batch's delete horizon has passed, so that its tombstones are removed
 	leaves       leaving
 }
 
@@ -29,13 +29,14 @@ type leaving int
 
 const (
 	leavesNothing leaving = iota
-	leavesSome            // tombstones, or a marker without records
-	leavesMarker          // a marker whose records this pass removes; the next pass sets its delete horizon
+	leavesSome            // tombstones, or a marker whose transaction has no records left
+	// An abort marker whose transaction's records this pass removes; the next pass sets its delete horizon.
+	leavesMarker
 )
 
-// rewrite rewrites all segments up to the end of the map. Each group is committed before the next starts, so a pass
-// needs disk space for only one more segment. Older groups come first, so a tombstone is never removed before the
-// records that it deletes.
+// rewrite rewrites all segments that start below p.mapped, in groups. Each group is committed before the next starts,
+// so a pass needs disk space for only one extra segment. Older groups come first, so a tombstone is never removed
+// before the records that it deletes.
 func (p *pass) rewrite(ctx context.Context) error {
 	groups := group(p.state.Segments[:len(p.state.Segments)-1], p.state.Settings, p.mapped)
 	last := groups[len(groups)-1]
@@ -68,7 +69,8 @@ func later(now, ms int64) int64 {
 	return now + ms
 }
 
-// rewriteGroup replaces a group with one segment. A single segment that would not change is left in place.
+// rewriteGroup replaces consecutive segments with one compacted segment. A single segment that would not change is left
+// in place.
 func (p *pass) rewriteGroup(ctx context.Context, segments []Segment) error {
 	sink, err := p.log.Replace(segments[0].BaseOffset, segments[len(segments)-1].EndOffset)
 	if err != nil {
@@ -92,7 +94,7 @@ func (p *pass) rewriteGroup(ctx context.Context, segments []Segment) error {
 	return nil
 }
 
-// filterBatch writes what is kept of a batch.
+// filterBatch appends the surviving records of b to the output buffer, and flushes the buffer when it is full.
 func (p *pass) filterBatch(ctx context.Context, b record.Batch) error {
 	opts, err := p.filterOptions(b)
 	if err != nil {
@@ -134,13 +136,14 @@ func (p *pass) noteLeft(b record.Batch) {
 	case w.leaves == leavesNothing || b.NextOffset() > p.mapped: // the next pass reads dirty batches anyway
 	case b.NextOffset() > p.state.CleanedElsewhere:
 		w.left.Held = min(w.left.Held, b.NextOffset())
-	case due == math.MaxInt64: // it is kept for ever
+	case due == math.MaxInt64: // the delete horizon is infinite, so no pass will remove it
 	default:
 		w.noteDue(due)
 	}
 }
 
-// noteDue records a time from which a later pass can remove something.
+// noteDue records that a later pass can remove a tombstone, marker or empty batch at time due, by extending the range
+// from w.left.FirstDue to w.left.LastDue.
 func (w *writing) noteDue(due int64) {
 	if w.left.FirstDue == math.MaxInt64 {
 		w.left.FirstDue, w.left.LastDue = due, due
@@ -149,13 +152,15 @@ func (w *writing) noteDue(due int64) {
 	w.left.FirstDue, w.left.LastDue = min(w.left.FirstDue, due), max(w.left.LastDue, due)
 }
 
-// retryWindowMs covers the default delivery timeouts of the Java client and of librdkafka. It is kept short, because
-// some consumers do not get past an empty batch.
+// retryWindowMs is how long after a producer's last append its recent batches are kept, if only as empty headers, so
+// that retries are recognized. It covers the default delivery timeouts of the Java client and of librdkafka. It is kept
+// short, because some consumers get stuck at an empty batch.
 const retryWindowMs = 5 * 60 * 1000
 
-// retriableUntil reports whether a batch's producer may still retry it, and until when. A replica that copies the log
-// needs the batch's header. Without it, the replica would reject the retry as out of order, and the producer would send
-// all later batches again. Transactional batches are cleaned only after their marker, which ends all retries.
+// retriableUntil reports whether b's header must be kept because its producer may still retry it, and until when. A
+// replica that builds its producer state from this log would otherwise reject the retry as out of order, and the
+// producer would resend all later batches. It returns false for an unreplicated log, and for a transactional batch,
+// which is cleaned only after its marker has ended all retries.
 func (p *pass) retriableUntil(b record.Batch) (until int64, retriable bool) {
 	if !p.state.Replicated || !b.HasProducerID() || b.IsTransactional() {
 		return 0, false
@@ -196,7 +201,9 @@ func (p *pass) filterOptions(b record.Batch) (record.FilterOptions, error) {
 		w.sink.KeepAborted(*marker.aborted)
 		last, known := w.producers[b.ProducerID()]
 		if !known || last.LastDataOffset < marker.aborted.FirstOffset || last.LastDataOffset > b.BaseOffset() {
-			w.leaves = leavesMarker // if an empty batch stayed before the marker, the next pass could do nothing
+			// Not if the transaction holds the producer's last batch, which stays as an empty header and keeps the marker from
+			// being removed.
+			w.leaves = leavesMarker
 		}
 	}
 	if !marker.idle || !horizonCame {
@@ -208,8 +215,8 @@ func (p *pass) filterOptions(b record.Batch) (record.FilterOptions, error) {
 	return opts, nil
 }
 
-// isLastOfProducer reports whether a batch holds the last sequence number of a live producer or, for a producer without
-// data, its epoch. The batch header alone is enough to rebuild the producer state from the log.
+// isLastOfProducer reports whether b is a known producer's last data batch or, for a producer without data, a marker
+// with its current epoch. The header of such a batch is kept, so that the producer state can be rebuilt from the log.
 func (p *pass) isLastOfProducer(b record.Batch) bool {
 	if !b.HasProducerID() {
 		return false

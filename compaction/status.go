@@ -10,7 +10,7 @@ import (
 
 // Status is the compaction status of a log.
 type Status struct {
-	Waiting    bool // a pass was asked for, and has not begun or has more to do
+	Waiting    bool // true if a pass requested through Compact is pending or still running
 	Running    bool
 	Failure    error // why the log is uncleanable, or nil
 	BrokenOff  error // the transient error that interrupted the last pass, or nil
@@ -55,14 +55,15 @@ func (c *Cleaner) SetAside() map[kafka.TopicPartition]error {
 	return reasons
 }
 
-// Cleans reports whether a pass over the remote copy of a log is under way. It does not look at the log.
+// Cleans reports whether a pass over the remote copy of a log is running. It does not access the log.
 func (c *Cleaner) Cleans(tp kafka.TopicPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.job(target{tp, storage.RemoteCopy}).cleaning
 }
 
-// with combines the statuses of two copies. Stats come from the copy with a running pass, or else the most recent one.
+// with combines the statuses of two copies of a log. Stats comes from the copy with a running pass, or else from the
+// copy that was cleaned most recently.
 func (s Status) with(other Status) Status {
 	both := s
 	if other.Running && !s.Running || other.Running == s.Running && other.LastPassAt > s.LastPassAt {

@@ -5,20 +5,22 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// transactions follows the transactions of a log, batch by batch, to know which records were aborted and which markers
-// have no records any more.
+// transactions tracks the transactions of a log while a pass reads it batch by batch. It determines which batches were
+// aborted, and which markers have no records left.
 type transactions struct {
-	aborted   []storage.AbortedTransaction  // the aborted transactions not reached yet, by first offset
-	aborting  map[int64]*abortedTransaction // the aborted transactions in progress, by producer id
-	committed map[int64]struct{}            // producer ids with records that are not aborted
+	aborted  []storage.AbortedTransaction  // the aborted transactions not reached yet, sorted by first offset
+	aborting map[int64]*abortedTransaction // the aborted transactions in progress, by producer id
+	// Ids of the producers with non-aborted transactional batches since their last marker.
+	committed map[int64]struct{}
 }
 
 type abortedTransaction struct {
 	storage.AbortedTransaction
-	hasRecords bool // a batch of it was seen
+	hasRecords bool // true once a data batch of this transaction has been read
 }
 
-// newTransactions begins a walk at an offset. Transactions that were over by then do not count.
+// newTransactions returns a tracker for reading a log from startOffset. It ignores the aborted transactions that ended
+// before that offset.
 func newTransactions(aborted []storage.AbortedTransaction, startOffset int64) *transactions {
 	t := &transactions{aborting: map[int64]*abortedTransaction{}, committed: map[int64]struct{}{}}
 	for _, a := range aborted {
@@ -29,8 +31,8 @@ func newTransactions(aborted []storage.AbortedTransaction, startOffset int64) *t
 	return t
 }
 
-// begin activates the aborted transactions that start at or below offset. Each replaces an earlier transaction of its
-// producer that has ended, even if that one's marker is gone.
+// begin moves the aborted transactions that start at or below offset into t.aborting. Each replaces an ended
+// transaction of the same producer, which can still be in t.aborting if its marker was removed from the log.
 func (t *transactions) begin(offset int64) {
 	for len(t.aborted) > 0 && t.aborted[0].FirstOffset <= offset {
 		a := t.aborted[0]
@@ -52,19 +54,21 @@ func (t *transactions) data(b record.Batch) bool {
 			aborting.hasRecords = true
 			return true
 		}
-		delete(t.aborting, b.ProducerID()) // its marker is not there any more
+		// The aborted transaction ended before this batch, but its marker is no longer in the log.
+		delete(t.aborting, b.ProducerID())
 	}
 	t.committed[b.ProducerID()] = struct{}{}
 	return false
 }
 
-// marker is what is known of a control batch.
+// marker describes a control batch, for deciding whether to keep it.
 type marker struct {
-	idle    bool                        // no batch of its transaction is left before it
-	aborted *storage.AbortedTransaction // the row of the transaction index that must be kept with it
+	idle    bool                        // true if no data batch of the marker's transaction remains in the log
+	aborted *storage.AbortedTransaction // the transaction index entry to keep with an abort marker, or nil
 }
 
-// control processes the next control batch. An empty one was cleaned earlier, and no records depend on it.
+// control processes the next control batch and ends its producer's transaction. An empty control batch was cleaned by
+// an earlier pass, so no records depend on it.
 func (t *transactions) control(b record.Batch) (marker, error) {
 	t.begin(b.LastOffset())
 	if b.Count() == 0 {
@@ -77,7 +81,8 @@ func (t *transactions) control(b record.Batch) (marker, error) {
 	switch kind {
 	case record.Abort:
 		aborting, ok := t.aborting[b.ProducerID()]
-		_, committed := t.committed[b.ProducerID()] // uploaded as committed, but the commit marker was then lost
+		// An abort marker can follow records that were uploaded as committed, if their commit marker was then lost.
+		_, committed := t.committed[b.ProducerID()]
 		delete(t.aborting, b.ProducerID())
 		delete(t.committed, b.ProducerID())
 		if !ok || !aborting.hasRecords {

@@ -2,7 +2,7 @@ package compaction
 
 import "slices"
 
-// role says which logs a worker cleans.
+// role determines which logs a worker cleans.
 type role int
 
 const (
@@ -13,7 +13,8 @@ const (
 )
 
 const (
-	// minWorkerBytes is the minimum size of a worker's key map, since the number of threads can be raised at any time.
+	// minWorkerBytes is the minimum size of a worker's key map. Without it, raising log.cleaner.threads at runtime could
+	// make each worker's share of the memory too small.
 	minWorkerBytes = 1 << 20
 	// standbyShare gives the standby worker 1/standbyShare of the key map memory. A sixteenth of 128 MiB holds 300,000
 	// keys, far more than a partition of an internal topic usually has.
@@ -32,7 +33,8 @@ func (c Config) roles() []role {
 	return roles
 }
 
-// mapBytes returns a worker's share of the memory for keys.
+// mapBytes returns the key map size for a worker with the given role: its share of DedupeBufferBytes, but at least
+// minWorkerBytes.
 func (c Config) mapBytes(of role) int64 {
 	var bytes int64
 	if c.Standby {

@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn"
 )
 
-// settings make a broker quick to start and to join groups, and keep it from minding a disk that is nearly full.
+// settings are the test broker's defaults. They select free ports, speed up startup and group joins, and let the broker
+// write to a nearly full disk.
 var settings = []string{
 	"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.log.dirs.reserve.bytes=0",
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",

@@ -10,16 +10,17 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Limits for the cluster. Every node keeps all ACLs, credentials and quotas in memory, at about half a kilobyte each.
+// Cluster-wide limits on the number of ACLs, credentials and quotas. Every node keeps all of them in memory, at about
+// half a kilobyte each.
 const (
 	maxACLs        = 1_000_000
 	maxCredentials = 200_000
 	maxQuotas      = 200_000
 )
 
-// accessGuard is a key that exists while any ACL, credential or quota does. The first release ignores unknown keys, and
-// would serve the data without access control. It reads this key as broker settings of an unsupported version, and
-// fails to start.
+// accessGuard is a key that prevents a downgrade to the first release while any ACL, credential or quota exists. That
+// release ignores unknown keys, and would serve the data without access control. It parses this key as broker settings
+// of an unsupported version, and so fails to start.
 const accessGuard = string(keyBrokerConfig) + "\x00access"
 
 func aclKey(acl access.ACL) []byte { return command.AppendACL([]byte{keyACL}, acl) }
@@ -126,7 +127,8 @@ func checkAccessChanges[T validated](set []T, removed int) error {
 	return nil
 }
 
-// takeAccess adopts an image with changed ACLs, credentials or quotas, unless it exceeds their limits.
+// takeAccess makes next, an image with changed ACLs, credentials or quotas, the current image, and sets or deletes
+// accessGuard to match. It fails if next exceeds maxACLs, maxCredentials or maxQuotas.
 func (t *transition) takeAccess(next *image.Image) error {
 	if next.ACLCount() > maxACLs || next.CredentialCount() > maxCredentials || next.QuotaCount() > maxQuotas {
 		return fmt.Errorf("a cluster has at most %d ACLs, %d credentials and %d quotas: remove some first: %w",

@@ -18,26 +18,27 @@ import (
 )
 
 const (
-	// locateInterval is the shortest pause between two searches for the voters, and maxLocateInterval the longest. Each
-	// search costs a handshake for each address, and a voter may be down for days.
+	// locateInterval and maxLocateInterval bound the backoff between searches for voters that have changed their address.
+	// Searches back off because each costs a handshake per address, and a voter may be down for days.
 	locateInterval    = time.Second
 	maxLocateInterval = 8 * time.Second
-	// dnsLag is how long a name may still lead to the previous owner of an IP address: the TTL of Kubernetes' DNS.
+	// dnsLag is how long a stale DNS record may still direct a name to the wrong node. It is the TTL of Kubernetes' DNS.
 	dnsLag = 30 * time.Second
 )
 
-// locator finds voters that are not at the addresses in the metadata, by checking which nodes respond at the stored and
-// the configured addresses. The metadata cannot be changed before the voters have connected and elected a leader. After
-// that, each voter stores its own new address.
+// locator finds voters that are no longer at the addresses stored in the metadata, by checking which nodes respond at
+// the stored and the configured addresses. It is needed because the metadata cannot be updated until the voters have
+// connected and elected a leader. Each voter then stores its own new address.
 type locator struct {
 	store     *Store
-	suspected atomic.Bool // a voter was not reached since the last search
+	suspected atomic.Bool // true if an attempt to reach a voter has failed since the last search
 
 	mu    sync.Mutex // guards the field below
 	moved map[image.Voter]location
 }
 
-// location is where a voter was found. It is valid as long as the metadata has the same entry for the voter.
+// location is the new address of a voter, and the time when it was first found there. It is valid until the voter's
+// entry in the metadata changes.
 type location struct {
 	address string
 	since   time.Time
@@ -86,8 +87,8 @@ func (l *locator) run() {
 	}
 }
 
-// locate searches for the voters once. It returns true if none is known to have moved and this node, if it is a voter,
-// is at its stored address.
+// locate searches for the voters once, and updates l.moved. It returns false if another search is needed: some voter is
+// known to have moved, or this node is a voter and was not found at any of the addresses.
 func (l *locator) locate(ctx context.Context, voters []image.Voter) (settled bool) {
 	s := l.store
 	addresses := candidates(voters, s.options.Cluster.Voters)
@@ -124,7 +125,8 @@ func (l *locator) locate(ctx context.Context, voters []image.Voter) (settled boo
 	return settled && len(moved) == 0
 }
 
-// candidates returns the addresses to search for voters, or nil if the settings and the metadata agree on all of them.
+// candidates returns the configured and stored voter addresses to search. It returns nil if the metadata lists no
+// voters, or already lists every configured voter with the same id and address.
 func candidates(stored []image.Voter, settings []quorum.Voter) []string {
 	var addresses []string
 	for _, voter := range settings {
@@ -162,7 +164,8 @@ func (l *locator) identify(ctx context.Context, addresses []string) map[string]p
 	return responders
 }
 
-// storeOwn puts this node's new address into the metadata, for the nodes whose settings do not have it.
+// storeOwn proposes this voter's new address for the metadata, if it has moved and mayStore allows it. Nodes whose
+// settings lack the address learn it from there.
 func (l *locator) storeOwn(voters []image.Voter) {
 	s := l.store
 	own := slices.IndexFunc(voters, func(voter image.Voter) bool { return voter.ID == s.options.NodeID })
@@ -176,7 +179,8 @@ func (l *locator) storeOwn(voters []image.Voter) {
 	}
 	ctx, cancel := context.WithTimeout(s.running, askTimeout)
 	defer cancel()
-	if !s.leaderWants(ctx) { // the command would also add a voter that was removed while it was down
+	// Check that this node is still a voter. AlterVoters would add it back if it was removed while it was down.
+	if !s.leaderWants(ctx) {
 		return
 	}
 	if _, err := s.Propose(ctx, command.AlterVoters{Add: []command.Voter{command.Voter(next)}}); err != nil {
@@ -200,7 +204,8 @@ func mayStore(next quorum.Voter, known time.Duration, stored []image.Voter, sett
 	return known >= dnsLag || !slices.ContainsFunc(stored, func(v image.Voter) bool { return v.Address == next.Address })
 }
 
-// leaderWants reports whether the leader's metadata has this node among the voters.
+// leaderWants reports whether the quorum leader's metadata lists this node as a voter. It returns false if the leader
+// cannot be reached.
 func (s *Store) leaderWants(ctx context.Context) bool {
 	if s.leads.Load() {
 		return s.isWanted()

@@ -30,11 +30,13 @@ func (s *Store) duty(kind byte) rpc.Handler {
 	return s.duties[kind]
 }
 
-// Ask sends a request to the controller, on whichever node leads the quorum. On success, the changes that it made are
-// visible on this node. After ErrUnknownOutcome, the controller may or may not have handled the request.
+// Ask sends an RPC to the active controller, the node that leads the metadata quorum. On success, the changes that the
+// controller made are visible on this node. After ErrUnknownOutcome, the controller may or may not have handled the
+// request.
 func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (response []byte, err error) {
 	outcome := s.askLeader(ctx, kind, question)
-	if err := s.reach(ctx, outcome.index); err != nil && outcome.err == nil { // a rejection is valid despite any lag
+	// If the controller returned an error, report that error even if this node has not caught up.
+	if err := s.reach(ctx, outcome.index); err != nil && outcome.err == nil {
 		return nil, fmt.Errorf("%w: %w: %w", ErrUnknownOutcome, ErrBehind, err)
 	}
 	response, _ = outcome.result.([]byte)
@@ -70,7 +72,8 @@ func (s *Store) askOnce(ctx context.Context, kind byte, question []byte) (outcom
 	return outcome
 }
 
-// handleRPC handles an RPC on the leader. The index is that of the last command that the response may reflect.
+// handleRPC runs the handler of an RPC on the quorum leader. It returns the outcome, and the log index that the calling
+// node must reach to see the handler's changes.
 func (s *Store) handleRPC(ctx context.Context, from kafka.BrokerID, kind byte, question []byte) (uint64, applied) {
 	if !s.isReady() {
 		return 0, applied{err: ErrNotLeader}

@@ -86,12 +86,12 @@ func sourceGroupKey(cluster kafka.UUID, group string) []byte {
 	return command.AppendString(topicKey(keySourceGroup, cluster), group)
 }
 
-// SourceCommits returns what all groups have committed at an attached cluster.
+// SourceCommits returns the offsets that all groups have committed in cluster, the source of a read replica.
 func (s *Store) SourceCommits(cluster kafka.UUID) ([]command.SourceCommits, error) {
 	return s.sourceCommits(topicKey(keySourceGroup, cluster))
 }
 
-// SourceCommitsOf returns what one group has committed at an attached cluster.
+// SourceCommitsOf is like SourceCommits, but for one group.
 func (s *Store) SourceCommitsOf(cluster kafka.UUID, group string) ([]command.SourceCommits, error) {
 	return s.sourceCommits(sourceGroupKey(cluster, group))
 }

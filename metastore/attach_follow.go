@@ -73,7 +73,8 @@ func (t *transition) checkFollow(cmd *command.FollowSource) error {
 	return nil
 }
 
-// removeAttached forgets a live or suspended topic of a source.
+// removeAttached removes the read replica's copy of a topic of the source cluster, whether it is live or suspended
+// (kept as a deleted topic).
 func (t *transition) removeAttached(source kafka.UUID, id kafka.TopicID) {
 	if topic, _ := t.image.TopicInfoByID(id); topic.Source == source {
 		t.note(t.deleteTopic(command.DeleteTopic{ID: id}))
@@ -83,7 +84,8 @@ func (t *transition) removeAttached(source kafka.UUID, id kafka.TopicID) {
 	}
 }
 
-// attachedReplica returns the one replica of an attached partition, which is in no log directory.
+// attachedReplica returns the replica assignment for a partition on a read replica: a single broker, chosen
+// round-robin, and no log directory.
 func attachedReplica(topic *command.AttachedTopic, partition int) command.NewPartition {
 	return command.NewPartition{
 		Replicas: []kafka.BrokerID{topic.Brokers[partition%len(topic.Brokers)]}, Directories: make([]kafka.UUID, 1),
@@ -125,8 +127,9 @@ func (t *transition) setAttached(source kafka.UUID, wanted *command.AttachedTopi
 	t.setTopic(next)
 }
 
-// replaceManifest replaces the manifest of an attached partition. Removed objects belong to the source, so they do not
-// become garbage. The version is the command's index, so it also grows across a detach.
+// replaceManifest replaces the manifest of a partition on a read replica. Objects dropped from the manifest belong to
+// the source cluster, so they are not marked as garbage. The tier state's version is the command's log index, so it
+// keeps increasing even if the cluster is detached and attached again.
 func (t *transition) replaceManifest(source kafka.UUID, m *command.AttachedManifest) {
 	tp := m.Partition
 	before, found := t.image.PartitionByID(tp)
@@ -135,7 +138,8 @@ func (t *transition) replaceManifest(source kafka.UUID, m *command.AttachedManif
 	}
 	next := *before
 	next.Epoch, next.SourceEpochs = max(before.Epoch, m.LeaderEpoch), m.Epochs
-	if m.End < tierOf(before).End { // consumers validate their positions in a new epoch
+	// The log has become shorter. Bump the leader epoch, so that consumers validate their positions.
+	if m.End < tierOf(before).End {
 		next.Epoch = max(next.Epoch, before.Epoch+1)
 	}
 	if next.Epoch != before.Epoch || !slices.Equal(next.SourceEpochs, before.SourceEpochs) {

@@ -20,16 +20,17 @@ import (
 const (
 	// askInterval is how often a node without metadata polls the voters.
 	askInterval = 200 * time.Millisecond
-	// askTimeout bounds the wait for a voter's greeting.
+	// askTimeout limits a request for a voter's status or identity, and other short calls within the quorum.
 	askTimeout = 2 * time.Second
 	// reminderInterval is how often a waiting node logs the reason again.
 	reminderInterval = time.Minute
-	// quietFor delays the first log message about waiting, because a short wait is normal when nodes start together.
+	// quietFor is how long a node waits for the quorum before it logs a warning. A short wait is normal when nodes start
+	// together.
 	quietFor = 3 * time.Second
 )
 
-// form joins or creates a cluster if this node's log is empty. It returns when the node belongs to a cluster, or when
-// ctx ends.
+// form joins or creates a cluster if this node has no metadata yet. It returns nil once the node belongs to a cluster,
+// or when ctx ends.
 func (s *Store) form(ctx context.Context) error {
 	if s.options.Cluster == nil || !s.isEmpty() {
 		return nil
@@ -53,7 +54,7 @@ func (s *Store) form(ctx context.Context) error {
 				return err
 			}
 			mayFound = nil
-			continue // the voters' responses may be old by now
+			continue // mayFound may have blocked for a long time, so ask the voters again
 		case decision.Action == quorum.Found:
 			if err := s.chooseLevel(responses); err != nil {
 				return err
@@ -74,15 +75,16 @@ func (s *Store) form(ctx context.Context) error {
 	}
 }
 
-// mayLeadElsewhere reports whether the settings list a single address that is not known to be this node's. If it is a
-// service name, it may at first resolve to each node itself, and each would create its own cluster.
+// mayLeadElsewhere reports whether the only configured voter is an address without an id that is not known to be this
+// node's. The node must not create a cluster then: the address may be a service name that at first resolves to each
+// node itself, so that each would create its own cluster.
 func (s *Store) mayLeadElsewhere() bool {
 	voters := s.options.Cluster.Voters
 	return len(voters) == 1 && voters[0].ID == kafka.NoBroker && s.options.Cluster.OwnAddress == ""
 }
 
-// begin creates a cluster with this node as its sole voter. The others replicate its log and are then promoted, as when
-// nodes join a standalone node.
+// begin creates a cluster with this node as its sole voter. The other configured voters replicate its log and are then
+// promoted, as when nodes join a standalone node.
 func (s *Store) begin() error {
 	if founding := s.options.Cluster.Founding; founding != nil {
 		if err := founding(); err != nil {
@@ -185,7 +187,7 @@ func (s *Store) greet(ctx context.Context, address string) (peer.Identity, greet
 	return by, said, err
 }
 
-// greeting returns this node's response to callGreet.
+// greeting returns this node's response to callGreet: its view of the cluster id, the leader and the voters.
 func (s *Store) greeting() greeting {
 	said := greeting{owner: s.options.Cluster.Owner, leader: s.trustedLeader(), level: s.options.Cluster.InitialLevel}
 	for _, voter := range s.listed() {
@@ -200,8 +202,9 @@ func (s *Store) greeting() greeting {
 	return said
 }
 
-// waitsFor records why this node is waiting, or "" if it is not. It logs the reason when it changes, and periodically.
-// The reason also appears in the errors of callers that wait for the metadata.
+// waitsFor records why this node is waiting for the quorum, or "" if it is not. After quietFor, it logs the reason
+// whenever it changes, and every reminderInterval. The reason also appears in the errors of callers that wait for the
+// metadata.
 func (s *Store) waitsFor(reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -45,8 +45,9 @@ func (t *transition) admitBroker(cmd command.AdmitBroker) (any, error) {
 		return nil, fmt.Errorf("broker %d was registered by another process in the meantime: %w",
 			cmd.ID, kafka.DuplicateBrokerRegistration)
 	}
-	// The changes remove the broker from the ISRs and ELRs of partitions whose records it may have lost. All must apply,
-	// because a skipped one could not be detected later.
+	// cmd.Changes removes the broker from the ISRs and ELRs of partitions whose records it may have lost. Reject the
+	// registration if the change for any replicated partition is stale, because a skipped change could not be detected
+	// later.
 	for i := range cmd.Changes {
 		change := &cmd.Changes[i]
 		if p, found := t.image.PartitionByID(change.Partition); found && len(p.Replicas) > 1 &&
@@ -110,7 +111,8 @@ func (t *transition) unregisterBroker(cmd command.UnregisterBroker) error {
 	return nil
 }
 
-// changePartitions applies the changes whose partition epoch is still current. It edits the image once per topic.
+// changePartitions applies the changes whose partition epoch is still current, and reports the others as outdated.
+// Consecutive changes of one topic are applied to the image in a single update.
 func (t *transition) changePartitions(changes []command.PartitionChange) command.PartitionsChanged {
 	var result command.PartitionsChanged
 	for first := 0; first < len(changes); {
@@ -157,7 +159,9 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 		return fmt.Errorf("feature %q has no level %d: %w", cmd.Name, cmd.Level, kafka.InvalidRequest)
 	}
 	if current := t.image.FeatureLevel(cmd.Name); current >= feature.NoDowngrade && cmd.Level < current {
-		return nil // stale: another command has raised the level further; older releases never get here
+		// Ignore a stale command that would lower the level. Releases without this check never run at NoDowngrade or above,
+		// so all nodes agree.
+		return nil
 	}
 	t.image = t.image.WithFeatureLevel(cmd.Name, cmd.Level)
 	key := append([]byte{keyFeature}, cmd.Name...)

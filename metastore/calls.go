@@ -52,13 +52,15 @@ func (s *Store) proposeFor(ctx context.Context, data []byte) (uint64, applied) {
 		return 0, applied{err: fmt.Errorf("%w: %w", kafka.UnsupportedVersion, err)}
 	}
 	if !s.leads.Load() {
-		return 0, applied{err: ErrNotLeader} // also during a takeover, when the elapsed clock is not set yet
+		// This includes a newly elected leader that has not yet initialized the cluster's elapsed-time clock.
+		return 0, applied{err: ErrNotLeader}
 	}
 	outcome := s.append(ctx, cmd)
 	return outcome.index, outcome
 }
 
-// committedIndex returns a command index at least as high as any that a node has applied so far.
+// committedIndex returns a log index at least as high as that of every command that any node has applied. It fails
+// unless this node can confirm that it leads the quorum.
 func (s *Store) committedIndex() (uint64, error) {
 	if !s.isReady() {
 		return 0, ErrNotLeader

@@ -20,8 +20,9 @@ const (
 	indexRequestBurst    = 50
 )
 
-// CatchUp returns once this node has applied, and delivered to its watchers, every command that any node had exposed or
-// acknowledged before the call. It has a short timeout, and fails immediately without recent contact with a leader.
+// CatchUp waits until this node has applied, and delivered to its watchers, every command that any node had made
+// visible or acknowledged before the call. It gives up after two seconds, and fails at once with ErrNotLeader if this
+// node neither leads the quorum nor has recently heard from a leader.
 func (s *Store) CatchUp(ctx context.Context) error {
 	if s.options.Cluster == nil {
 		return nil // a standalone node is always current
@@ -46,7 +47,8 @@ func (s *Store) CatchUp(ctx context.Context) error {
 	}
 }
 
-// askNewest requests the committed index from the leader. Callers share the result, so it uses none of their contexts.
+// askNewest requests the committed index from the leader. Several callers share the result, so it uses its own timeout
+// instead of any one caller's context.
 func (s *Store) askNewest() (uint64, error) {
 	if s.leads.Load() {
 		return s.committedIndex()
@@ -57,11 +59,11 @@ func (s *Store) askNewest() (uint64, error) {
 	return index, outcome.err
 }
 
-// newestCommand is the index of the last command that is committed. Other nodes may have applied it before this one.
+// newestCommand returns the log index of the last committed command, which this node may not have applied yet.
 func (s *Store) newestCommand() uint64 {
 	applied := s.Latest().Index
 	for index := s.raft.Load().CommitIndex(); index > applied; index-- {
-		var entry raft.Log // usually one of raft's own entries, which are not applied
+		var entry raft.Log // skip raft's own entries, such as no-ops, which do not advance the image's index
 		if s.log.GetLog(index, &entry) == nil && entry.Type == raft.LogCommand {
 			return index
 		}
@@ -76,7 +78,7 @@ type newest struct {
 
 	mu   sync.Mutex   // guards the fields below
 	next *indexResult // result of the next request; nil if no caller waits
-	paid time.Time    // rate limiter: each request advances it by indexRequestInterval
+	paid time.Time    // the earliest time for the next request; each request advances it by indexRequestInterval
 }
 
 type indexResult struct {

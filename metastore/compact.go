@@ -22,7 +22,8 @@ type tuning struct {
 }
 
 const (
-	// maxSnapshotAfter bounds the log that a node has to read at startup: about a second's work.
+	// maxSnapshotAfter caps the snapshot threshold, which otherwise grows with the snapshot's size. It limits the log that
+	// a node reads at startup to about a second's work.
 	maxSnapshotAfter = 64 << 20
 )
 
@@ -40,8 +41,8 @@ func tuningOf(given thresholds.Snapshots) tuning {
 	return tuning{snapshotAfter: given.After, snapshotInterval: given.Interval, trailing: given.Trailing}
 }
 
-// watchLog adjusts raft's snapshot thresholds until the store stops. Raft only counts entries, but their sizes vary
-// widely.
+// watchLog periodically converts the size thresholds in s.tuning to raft's snapshot settings, until the store stops.
+// Raft's own thresholds count entries, whose sizes vary widely.
 func (s *Store) watchLog(quorum *raft.Raft) {
 	for {
 		if err := s.tuneSnapshots(quorum); err != nil {

@@ -16,14 +16,16 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Raft compares logs by terms only, so it does not notice a node whose state differs. A comparison goes through the
-// log, which reaches every node at the same index: one entry requests digests, and each node appends its own.
+// Raft compares logs only by index and term, so it cannot detect a node whose applied state has diverged. Store.Compare
+// does so through the log: a RequestDigests entry makes every node hash its state at the same index, and each node then
+// appends a ReportDigests entry.
 
 const (
-	// maxComparisons bounds the frozen states that wait to be hashed, and the requests whose reports are remembered.
+	// maxComparisons limits both the database snapshots that wait to be hashed, and the comparisons whose digest reports
+	// are kept.
 	maxComparisons = 4
-	// A comparison waits firstDigestTimeout for the first report. It then waits for the remaining reports for
-	// digestTimeout plus slowerNodes times the time of the first, because hashing takes longer for larger metadata.
+	// Compare waits up to firstDigestTimeout for the first node's digests. If they took d, it waits another digestTimeout
+	// + slowerNodes*d for the other nodes, so that the timeout scales with the size of the metadata.
 	firstDigestTimeout = 30 * time.Minute
 	digestTimeout      = 10 * time.Second
 	slowerNodes        = 10
@@ -40,7 +42,7 @@ type comparisons struct {
 	requests chan frozenAt
 	reported signal
 
-	mu      sync.Mutex // guards the field below; a leaf
+	mu      sync.Mutex // guards the field below; no other lock is taken while it is held
 	reports map[uint64]map[kafka.BrokerID][]command.Digest
 }
 

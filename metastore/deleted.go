@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// A deleted topic that can be brought back keeps all its records in the state database: topic, partitions, tier states,
-// manifests, reservations and garbage. Its keyUndo entry is what excludes it from the image's live topics.
+// A deleted topic that can be brought back keeps all its entries in the state database: topic, partitions, tier states,
+// manifests, reservations and garbage. An additional keyUndo entry marks it as deleted, and keeps it out of the image's
+// live topics.
 
 // applyDeleted applies a command about a deleted topic that can be brought back.
 func (t *transition) applyDeleted(cmd command.Command) error {
@@ -30,13 +31,14 @@ func (t *transition) applyDeleted(cmd command.Command) error {
 	}
 }
 
-// keepDeleted turns a topic into a deleted one that can be brought back.
+// keepDeleted records topic as deleted, but keeps its metadata so that the deletion can be undone.
 func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, elapsedMs int64) {
 	deleted := &image.DeletedTopic{
 		Uploads: make([]image.LastUpload, len(topic.Partitions)), Index: t.index, DeletedAt: cmd.DeletedAt,
 		ElapsedMs: elapsedMs, WaitMs: cmd.MinWaitMs, MinWaitMs: cmd.MinWaitMs, MaxWaitMs: cmd.MaxWaitMs, Kept: cmd.Keep,
 	}
-	hiddenMs := topic.HiddenDueMs() - elapsedMs // deleting the topic must not shorten the wait of its hidden records
+	// Deleting the topic must not shorten the undo period of its hidden records.
+	hiddenMs := topic.HiddenDueMs() - elapsedMs
 	deleted.WaitMs, deleted.MaxWaitMs = max(deleted.WaitMs, hiddenMs), max(deleted.MaxWaitMs, hiddenMs)
 	kept := *topic
 	kept.ReplicationFactor, kept.Partitions = int16(topic.WantedReplicas()), nil
@@ -63,8 +65,9 @@ func (t *transition) keepDeleted(topic *image.Topic, cmd command.DeleteTopic, el
 	t.storeDeleted(deleted, elapsedMs)
 }
 
-// lastUploaders returns the brokers that have every acknowledged record of a partition, the leader first. unsure is set
-// if some of them may lack records.
+// lastUploaders returns the brokers that may upload the remaining local records of a deleted partition: the leader, the
+// ISR and the ELR, in that order. If there is no leader and these brokers are not certain to have all acknowledged
+// records, unsure is true and the partition's witnesses are added.
 func lastUploaders(p *image.Partition) (brokers []kafka.BrokerID, unsure bool) {
 	candidates := slices.Concat([]kafka.BrokerID{p.Leader}, p.ISR, p.Eligible)
 	if unsure = p.Leader == kafka.NoBroker && (len(candidates) == 1 || len(p.Restarted) > 0); unsure {
@@ -78,17 +81,18 @@ func lastUploaders(p *image.Partition) (brokers []kafka.BrokerID, unsure bool) {
 	return brokers, unsure
 }
 
-// extendWait extends the time for which a deletion can be undone to what the oldest record of item requires. Below
-// level 10, a segment that compaction has emptied counts as records of unknown age.
+// extendWait raises a deleted topic's undo period to the period for the oldest record in item, a manifest entry. From
+// feature level 10, it ignores segments that compaction has emptied; below that level, they count as records of unknown
+// age.
 func (t *transition) extendWait(deleted *image.DeletedTopic, item command.Item) {
 	if sum := item.Summary(); sum.DataBytes > 0 || !t.image.Supports(feature.EmptySegmentAge) {
 		deleted.WaitMs = max(deleted.WaitMs, waitFor(deleted, sum.MinTimestamp))
 	}
 }
 
-// waitFor returns how long a deleted record with this timestamp is kept: a tenth of its age at the deletion, or the
-// longest wait if the age is unknown. It duplicates settings.Undo.WaitMs, because the state machine's formula must
-// never change.
+// waitFor returns the undo period in milliseconds for a record with the given timestamp in a deleted topic: a tenth of
+// its age at the deletion, capped at MaxWaitMs. An unknown timestamp gets MaxWaitMs. It does not call
+// settings.Undo.WaitMs, because the state machine's formula must never change.
 func waitFor(deleted *image.DeletedTopic, timestamp int64) int64 {
 	if timestamp < 0 {
 		return deleted.MaxWaitMs
@@ -102,8 +106,9 @@ func (t *transition) storeDeletedPartition(tp kafka.TopicIDPartition, p *image.P
 	t.batch.Set(state.SpaceTier, partitionKey(keyLastUpload, tp), encodeLastUpload(upload))
 }
 
-// storeDeleted writes a deleted topic's undo state and its marker for the garbage collector, and updates the image.
-// elapsedMs is the time of the topic's last known write to the bucket.
+// storeDeleted writes a deleted topic's undo state and, unless the topic is attached, its marker for the garbage
+// collector. It also updates the image. elapsedMs is the cluster's elapsed time at the topic's last known write to the
+// bucket.
 func (t *transition) storeDeleted(deleted *image.DeletedTopic, elapsedMs int64) {
 	topic := deleted.Topic
 	t.batch.Set(state.SpaceTier, topicKey(keyUndo, topic.ID), encodeUndo(deleted))
@@ -117,7 +122,8 @@ func (t *transition) storeDeleted(deleted *image.DeletedTopic, elapsedMs int64) 
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, topic.ID)
 }
 
-// forgetDeleted removes a deleted topic's undo state and last uploads. Its keyDeletedTopic marker stays.
+// forgetDeleted removes a deleted topic from the image, and deletes its undo state and the status of its final uploads.
+// It leaves the garbage collector's keyDeletedTopic marker in place.
 func (t *transition) forgetDeleted(id kafka.TopicID) {
 	t.batch.Delete(state.SpaceTier, topicKey(keyUndo, id))
 	t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(keyLastUpload, id)))
@@ -133,7 +139,9 @@ func (t *transition) findDeleted(id kafka.TopicID) (*image.DeletedTopic, error) 
 	return deleted, nil
 }
 
-// reservable is like opened, but also accepts the leader epochs of a deleted topic's last uploads.
+// reservable returns a partition's tier state if a broker may reserve uploads for it in the given leader epoch. For a
+// live partition it is the same as opened. For a deleted partition whose final upload is not done, it accepts any epoch
+// above the last leader epoch.
 func (t *transition) reservable(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (image.TierState, error) {
 	if p, found := t.image.DeletedPartition(tp); found && epoch > p.Epoch {
 		if deleted, _ := t.image.Deleted(tp.ID); !deleted.Uploads[tp.Partition].Done {
@@ -178,7 +186,8 @@ func (t *transition) commitLastUpload(cmd command.CommitLastUpload) error {
 	return nil
 }
 
-// withLastUpload checks the segments of a command, consumes their reservations and returns the tier state with them.
+// withLastUpload returns the tier state of a deleted partition with the segments in cmd appended. It validates the
+// segments, and consumes their upload reservations.
 func (t *transition) withLastUpload(p *image.Partition, cmd command.CommitLastUpload, origin int) (
 	image.TierState, error,
 ) {
@@ -208,9 +217,10 @@ func (t *transition) withLastUpload(p *image.Partition, cmd command.CommitLastUp
 	return t.withCeiling(tier, 0), t.consumeLast(cmd.Partition, p.Epoch, uploads)
 }
 
-// consumeLast is like consume, for the last upload of a deleted partition, whose single commit may come after its first
-// reservations have lapsed. Their objects still exist, because the garbage of a deleted topic is not collected.
-// deletedIn is the last leader epoch.
+// consumeLast ends the upload reservations for the final upload of a deleted partition. Unlike consume, it accepts
+// reservations that have expired, because all segments are committed together, possibly long after the first was
+// reserved. Their objects still exist, since a deleted topic's garbage is not collected. This applies only to
+// reservations with an epoch above deletedIn, the leader epoch at the deletion.
 func (t *transition) consumeLast(tp kafka.TopicIDPartition, deletedIn kafka.LeaderEpoch, uploads []kafka.UUID) error {
 	var reserved []kafka.UUID
 	var lapsed [][]byte
@@ -264,7 +274,8 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	topic.Name, topic.FirstEpoch, topic.Partitions = cmd.Name, deleted.NextEpoch(), nil
 	topic.FormerNames, topic.Link = formerNames(deleted, cmd.Name), t.linkAfterUndo(deleted, cmd.Name)
 	t.noteDeleted(&topic, false)
-	if enabled := "true"; !settings.IsTiered(topic.Configs) { // the records are now only in the bucket
+	// Enable tiered storage, because the records now exist only in the bucket.
+	if enabled := "true"; !settings.IsTiered(topic.Configs) {
 		topic.Configs = alter(topic.Configs, []command.ConfigOp{{Name: "remote.storage.enable", Value: &enabled}})
 	}
 	if int(topic.ReplicationFactor) <= len(cmd.Partitions[0].Replicas) {
@@ -290,7 +301,8 @@ func (t *transition) undoDeletion(cmd command.UndoDeletion) error {
 	return nil
 }
 
-// formerNames returns the former names of a deleted topic that is brought back under name.
+// formerNames returns the FormerNames of a deleted topic that is brought back under name. It adds the topic's name at
+// the deletion, if that is different.
 func formerNames(deleted *image.DeletedTopic, name string) []string {
 	names, last := deleted.Topic.FormerNames, deleted.Topic.Name
 	if last == name || slices.Contains(names, last) {
@@ -308,7 +320,7 @@ func (t *transition) dropDeleted(cmd command.DropDeleted) error {
 		return fmt.Errorf("topic %q can still be brought back: %w", deleted.Topic.Name, kafka.PolicyViolation)
 	}
 	elapsedMs := t.observe(cmd.ElapsedMs)
-	if !deleted.Pending() { // the grace period counts from the last upload
+	if !deleted.Pending() { // the garbage collector's grace period counts from the last upload, not from now
 		marker, err := parseDeletedTopic(cmd.ID, t.get(topicKey(keyDeletedTopic, cmd.ID)))
 		t.note(err)
 		elapsedMs = marker.ElapsedMs
@@ -317,7 +329,8 @@ func (t *transition) dropDeleted(cmd command.DropDeleted) error {
 	return nil
 }
 
-// purgeDeleted removes everything of a deleted topic except the marker that makes its objects garbage.
+// purgeDeleted makes a topic's deletion final. It removes all of the topic's metadata, except for any marker that tells
+// the garbage collector to delete its objects.
 func (t *transition) purgeDeleted(deleted *image.DeletedTopic, elapsedMs int64) {
 	t.forgetDeleted(deleted.Topic.ID)
 	t.removeTopicKeys(deleted.Topic.ID)

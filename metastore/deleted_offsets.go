@@ -22,7 +22,8 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 		return
 	}
 	var ends undoEnds
-	if value := t.get(topicKey(keyUndoEnds, cmd.TopicID)); value != nil && !deleted { // the offsets arrive after the undo
+	// The deletion was already undone, so clamp these late offsets as clampOffsets would have.
+	if value := t.get(topicKey(keyUndoEnds, cmd.TopicID)); value != nil && !deleted {
 		var err error
 		ends, err = parseUndoEnds(value)
 		t.note(err)
@@ -47,7 +48,7 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, cmd.TopicID)
 }
 
-// undoEnds are the end offsets that a topic had when its deletion was undone, by partition.
+// undoEnds holds the end offset of each partition of a topic at the time when its deletion was undone.
 type undoEnds struct {
 	atMs    int64 // the time of the undo in Unix milliseconds: the deletion time plus the elapsed time since
 	offsets []int64
@@ -63,13 +64,15 @@ func (e undoEnds) clamp(group string, offsets []command.SavedOffset) {
 	}
 }
 
-// clampOffsets moves saved offsets back to the end of a topic that has come back without its last records. Without a
-// ceiling, a consumer would skip the new records at those offsets. It stores the ends for offsets not saved yet.
+// clampOffsets caps the groups' saved offsets at the partitions' end offsets when a topic's deletion is undone. The
+// topic may have lost its last records, and if new records reuse their offsets (there is no offset ceiling), a consumer
+// would skip them. It also stores the end offsets, so that saveOffsets can cap offsets that arrive later.
 func (t *transition) clampOffsets(topic *image.Topic, deleted *image.DeletedTopic) {
 	ends := undoEnds{atMs: deleted.DeletedAt + max(t.image.ElapsedMs-deleted.ElapsedMs, 0)}
 	for _, p := range topic.Partitions {
 		end := int64(math.MaxInt64)
-		if p.Tier != nil && !topic.Linked() { // a link copies the missing records again
+		// Do not cap the offsets of a linked topic: the link copies the missing records again.
+		if p.Tier != nil && !topic.Linked() {
 			end = p.Tier.End
 		}
 		ends.offsets = append(ends.offsets, end)
@@ -94,8 +97,8 @@ func collectSaved(groups *[]command.SavedGroup) func(key, value []byte) error {
 	}
 }
 
-// SavedOffsets returns, by group name, what groups had committed to a topic when it was deleted. After an undo, it
-// returns only the offsets that their coordinators have not committed again yet.
+// SavedOffsets returns the offsets that groups had committed for a topic when it was deleted, sorted by group name.
+// After an undo, it returns only those that the group coordinators have not yet committed again.
 func (s *Store) SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error) {
 	var groups []command.SavedGroup
 	if err := s.scanTier(topicKey(keySavedOffsets, topic), collectSaved(&groups)); err != nil {
@@ -104,8 +107,9 @@ func (s *Store) SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error) 
 	return groups, nil
 }
 
-// UndoEnds returns when a topic's deletion was last undone, in Unix milliseconds, and its end offsets at that time by
-// partition. A quorum recovery can set them too. offsets is empty if neither has happened.
+// UndoEnds returns when a topic's deletion was last undone, in Unix milliseconds, and the end offset of each partition
+// at that time. A quorum recovery can also record these values. offsets is empty if there has been neither an undo nor
+// such a recovery.
 func (s *Store) UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err error) {
 	var ends undoEnds
 	err = s.scanTier(topicKey(keyUndoEnds, topic), func(_, value []byte) (err error) {

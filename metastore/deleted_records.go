@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// encodeUndo writes the fields of a deleted topic other than the topic and its uploads.
+// encodeUndo encodes the fields of deleted other than Topic and Uploads, which are stored separately.
 func encodeUndo(deleted *image.DeletedTopic) []byte {
 	dst := binary.AppendUvarint([]byte{recordVersion}, deleted.Index)
 	for _, ms := range []int64{

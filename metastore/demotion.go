@@ -7,12 +7,14 @@ import (
 	"github.com/firnlog/firn/metastore/peer"
 )
 
-// The leader of two voters can lose the leadership while only its own log has its demotion. The other voter then needs
-// its vote, but cannot get it, because its own log is shorter. So the demoted node has to stand for election until the
-// change is committed (section 4.2.2 of Ongaro's dissertation), which the library does not do.
+// With two voters, a leader that demotes itself to a non-voter can lose the leadership before the other voter has
+// received that configuration change. The other voter then still needs the demoted node's vote, but is refused because
+// its log is shorter. The demoted node must therefore keep standing for election until the change is committed (section
+// 4.2.2 of Ongaro's dissertation). hashicorp/raft does not do so.
 
-// completeDemotion starts an election if this node's demotion is stuck, as described above, in two consecutive checks.
-// A sole voter that has the demotion in its log elects itself between them. It runs until the store stops.
+// completeDemotion runs until the store stops. It starts an election if this node's demotion to a non-voter is
+// uncommitted and the sole remaining voter has no leader. The condition must hold in two consecutive checks, which
+// gives that voter time to elect itself if it did receive the demotion.
 func (s *Store) completeDemotion(running *raft.Raft, transport *peer.Transport) {
 	if s.options.Cluster == nil {
 		return
@@ -29,7 +31,8 @@ func (s *Store) completeDemotion(running *raft.Raft, transport *peer.Transport) 
 	}
 }
 
-// soleVoterHasNoLeader reports whether the only voter is another node, which responds and knows no leader either.
+// soleVoterHasNoLeader reports whether this node is a non-voter without a leader, and the only voter responds that it
+// has no leader either.
 func (s *Store) soleVoterHasNoLeader(running *raft.Raft) bool {
 	if s.leader() != kafka.NoBroker || running.State() != raft.Follower {
 		return false

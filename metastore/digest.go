@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// digestsOf hashes the replicated spaces, each kind of key on its own.
+// digestsOf hashes the replicated key spaces of a state database snapshot. It returns one digest per kind of key, where
+// a kind is a space plus the key's first byte.
 func digestsOf(ctx context.Context, frozen *state.Snapshot) ([]command.Digest, error) {
 	var digests []command.Digest
 	kind, sum := "", sha256.New()
@@ -53,11 +54,11 @@ func canonical(kind string, value []byte) []byte {
 	if err != nil {
 		return value
 	}
-	tier.EndsInEpochZero = false // release 0.3 stores that epoch as unknown
+	tier.EndsInEpochZero = false // release 0.3 does not distinguish leader epoch 0 from an unknown epoch
 	return encodeTier(tier)
 }
 
-// kindNames describes the kinds of digests for the operator.
+// kindNames converts Digest.Kind values to distinct, human-readable names such as "topics".
 func kindNames(kinds []string) (names []string) {
 	metadata := map[byte]string{
 		keyBroker: "brokers", keyTopic: "topics", keyPartition: "partitions", keyBrokerConfig: "broker configs",

@@ -7,9 +7,10 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// settleDirectories removes a broker from the leadership and ISR of partitions whose log directory is offline, and
-// restores it when the directory returns (KIP-858). A leaderless partition is never recreated elsewhere, because its
-// records are in that directory. This function does not elect another replica.
+// settleDirectories removes a broker from the leadership and ISR of the partitions whose log directory on it is offline
+// (KIP-858). When the directory is back, it restores the broker as the leader of partitions that have no other replica.
+// It neither elects another replica nor recreates a leaderless partition elsewhere, because the records are in the
+// offline directory.
 func (t *transition) settleDirectories(broker *image.Broker) {
 	for topic := range t.image.Topics() {
 		settled := func(p *image.Partition) bool { return !loses(p, broker) && !regains(p, broker) }
@@ -37,12 +38,14 @@ func (t *transition) settleDirectories(broker *image.Broker) {
 	}
 }
 
-// loses reports whether a broker is the leader or in the ISR of a partition whose directory is offline.
+// loses reports whether broker must leave the leadership or ISR of p, because the log directory of its replica is
+// offline.
 func loses(p *image.Partition, broker *image.Broker) bool {
 	return (p.Leader == broker.ID || slices.Contains(p.ISR, broker.ID)) && !broker.Serves(p.Directory(broker.ID))
 }
 
-// regains reports whether a broker may lead a partition again: the ISR is empty, and the broker is the only replica.
+// regains reports whether broker may lead p again: p has no leader and an empty ISR, broker is its only replica, and
+// the replica's log directory is online.
 func regains(p *image.Partition, broker *image.Broker) bool {
 	return p.Leader == kafka.NoBroker && len(p.ISR) == 0 && slices.Equal(p.Replicas, []kafka.BrokerID{broker.ID}) &&
 		broker.Serves(p.Directory(broker.ID))

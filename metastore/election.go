@@ -15,18 +15,20 @@ import (
 )
 
 const (
-	// leaderDeadAfter is the time between the two probes that must both find the leader gone.
+	// leaderDeadAfter is the delay between two probes of the leader. It counts as dead only if both find that its process
+	// is gone.
 	leaderDeadAfter = 50 * time.Millisecond
-	// leaderSilentAfter is the silence after which a voter considers the leader lost. A leader that has been out of
-	// contact for a third of this time steps down by itself.
+	// leaderSilentAfter is how long a voter must hear nothing from the leader to consider it lost. A leader that has been
+	// out of contact for a third of this time steps down by itself.
 	leaderSilentAfter = 1500 * time.Millisecond
-	// leaderReconnects is the time that a live leader needs to replace connections that have closed: its lease.
+	// leaderReconnects is the time allowed for a live leader's closed connections to be reopened. It equals raft's leader
+	// lease.
 	leaderReconnects = 500 * time.Millisecond
 	// raftNotices is how long the leader can be silent before raft's own election timeout has certainly expired.
 	raftNotices = 3 * time.Second
 	// leaderCheckInterval is the longest time between two checks of the leader.
 	leaderCheckInterval = 500 * time.Millisecond
-	// probeTimeout bounds a greeting to the leader or to another voter.
+	// probeTimeout limits a status request (callGreet) to the leader or to another voter.
 	probeTimeout = 250 * time.Millisecond
 	// candidacyStagger is the delay between the candidacies of successive voters, so that they do not split the vote.
 	candidacyStagger = 250 * time.Millisecond
@@ -57,8 +59,8 @@ type leaderWatch struct {
 	alarmBackoff controller.AlarmBackoff
 	leader       kafka.BrokerID // the last known leader, which raft forgets at its own timeout
 	term         uint64         // the term of that leader
-	connected    bool           // that leader has opened a connection to this node
-	handled      time.Time      // the last contact with the leader most recently considered lost
+	connected    bool           // true once that leader has opened a connection to this node
+	handled      time.Time      // LeaderHeard at the last call of replace, so that one loss is handled only once
 	deposed      *deposedLeader // set while it is unknown whether the last election was a false alarm
 }
 
@@ -68,7 +70,8 @@ type deposedLeader struct {
 	at    time.Time
 }
 
-// watchLeader runs a leaderWatch until the store stops. It has no timer while this node leads.
+// watchLeader runs a leaderWatch until the store stops. While this node leads, it wakes only on events, unless the last
+// early election still awaits review.
 func (s *Store) watchLeader(running *raft.Raft, transport *peer.Transport) {
 	if s.options.Cluster == nil || !s.options.Cluster.EarlyElections {
 		return
@@ -101,7 +104,8 @@ func (w *leaderWatch) check() time.Duration {
 		w.leader, w.term, w.connected = leader, term, w.connected && leader == w.leader
 	}
 	heard, factor := s.LeaderHeard(), w.alarmBackoff.Factor(w.now())
-	electing := w.raft.CurrentTerm() != w.term // a vote counts as contact, and must not start another election
+	// Granting a vote updates LeaderHeard. Silence after a vote must not start another election.
+	electing := w.raft.CurrentTerm() != w.term
 	if w.leader == kafka.NoBroker || w.leader == s.options.NodeID || electing || heard.Equal(w.handled) ||
 		time.Since(heard) >= raftNotices {
 		return leaderCheckInterval
@@ -116,8 +120,8 @@ func (w *leaderWatch) check() time.Duration {
 		w.connected = true
 		return min(left, leaderCheckInterval)
 	case !w.connected && time.Since(heard) < leaderReconnects:
-		// The leader reaches a voter that joined later over connections that the voter opened. A proxy restart closes those
-		// too, so allow time to reconnect.
+		// The leader has never dialled this node: it reaches a voter that joined later over connections that the voter
+		// opened. A proxy restart can close these while the leader is alive, so allow time to reconnect.
 		return leaderReconnects - time.Since(heard)
 	case w.gone(heard) && s.pause(time.Duration(factor)*leaderDeadAfter) && w.gone(heard):
 		w.replace(heard, controller.Dead)
@@ -125,7 +129,9 @@ func (w *leaderWatch) check() time.Duration {
 	return leaderDeadAfter
 }
 
-// gone reports whether the leader's port refuses connections, or has been taken by a new process that does not lead.
+// gone reports whether the leader's process seems to have died: its port refuses connections and it has none open to
+// this node, or it responds but knows no leader, as after a restart. It returns false if the leader has been heard from
+// since heard.
 func (w *leaderWatch) gone(heard time.Time) bool {
 	s := w.store
 	ctx, cancel := context.WithTimeout(s.running, probeTimeout)
@@ -143,9 +149,9 @@ func (w *leaderWatch) stillLeads() bool {
 	return err == nil && by.Node == w.leader && said.leader == w.leader
 }
 
-// replace marks the leader as lost, and stands for election when it is this voter's turn. It returns as soon as this
-// node hears from a leader or votes for a candidate. The poll takes the place of raft's pre-vote, which a voter rejects
-// until its own timeout.
+// replace marks the leader as lost and polls the other voters. If a majority has no leader, it stands for election when
+// its turn comes. It gives up if this node hears from a leader or votes for a candidate, or once raft's own timeout is
+// due. The poll substitutes for raft's pre-vote, which each voter would reject until its own timeout.
 func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 	s := w.store
 	w.handled = heard
@@ -154,11 +160,12 @@ func (w *leaderWatch) replace(heard time.Time, cause controller.Cause) {
 	var agreed time.Time
 	for time.Since(heard) < raftNotices {
 		turn, majority := candidacyTurn(s.options.NodeID, w.leader, w.poll())
-		if majority && cause == controller.Dead && w.stillLeads() { // a proxy in front of all voters has restarted
+		// False alarm, such as a restart of a proxy in front of all voters.
+		if majority && cause == controller.Dead && w.stillLeads() {
 			return
 		}
-		// Read this before LeaderHeard, because a vote counts as contact only once it is flushed. Standing for election after
-		// voting would depose the winner.
+		// Check for raft requests in progress before reading LeaderHeard, which reflects a vote only once it is flushed.
+		// Standing for election just after voting would depose the winner.
 		busy := w.transport.Busy()
 		switch {
 		case !heard.Equal(s.LeaderHeard()) || w.raft.State() == raft.Leader:
@@ -214,7 +221,9 @@ func (w *leaderWatch) poll() []opinion {
 	return opinions
 }
 
-// candidacyTurn reports whether a majority of the voters have no leader, and how many of them stand before this one.
+// candidacyTurn reports whether a majority of the voters, including self, have no leader. These voters stand for
+// election in order of id, and turn is the number ahead of self. majority is false if any voter already follows a
+// leader other than lost.
 func candidacyTurn(self, lost kafka.BrokerID, others []opinion) (turn int, majority bool) {
 	leaderless := []kafka.BrokerID{self}
 	for _, other := range others {
@@ -230,7 +239,8 @@ func candidacyTurn(self, lost kafka.BrokerID, others []opinion) (turn int, major
 	return slices.Index(leaderless, self), 2*len(leaderless) > len(others)+1
 }
 
-// review counts a false alarm if the deposed leader was heard from again, without a restart, within about raftNotices.
+// review evaluates the last early election once raftNotices has passed. If the deposed leader has been heard from since
+// and has not restarted, it records a false alarm, which lengthens the detection timeouts.
 func (w *leaderWatch) review() {
 	deposed := w.deposed
 	if deposed == nil || time.Since(deposed.at) < raftNotices {

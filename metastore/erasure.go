@@ -83,8 +83,9 @@ func (t *transition) withOwnOrigin(origins []kafka.UUID) []kafka.UUID {
 	return append(slices.Clone(origins), t.image.ClusterID)
 }
 
-// restoreErasure restores an erasure from a checkpoint. If copies of the records may be left, the erasure starts again:
-// a restore can adopt an old object in place of its replacement.
+// restoreErasure restores an erasure from a checkpoint in the bucket. An erasure that had not reached ErasureFinishing
+// starts over, because the restore may have adopted an object that still contains the erased records instead of its
+// rewritten version.
 func (t *transition) restoreErasure(e *image.Erasure) {
 	stage := e.Stage
 	if stage < image.ErasureFinishing {
@@ -95,7 +96,8 @@ func (t *transition) restoreErasure(e *image.Erasure) {
 	t.enterStage(e, stage)
 }
 
-// SetErasure takes over an erasure from a checkpoint that the lost nodes have written.
+// SetErasure adds an erasure to the recovered metadata, from a checkpoint that the lost nodes wrote. The erasure starts
+// over unless it had reached ErasureFinishing.
 func (r *Recovery) SetErasure(e image.Erasure) error {
 	return r.change(func(t *transition) error {
 		t.restoreErasure(&e)
@@ -103,7 +105,7 @@ func (r *Recovery) SetErasure(e image.Erasure) error {
 	})
 }
 
-// enterStage stores an erasure at the start of a stage.
+// enterStage moves e to the given stage, resets its per-stage progress, and stores it.
 func (t *transition) enterStage(e *image.Erasure, stage image.ErasureStage) {
 	e.Stage, e.StageIndex, e.StageMs = stage, max(t.index, t.image.Index), t.image.ElapsedMs
 	e.Partitions, e.Nodes = slices.Clone(e.Partitions), slices.Clone(e.Nodes)
@@ -120,13 +122,15 @@ func (t *transition) enterStage(e *image.Erasure, stage image.ErasureStage) {
 		t.storeErasedPartition(e, int32(i))
 		tp := kafka.TopicIDPartition{ID: e.TopicID, Partition: int32(i)}
 		if p, found := t.image.PartitionByID(tp); found && p.Tier != nil && stage == image.ErasureDropping {
-			t.delta.TierChanged = append(t.delta.TierChanged, tp) // the result of Image.ErasedBelow changes
+			// Notify watchers, because this stage changes the result of Image.ErasedBelow.
+			t.delta.TierChanged = append(t.delta.TierChanged, tp)
 		}
 	}
 	t.storeErasure(e)
 }
 
-// noteBroker records that a broker may have a copy of the records that e erases.
+// noteBroker records that a broker may have a copy of the records that e erases. It does nothing once e has reached
+// ErasureFinishing.
 func noteBroker(e *image.Erasure, id kafka.BrokerID) {
 	if node := e.Node(id); !node.Broker && e.Stage < image.ErasureFinishing {
 		node.Broker = true
@@ -134,7 +138,8 @@ func noteBroker(e *image.Erasure, id kafka.BrokerID) {
 	}
 }
 
-// noteUnregistered adds a broker that is being unregistered to all running erasures, so that their receipts list it.
+// noteUnregistered records a broker that is being unregistered in each erasure that has not reached ErasureFinishing,
+// so that the erasure's receipt lists it as a possible holder of the records.
 func (t *transition) noteUnregistered(id kafka.BrokerID) {
 	for _, before := range t.image.Erasures {
 		if e := *before; !isDone(before) {

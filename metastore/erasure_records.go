@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// storeErasure puts an erasure into the image, and all but its partitions into the batch.
+// storeErasure updates e in the image and writes it to the state database batch, except for e.Partitions, which
+// storeErasedPartition writes.
 func (t *transition) storeErasure(e *image.Erasure) {
 	head := *e
 	head.Partitions = nil
@@ -23,7 +24,8 @@ func (t *transition) storeErasedPartition(e *image.Erasure, partition int32) {
 		command.AppendErasedPartition([]byte{recordVersion}, e.Partitions[partition]))
 }
 
-// trimErasures makes room for another erasure by forgetting the oldest one that is done.
+// trimErasures removes the oldest finished erasure, if any, when the number of stored erasures has reached
+// command.KeptErasures.
 func (t *transition) trimErasures() {
 	oldest := slices.IndexFunc(t.image.Erasures, isDone)
 	if len(t.image.Erasures) < command.KeptErasures || oldest < 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// tierScan visits the keys of the tier space that have a prefix.
+// tierScan calls visit for each entry in the state database's tier space whose key starts with prefix.
 type tierScan func(prefix []byte, visit func(key, value []byte) error) error
 
 func scanOf(batch *state.Batch) tierScan {
@@ -51,13 +51,13 @@ func (t *transition) takeGeneration(cmd command.TakeGeneration) error {
 	return nil
 }
 
-// BucketRecord returns this cluster's record of its writes to the bucket. The ownership check compares it with what the
-// bucket contains.
+// BucketRecord returns the checkpoints, generations and predecessor clusters that the metadata records. They are
+// compared with the bucket's contents to check that this cluster still owns the bucket.
 func (s *Store) BucketRecord() (command.BucketRecord, error) {
 	return tierScan(s.scanTier).bucketRecord(s.Image())
 }
 
-// BucketRecord is like Store.BucketRecord, as of the end of the log.
+// BucketRecord is like Store.BucketRecord, for the metadata that is being recovered.
 func (r *Recovery) BucketRecord() (command.BucketRecord, error) {
 	return scanOf(r.batch).bucketRecord(r.image)
 }
@@ -73,7 +73,8 @@ func (scan tierScan) bucketRecord(img *image.Image) (record command.BucketRecord
 	return record, err
 }
 
-// predecessors lists the clusters that have written objects for topics of this one, deleted topics included.
+// predecessors returns the ids of the other clusters that wrote objects of this cluster's topics, such as a cluster
+// that it was restored from. It includes deleted topics, but not attached ones.
 func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
 	var all []kafka.UUID
 	add := func(origins []kafka.UUID) {
@@ -95,13 +96,14 @@ func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
 	return all, err
 }
 
-// Inherit adds the checkpoints and generations that are missing from the surviving metadata, so that the cluster
-// recognizes them as its own.
+// Inherit adds the checkpoints and generations in record, which the surviving node's metadata lacks, so that the
+// recovered cluster recognizes them in the bucket as its own.
 func (r *Recovery) Inherit(record command.BucketRecord) error {
 	if len(record.Generations)+len(record.Checkpoints) == 0 {
 		return nil
 	}
-	for _, checkpoint := range record.Checkpoints { // the survivor may have missed an earlier recovery
+	// Continue above every checkpoint's log index. An earlier recovery that this node missed may have advanced the index.
+	for _, checkpoint := range record.Checkpoints {
 		r.index = max(r.index, checkpoint.Index+indexJump)
 	}
 	return r.change(func(t *transition) error {

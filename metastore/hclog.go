@@ -27,7 +27,8 @@ func (l raftLogger) Log(level hclog.Level, message string, args ...any) {
 	target := slogLevel(level)
 	if isAboutConnections(message) || isUsual(message) || target == slog.LevelWarn && isClosed(l.stopping) {
 		target = slog.LevelDebug
-	} else if message == "failed to contact" { // also after a clean shutdown; the controller warns of a lost broker
+	} else if message == "failed to contact" {
+		// Raft also logs this after a peer's clean shutdown, and the controller already warns about a lost broker.
 		target = min(target, slog.LevelInfo)
 	}
 	if !l.logger.Enabled(context.Background(), target) {
@@ -82,7 +83,8 @@ func slogLevel(level hclog.Level) slog.Level {
 	}
 }
 
-// plain converts raft's values to text where a log handler would print their internal fields.
+// plain converts hclog.Format and fmt.Stringer arguments to strings, so that a slog handler does not print their
+// internal fields.
 func plain(args []any) []any {
 	printable := make([]any, len(args))
 	for i, arg := range args {
@@ -150,7 +152,7 @@ func (l raftLogger) StandardLogger(options *hclog.StandardLoggerOptions) *log.Lo
 
 func (l raftLogger) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return lineWriter{l} }
 
-// lineWriter logs what is written to it.
+// lineWriter is an io.Writer that logs each write as a debug message.
 type lineWriter struct{ logger raftLogger }
 
 func (w lineWriter) Write(line []byte) (int, error) {

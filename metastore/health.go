@@ -26,14 +26,16 @@ const (
 	probeKey = "firn.probe"
 )
 
-// Clustered reports whether other nodes can share the metadata with this one.
+// Clustered reports whether the store is configured to replicate its metadata with other nodes, as opposed to running
+// standalone.
 func (s *Store) Clustered() bool { return s.options.Cluster != nil }
 
 // DiskStalled reports whether a write to the metadata disk has been in progress for longer than Cluster.DiskTimeout.
 func (s *Store) DiskStalled() bool { return s.stalled.Load() }
 
-// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum. Most
-// voters have working metadata disks then: a stalled one neither votes nor names a leader.
+// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum. That
+// implies that a majority of the voters have working disks, because a voter with a stalled disk neither votes nor
+// reports a leader.
 func (s *Store) QuorumWorksWithout() bool {
 	leader := s.leaderFound.Load()
 	return s.suspended.Load() && leader != nil && leader.Address != "" && leader.ID != s.options.NodeID
@@ -42,8 +44,9 @@ func (s *Store) QuorumWorksWithout() bool {
 // SetUnhealthy sets whether this node is unhealthy, and so should hand the quorum leadership to a healthy voter.
 func (s *Store) SetUnhealthy(unhealthy bool) { s.unhealthy.Store(unhealthy) }
 
-// watchDisk takes this node out of the quorum while its metadata disk is stalled. It never calls into raft's main loop,
-// which may be the one that hangs. A sole voter stays, since nobody could replace it.
+// watchDisk suspends this node's participation in the quorum while its metadata disk is stalled. It never calls into
+// raft's main loop, which may itself be blocked on the disk. A sole voter is not suspended, since no other node could
+// replace it.
 func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 	if s.options.Cluster == nil || s.options.Cluster.DiskTimeout == 0 {
 		return
@@ -67,8 +70,9 @@ func (s *Store) watchDisk(running *raft.Raft, transport *peer.Transport) {
 	}
 }
 
-// probeDisk periodically writes to the leader's metadata disk. A hang of an idle disk would otherwise go unnoticed
-// until the next command, which is likely a failover that producers wait for.
+// probeDisk periodically writes to the metadata disk while this node is the healthy leader of several voters. Otherwise
+// a hung disk would go unnoticed until the next command, which is likely to be a partition failover that producers are
+// waiting for.
 func (s *Store) probeDisk(running *raft.Raft) {
 	if s.options.Cluster == nil || s.options.Cluster.DiskTimeout == 0 {
 		return
@@ -95,11 +99,13 @@ func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
 	})
 }
 
-// yield transfers the leadership of the quorum while this node is unhealthy or unreachable, until the store stops.
+// yield runs until the store stops, and transfers the quorum leadership away whenever this node is unhealthy or
+// unreachable.
 //
-// The metadata does not record the health of dedicated controllers, or of any node below feature level 2. So leadership
-// goes to the voter with the next id, and thereby to each in turn until one is healthy. If it comes back within
-// transferPause, all are unhealthy, and this node keeps it until the metadata shows a healthy voter.
+// The metadata does not record the health of dedicated controllers, or of any node below feature level 2. The
+// leadership therefore goes to the voter with the next id, which passes it on if it is unhealthy too. If it returns
+// within transferPause, all voters are presumed unhealthy, and this node keeps it until the metadata shows a healthy
+// voter.
 func (s *Store) yield(running *raft.Raft) {
 	if s.options.Cluster == nil {
 		return
@@ -122,7 +128,8 @@ func (s *Store) yield(running *raft.Raft) {
 		if len(successors) == 0 {
 			continue
 		}
-		slices.SortFunc(successors, func(a, b quorum.Server) int { // lower ids wrap around
+		// Sort by id, starting after this node's id and wrapping around.
+		slices.SortFunc(successors, func(a, b quorum.Server) int {
 			return cmp.Compare(uint32(a.ID-s.options.NodeID), uint32(b.ID-s.options.NodeID))
 		})
 		next := successors[failures%len(successors)]
@@ -145,7 +152,8 @@ func (s *Store) mayBeUnhealthy(voter quorum.Server) bool {
 	return !alive || broker.Unhealthy() || !img.Supports(feature.BrokerStatus)
 }
 
-// successors returns the voters that would be better controllers than this node, if it leads, and why.
+// successors returns the voters to which this node should transfer the quorum leadership, and the reason. It returns
+// none unless this node leads and is either unhealthy or unreachable by all other voters.
 func (s *Store) successors(running *raft.Raft, unhealthy bool) (voters []quorum.Server, reason string) {
 	if !s.isReady() {
 		return nil, ""
@@ -159,7 +167,8 @@ func (s *Store) successors(running *raft.Raft, unhealthy bool) (voters []quorum.
 		return voters, "no other voter can connect to this node"
 	}
 	behind := func(voter quorum.Server) bool { return !reports[voter.Directory].caughtUp }
-	// A new leader waits for all voters to report, or it would choose whichever reports first.
+	// A new leader waits up to silentAfter for all voters to report that they have caught up. Otherwise it would choose
+	// whichever reports first.
 	if !unhealthy || s.members.leadsFor() < silentAfter && slices.ContainsFunc(voters, behind) {
 		return nil, ""
 	}

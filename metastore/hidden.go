@@ -30,8 +30,8 @@ func (t *transition) hideRecords(cmd command.HideRecords) (any, error) {
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
 }
 
-// advanceVisibleStart applies AdvanceStart. It rejects the command if the log has hidden records, except as in
-// crossesGap.
+// advanceVisibleStart applies AdvanceStart. It refuses to advance the start of a partition with hidden records, which
+// must expire first, unless crossesGap reports true.
 func (t *transition) advanceVisibleStart(cmd command.AdvanceStart) (any, error) {
 	if tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch); err == nil && tier.Undo.Hides() && cmd.Start > tier.Start &&
 		!t.crossesGap(cmd, tier) {
@@ -40,8 +40,8 @@ func (t *transition) advanceVisibleStart(cmd command.AdvanceStart) (any, error) 
 	return t.advanceStart(cmd)
 }
 
-// crossesGap reports whether cmd comes from a link that removes all records before a gap in the source's log. A link
-// does so if the outcome of a transaction among them is unknown, and cannot continue until they are gone.
+// crossesGap reports whether cmd is a cluster link's removal of all records before a gap in the source's log. A link
+// removes them if they include a transaction whose outcome is unknown, and cannot continue until they are gone.
 func (t *transition) crossesGap(cmd command.AdvanceStart, tier image.TierState) bool {
 	topic, _ := t.image.TopicInfoByID(cmd.Partition.ID)
 	return topic.Link.Is(image.LinkCopying) && !topic.Link.Keep && cmd.Start >= max(tier.End, tier.VisibleStart()) &&
@@ -64,8 +64,9 @@ func (t *transition) expireHidden(cmd command.ExpireHidden) (any, error) {
 	return t.advanceStart(command.AdvanceStart(cmd))
 }
 
-// checkEmptyTier rejects the removal of all remote segments while some are hidden, or after tiered storage was enabled
-// again: the proposer may have waited for days.
+// checkEmptyTier rejects the removal of all of a partition's remote segments if it has hidden records or, from feature
+// level 3, if tiered storage is enabled. The proposer may have waited days for hidden records to expire, and the topic
+// may have been tiered again meanwhile.
 func (t *transition) checkEmptyTier(tp kafka.TopicIDPartition, tier image.TierState) error {
 	if tier.Undo.Hides() {
 		return hiddenError(tier)
@@ -105,7 +106,8 @@ func (t *transition) dropRecords(cmd command.DropRecords) error {
 	return nil
 }
 
-// changeHidden changes the hidden ranges of all partitions of a topic, and reports whether any has changed.
+// changeHidden replaces the undo state of each of a topic's partitions with the result of change, and reports whether
+// any state changed.
 func (t *transition) changeHidden(id kafka.TopicID, change func(*image.TierState) image.Undo) (changed bool) {
 	topic, _ := t.image.TopicByID(id)
 	for i, partition := range topic.Partitions {
@@ -156,8 +158,8 @@ func (t *transition) applyHidden(cmd command.Command) (result any, rejection err
 	}
 }
 
-// restoredUndo returns the hidden ranges of a restored partition up to an offset, with their due times in this
-// cluster's elapsed time.
+// restoredUndo returns a restored partition's hidden ranges below the offset end, with their expiry times converted to
+// this cluster's elapsed-time clock. It returns none if the feature level does not support undo.
 func (t *transition) restoredUndo(p *command.RestoredPartition, end int64) image.Undo {
 	if !t.image.Supports(feature.Undo) {
 		return image.Undo{}

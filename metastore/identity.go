@@ -34,30 +34,32 @@ type Cluster struct {
 	InitialLevel int16
 	// Owner is the cluster that the log directories belong to, or zero if they are new.
 	Owner kafka.UUID
-	// AutoJoin is set if the node adds itself as a voter, and so need not wait to be added.
+	// AutoJoin is true if the node adds itself as a voter instead of waiting to be added.
 	AutoJoin bool
 	// OwnAddress is this node's advertised address. It is set if the settings identify the only address in Voters as this
 	// node's.
 	OwnAddress string
-	// DiskTimeout is how long a write may take before this node suspends its participation in the quorum. 0 means no
-	// limit.
+	// DiskTimeout is how long a write to the metadata disk may take before this node suspends its participation in the
+	// quorum. 0 means no limit.
 	DiskTimeout time.Duration
-	// EarlyElections has a voter replace a dead or silent leader before raft's timeout, if a majority agrees.
+	// EarlyElections lets a voter start an election before raft's timeout if a majority agrees that the leader is dead or
+	// silent.
 	EarlyElections bool
-	// MayFound is called before this node creates a cluster. It may block, and its error stops the store. It may be nil.
+	// MayFound, if not nil, checks whether this node may create a new cluster. It may block; the node polls the voters
+	// again afterwards. An error stops the store.
 	MayFound func(context.Context) error
-	// Founding is called immediately before this node creates a cluster. It may be nil.
+	// Founding, if not nil, is called immediately before this node creates a cluster. An error prevents the creation.
 	Founding func() error
 }
 
-// firn's own keys in the stable space of the raft database. They are stored with the log and the vote, so that a node
-// that loses those also loses its identity.
+// firn's own keys in raft's stable store. They are in the same database as the raft log and the vote, so that a node
+// that loses its raft state also loses its identity.
 const (
 	// directoryKey holds the id of the metadata directory.
 	directoryKey = "firn.directory"
-	// clusterKey holds the id of the cluster that the log belongs to, or will belong to when there is one.
+	// clusterKey holds the id of the cluster that the raft log belongs to. It is written before the first log entry.
 	clusterKey = "firn.cluster"
-	// foundingKey is there while the founder of a cluster is still its only voter.
+	// foundingKey is set while the node that created a cluster of several voters is still its only voter.
 	foundingKey = "firn.founding"
 )
 
@@ -82,7 +84,8 @@ func (s *Store) loadIdentity() error {
 	} else {
 		identity.Directory = stored
 	}
-	if !s.isEmpty() { // with an empty log, search again: the cluster that the node was joining may be gone
+	// Without metadata, ignore the stored cluster id: the cluster that the node was joining may no longer exist.
+	if !s.isEmpty() {
 		if identity.Cluster, err = s.storedID(clusterKey); err != nil {
 			return err
 		}
@@ -177,7 +180,7 @@ func (s *Store) knowsVoters() bool {
 	return len(s.Latest().Voters) > 0 || len(s.listed()) == len(s.options.Cluster.Voters)
 }
 
-// addressOf returns a node's address, or "" if it is unknown.
+// addressOf returns the address of a current or configured voter, or "" for any other node.
 func (s *Store) addressOf(node kafka.BrokerID) string {
 	for _, voters := range [][]quorum.Voter{s.voters(), s.listed()} {
 		for _, voter := range voters {
@@ -189,7 +192,8 @@ func (s *Store) addressOf(node kafka.BrokerID) string {
 	return ""
 }
 
-// addressOfDirectory finds where a server of raft's configuration listens.
+// addressOfDirectory returns the network address of the raft server with the given metadata directory id, or "" if it
+// is unknown.
 func (s *Store) addressOfDirectory(directory kafka.UUID) string {
 	running := s.raft.Load()
 	if running == nil || s.options.Cluster == nil {
@@ -213,7 +217,7 @@ func (s *Store) leader() kafka.BrokerID {
 	return nodeOf(id)
 }
 
-// server gives the entry of raft's configuration for this node's directory.
+// server returns this node's entry in raft's configuration, matched by metadata directory id, and whether it has one.
 func (s *Store) server(running *raft.Raft) (raft.Server, bool) {
 	own := peer.DirectoryAddress(s.Directory())
 	for _, server := range running.GetConfiguration().Configuration().Servers {

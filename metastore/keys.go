@@ -30,18 +30,19 @@ import (
 //	's' topic partition(4)               tier state
 //	'h' topic partition(4) base(8)       top-level item of the manifest; its second byte is the kind of item
 //	'r' topic partition(4) upload        reserved upload id
-//	'l' deadline(8) topic partition(4) upload   the same, by deadline; one without an 'r' is stale and ignored
-//	'g' topic partition(4) upload [to(8)]   objects to be collected; with an offset at the end, a part of a tree
+//	'l' deadline(8) topic partition(4) upload   index of reservations by deadline; ignored without an 'r' key
+//	'g' topic partition(4) upload [to(8)]   garbage entry; to is present for a partly expired manifest tree
 //	'd' topic                            deleted topic with objects to be collected
 //	'u' topic                            deleted topic that can be brought back; it keeps all its other keys
-//	'f' topic partition(4)               its last upload
-//	'o' topic group                      offsets that a group had committed to it
+//	'f' topic partition(4)               state of a deleted partition's last upload
+//	'o' topic group                      offsets that a group had committed to a deleted topic
+//	'e' topic                            time and end offsets of the topic's last undo
 //	'G' cluster group topic              offsets that a group has committed at an attached cluster
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
 //	'W' number(8)                        token of a generation, one of the newest
 //	'x' id                               erasure, without its partitions
-//	'y' id partition(4)                  its range and progress in a partition
+//	'y' id partition(4)                  an erasure's range and progress in a partition
 const (
 	keyCluster      = 'c'
 	keyNextProducer = 'n'
@@ -95,7 +96,8 @@ func uploadKey(kind byte, tp kafka.TopicIDPartition, upload kafka.UUID) []byte {
 	return append(partitionKey(kind, tp), upload[:]...)
 }
 
-// garbageKey returns the key of a garbage entry. Expired parts of a manifest tree sort after the tree's own upload id.
+// garbageKey returns the key of a garbage entry. For a partly expired manifest tree, the key also ends with the offset
+// up to which the tree has expired, so one tree can have several entries.
 func garbageKey(object command.CollectedObject) []byte {
 	key := uploadKey(keyGarbage, object.Partition, object.UploadID)
 	if object.To == 0 {
@@ -127,7 +129,7 @@ const (
 	deadlineKeySize  = 8 + uploadKeySize
 )
 
-// parsePartition reads topic and partition after a key's first byte.
+// parsePartition decodes the topic id and partition number that follow a key's first byte.
 func parsePartition(key []byte) kafka.TopicIDPartition {
 	return kafka.TopicIDPartition{
 		ID:        kafka.UUID(key[1:topicKeySize]),
@@ -140,7 +142,7 @@ func parseUpload(key []byte) (kafka.TopicIDPartition, kafka.UUID) {
 	return parsePartition(key), kafka.UUID(key[partitionKeySize:uploadKeySize])
 }
 
-// parseDeadline reads a key of the index by deadline.
+// parseDeadline decodes a key built by deadlineKey.
 func parseDeadline(key []byte) (deadline int64, tp kafka.TopicIDPartition, upload kafka.UUID) {
 	deadline = int64(binary.BigEndian.Uint64(key[1:]))
 	tp, upload = parseUpload(key[deadlineKeySize-uploadKeySize:])

@@ -44,7 +44,7 @@ func (s *Store) follow(quorum *raft.Raft, leadership <-chan bool) {
 		}
 		leader := s.leader()
 		if leader == s.options.NodeID && !s.leads.Load() {
-			leader = kafka.NoBroker // it has won the election, but is not ready
+			leader = kafka.NoBroker // this node has won the election, but is not acting as the leader
 		}
 		if leader != told {
 			told = leader
@@ -57,7 +57,8 @@ func (s *Store) follow(quorum *raft.Raft, leadership <-chan bool) {
 	}
 }
 
-// takeOver prepares this node as the new leader. The barrier ensures that all committed entries are applied first.
+// takeOver prepares this node to act as the new leader, and reports whether it succeeded. It first waits until all
+// committed entries are applied.
 func (s *Store) takeOver(quorum *raft.Raft) bool {
 	start, term := time.Now(), quorum.CurrentTerm()
 	err := quorum.Barrier(0).Error()
@@ -80,7 +81,8 @@ func (s *Store) takeOver(quorum *raft.Raft) bool {
 	return true
 }
 
-// nameCluster puts the id under which the cluster was founded into the metadata.
+// nameCluster applies FirstCommands, which store the cluster id in the metadata. It does nothing if the metadata
+// already has a cluster id, or if this node's identity has none.
 func (s *Store) nameCluster(quorum *raft.Raft) error {
 	id := s.identity.Load().Cluster
 	if id.IsZero() || !s.Latest().ClusterID.IsZero() {
@@ -104,14 +106,15 @@ func (s *Store) nameCluster(quorum *raft.Raft) error {
 }
 
 const (
-	// producerIDSpan is how many producer ids a cluster has before it could reach those of another.
+	// producerIDSpan is the size of the range of producer ids that a new cluster picks at random. A cluster that uses more
+	// ids may collide with another cluster.
 	producerIDSpan = 1 << 32
 	// producerIDSpans is the number of spans below 2^53, the limit for clients that hold numbers as doubles.
 	producerIDSpans = 1 << (53 - 32)
 )
 
-// FirstProducerID chooses a random start for the producer ids of a new cluster. Its logs may later be combined with
-// those of another cluster, whose producer ids must not collide with its own.
+// FirstProducerID returns a command that starts a new cluster's producer ids at a random multiple of producerIDSpan.
+// This makes collisions unlikely if its logs are later combined with those of another cluster.
 func FirstProducerID() command.SetNextProducerID {
 	id := kafka.NewUUID()
 	span := binary.BigEndian.Uint64(id[:]) % producerIDSpans
@@ -137,8 +140,8 @@ func (s *Store) lostLeadership(message string, args ...any) {
 	s.options.Logger.Log(context.Background(), level, message, args...)
 }
 
-// publishController tells the watchers who leads, after all commands before the barrier. It does not wait for them.
-// term is 0 unless this node leads.
+// publishController queues a controller change for the watchers, behind the commands applied so far, and does not wait
+// for its delivery. term is 0 unless this node is the controller.
 func (s *Store) publishController(controller kafka.BrokerID, term uint64) {
 	s.watchers.publish(update{controller: controller, term: term})
 	if controller != kafka.NoBroker {
@@ -146,17 +149,17 @@ func (s *Store) publishController(controller kafka.BrokerID, term uint64) {
 	}
 }
 
-// ElapsedMs returns the time that commands carry: the cluster's running time in milliseconds, continued from the
-// highest value in the log. A leader change loses the time since the last command that carried it, so a wait measured
-// with it may be longer but never shorter. Followers take it from the leader, and their clock does not advance until
-// they have heard from one.
+// ElapsedMs returns the cluster's running time in milliseconds, the clock used by commands. A new leader resumes it
+// from the highest value in the log, which loses the time since that command. A wait measured with this clock may
+// therefore take longer than intended, but never ends early. Followers copy the leader's clock, and do not advance
+// theirs until they have heard from a leader.
 func (s *Store) ElapsedMs() int64 { return s.clock.now() }
 
-// elapsedClock counts monotonic time from a base.
+// elapsedClock is the clock behind Store.ElapsedMs. It adds monotonic time to a base value in milliseconds.
 type elapsedClock struct {
 	mu    sync.Mutex // guards the fields below
 	base  int64
-	since time.Time // zero while the clock is stopped
+	since time.Time // when base was set; zero while the clock is stopped
 	leads bool      // this node leads, so other nodes follow this clock
 }
 

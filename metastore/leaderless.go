@@ -19,7 +19,8 @@ type response struct {
 	err     error
 }
 
-// leader returns the leader that the responding node knows; its address is empty if it knows none.
+// leader returns the leader that the responding node reported. It returns the zero value if the greeting failed, or did
+// not include a leader with its address.
 func (r response) leader() quorum.Voter {
 	for _, wanted := range r.said.wanted {
 		if r.err == nil && wanted.ID == r.said.leader {
@@ -29,7 +30,8 @@ func (r response) leader() quorum.Voter {
 	return quorum.Voter{}
 }
 
-// foreignCause returns the end of an error message if a responding node belongs to another cluster, and otherwise "".
+// foreignCause returns a clause to append to an error message if a responding node belongs to another cluster, and
+// otherwise "".
 func foreignCause(responses []response) string {
 	for _, r := range responses {
 		var rejection *peer.Rejection
@@ -85,7 +87,8 @@ func (s *Store) electorate(responses []response) []quorum.Server {
 	return voters
 }
 
-// addressIn returns a voter's address as this node knows it or, failing that, as a responding node does.
+// addressIn returns a voter's address for use in a message. If this node does not know the address, it looks in
+// responses, and finally returns a placeholder.
 func (s *Store) addressIn(responses []response, node kafka.BrokerID) string {
 	if address := s.addressOf(node); address != "" {
 		return address

@@ -10,11 +10,12 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// initialLevelKey, in the stable space of the raft database, holds the level at which the founder starts its cluster.
+// initialLevelKey is the key in raft's stable store under which the node that creates a cluster saves the cluster's
+// initial feature level.
 const initialLevelKey = "firn.initial.level"
 
-// chooseLevel stores the highest level that all founding voters accept. The founder may restart before it has written
-// the first commands, and then does not ask the voters again.
+// chooseLevel picks the highest initial feature level that all voters of a new cluster accept. It persists the level,
+// because this node does not ask the voters again if it restarts before writing the first commands.
 func (s *Store) chooseLevel(responses []quorum.Response) error {
 	level := s.options.Cluster.InitialLevel
 	for _, response := range responses {
@@ -23,7 +24,7 @@ func (s *Store) chooseLevel(responses []quorum.Response) error {
 	return s.stable.SetUint64([]byte(initialLevelKey), uint64(level))
 }
 
-// chosenLevel returns what chooseLevel has stored, or 0.
+// chosenLevel returns the feature level that chooseLevel stored, or 0 if there is none.
 func (s *Store) chosenLevel() (int16, error) {
 	level, err := s.stable.GetUint64([]byte(initialLevelKey))
 	return int16(level), err

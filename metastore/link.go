@@ -133,7 +133,7 @@ func (l *loader) loadLinks() error {
 	})
 }
 
-// noteDeleted adds a topic to the deleted names of its link, or removes it from them.
+// noteDeleted adds a linked topic's name to its link's Deleted list, or removes the name if deleted is false.
 func (t *transition) noteDeleted(topic *image.Topic, deleted bool) {
 	if topic.Link == nil {
 		return
@@ -155,7 +155,8 @@ func (t *transition) noteDeleted(topic *image.Topic, deleted bool) {
 	t.setLink(next)
 }
 
-// noteErased marks a linked topic as having had an erasure. The flag outlives the entry in the list of erasures.
+// noteErased sets Link.Erased on a topic, if it is linked. The flag stays set after the erasure is removed from
+// Image.Erasures.
 func (t *transition) noteErased(id kafka.TopicID) {
 	if topic, found := t.image.TopicByID(id); found && topic.Link != nil {
 		next := *topic

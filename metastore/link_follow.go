@@ -56,7 +56,7 @@ func (t *transition) createLinked(link *image.Link, wanted *command.FollowedTopi
 	return nil
 }
 
-// deleteCopy deletes the topic that a new copy replaces.
+// deleteCopy deletes the linked topic in wanted.Replaces, so that it can be copied from the source again.
 func (t *transition) deleteCopy(link *image.Link, wanted *command.FollowedTopic) error {
 	old, _ := t.image.TopicInfoByID(wanted.Replaces.ID)
 	_, taken := t.image.TopicInfoByID(wanted.ID)
@@ -86,7 +86,8 @@ func (t *transition) updateLinked(link *image.Link, wanted *command.FollowedTopi
 	return nil
 }
 
-// setFollowed stores a topic with the source's settings and its new partitions.
+// setFollowed applies the source's settings to a linked topic and appends the partitions in wanted. It stores and
+// returns the updated topic.
 func (t *transition) setFollowed(topic *image.Topic, wanted *command.FollowedTopic) *image.Topic {
 	next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
 		for i := range wanted.Partitions {

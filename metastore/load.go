@@ -108,7 +108,7 @@ func (l *loader) loadConfigs() error {
 	return nil
 }
 
-// loadTopics reads topics, partitions and tier states, which all sort by topic id.
+// loadTopics loads the live and deleted topics, with their partitions and tier states.
 func (l *loader) loadTopics() error {
 	topics := make(map[kafka.TopicID]*image.Topic)
 	var inOrder []*image.Topic

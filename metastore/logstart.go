@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// recordLogStart stores a partition's log start offset. It adds nothing to the delta: only the next leader reads the
-// result, when it is elected.
+// recordLogStart stores a partition's log start offset. It adds nothing to the delta, because the offset is only needed
+// when a broker becomes the partition's leader.
 func (t *transition) recordLogStart(cmd command.RecordLogStart) error {
 	before, err := t.leads(cmd.Partition, cmd.LeaderEpoch)
 	if err != nil || cmd.Start <= 0 || before.Deleted.Epoch == cmd.LeaderEpoch && cmd.Start <= before.Deleted.Offset {

@@ -21,16 +21,18 @@ type machine struct {
 	db   *state.DB
 	emit func(update)
 	fail func(error) // called on a fatal error, which must stop the node
-	// committed is called with the last committed entry before it is applied. It may be nil.
+	// committed is called with the index and term of the last entry of each batch, before the batch is applied. It may be
+	// nil.
 	committed func(index, term uint64)
 	metrics   *metrics
 	logger    *slog.Logger
 
-	image *image.Image // after the last applied command
+	image *image.Image // the metadata after the last applied command
 	err   error        // the error that stopped the state machine
-	// behind is set if the database is older than the log, and must be restored before anything is applied.
+	// behind is set if the database is older than the newest snapshot, which must be restored before anything is applied.
 	behind bool
-	// restores counts the snapshots that were installed. It is read while a snapshot is written.
+	// restores counts the attempts to install a snapshot. It is atomic because the goroutine that writes a snapshot reads
+	// it.
 	restores atomic.Uint64
 }
 
@@ -85,7 +87,8 @@ func (m *machine) ApplyBatch(entries []*raft.Log) []any {
 	batch.Set(state.SpaceApplied, nil, encodeNumber(int64(next.Index)))
 	durability := state.Unsynced
 	if slices.ContainsFunc(updates, func(u update) bool { return u.delta.VotersChanged }) {
-		durability = state.Synced // an election needs their addresses, and the log is replayed only after it
+		// After a crash, an election needs the voters' addresses, and the log is not replayed until a leader is elected.
+		durability = state.Synced
 	}
 	if err := batch.Commit(durability); err != nil {
 		m.stop(err)
@@ -139,15 +142,17 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	}, nil
 }
 
-// frozen is the state at one index.
+// frozen is a point-in-time view of the state database. It implements raft.FSMSnapshot.
 type frozen struct {
 	db       *state.DB
 	snapshot *state.Snapshot
-	// superseded reports whether the leader's snapshot has been installed since; it is nil during a recovery.
+	// superseded reports whether the installation of a snapshot from the leader has started since this view was taken. It
+	// is nil during a quorum recovery.
 	superseded func() bool
 }
 
-// errSuperseded keeps raft from treating an older snapshot as its newest, which would move the end of its log back.
+// errSuperseded aborts a local snapshot that was overtaken by one from the leader. Raft would otherwise treat the older
+// snapshot as its newest, and move the end of its log back.
 var errSuperseded = errors.New("the snapshot is not needed: a newer one was installed from the leader")
 
 // Persist writes the state to sink. Raft truncates its log afterwards, so the state must first be durable in the
@@ -171,9 +176,9 @@ func (f *frozen) Release() {
 	_ = f.snapshot.Close()
 }
 
-// Restore replaces the replicated key spaces with those of a snapshot, and then the image. The old state is served
-// until then, and also if reading the snapshot fails: raft still has its log, and the leader retries. A node that needs
-// the snapshot to start has no such state, and stops.
+// Restore replaces the replicated key spaces with a snapshot's contents and reloads the image. The old state is served
+// in the meantime. If reading the snapshot fails, the node keeps the old state and the leader retries, unless the node
+// needs the snapshot to start (m.behind), in which case it stops.
 func (m *machine) Restore(source io.ReadCloser) error {
 	if m.err != nil {
 		return m.err

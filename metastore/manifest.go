@@ -33,8 +33,8 @@ func totals(items []command.Item, below command.Below) (segments, bytes int64) {
 	return sum.Segments - below.Segments, sum.ObjectBytes - below.Bytes
 }
 
-// belowStart returns how much of the first item, a reference that contains the log start offset, is below that offset.
-// This is the difference between the totals of the items and those of the tier state.
+// belowStart returns the segments and bytes of items that lie below the log start offset, computed as the totals of
+// items minus the totals in tier. Such segments exist only if the first item is a reference that contains that offset.
 func belowStart(items []command.Item, tier image.TierState) command.Below {
 	segments, bytes := totals(items, command.Below{})
 	if segments == tier.Segments {
@@ -56,7 +56,8 @@ func referenceAt(items []command.Item, start int64) command.Reference {
 	return command.Reference{}
 }
 
-// checkBelow validates a proposer's Below against the reference that contains the log start offset.
+// checkBelow checks that below, which comes from a command, names the reference that straddles the log start offset
+// start, and that its counts fit that reference. Without such a reference, below must be zero.
 func checkBelow(items []command.Item, start int64, below command.Below) error {
 	inside := referenceAt(items, start)
 	switch {
@@ -136,7 +137,7 @@ func (t *transition) seal(cmd command.Seal) (any, error) {
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
 }
 
-// setItems replaces the removed items with the added ones.
+// setItems replaces removed with added in the top level of a partition's manifest.
 func (t *transition) setItems(tp kafka.TopicIDPartition, removed, added []command.Item) {
 	for _, item := range removed {
 		t.batch.Delete(state.SpaceTier, headKey(tp, item.Summary().BaseOffset))

@@ -20,13 +20,15 @@ import (
 )
 
 const (
-	// reportInterval is how often a node reports to the leader once it has its intended role.
+	// reportInterval is how often a node reports to the leader once it has joined the quorum in its intended role, voter
+	// or observer.
 	reportInterval = time.Second
-	// joinInterval is how often it reports until then.
+	// joinInterval is how often a node reports to the leader while it is still joining the quorum.
 	joinInterval = 100 * time.Millisecond
 	// silentAfter is the age at which a node's last report is stale.
 	silentAfter = 5 * time.Second
-	// forgottenAfter is the silence after which a node is removed, unless it is a desired voter or a registered broker.
+	// forgottenAfter is how long a node may go without reporting before it is removed from raft's configuration. Desired
+	// voters and registered brokers are exempt.
 	forgottenAfter = 5 * time.Minute
 	// changeTimeout bounds how long a change of raft's configuration waits for the one before it.
 	changeTimeout = 5 * time.Second
@@ -46,13 +48,13 @@ type members struct {
 	unregistered map[kafka.BrokerID]bool
 }
 
-// report is the latest report from one metadata directory.
+// report is the leader's record of the latest report from a node. Reports are keyed by metadata directory id.
 type report struct {
 	node     kafka.BrokerID
 	at       time.Time
 	last     uint64    // the last index of the node's log
 	goal     uint64    // the commit index at the time of the report
-	caughtUp bool      // the node has reached the goal of its previous report
+	caughtUp bool      // the node's log has reached the commit index as of its previous report
 	current  time.Time // when the node was last caught up; zero if not yet in this term
 	features []command.FeatureRange
 }
@@ -64,7 +66,7 @@ func newMembers(s *Store) *members {
 	}
 }
 
-// begin clears the reports from an earlier term.
+// begin records that this node has become the leader, and clears the reports from earlier terms.
 func (m *members) begin() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,7 +121,7 @@ func (m *members) follows(directory kafka.UUID) bool {
 		func(server quorum.Server) bool { return server.Directory == directory })
 }
 
-// run changes raft's configuration whenever this node leads and there is a reason to.
+// run keeps raft's configuration up to date while this node is the leader. It returns when the store stops.
 func (m *members) run() {
 	if m.store.options.Cluster == nil {
 		return
@@ -145,7 +147,7 @@ func (m *members) run() {
 // failed leadership transfer.
 const resignInterval = 30 * time.Second
 
-// change applies membership changes one at a time until none is needed.
+// change applies membership changes one at a time, until none remains, a change fails, or this node resigns.
 func (m *members) change(ctx context.Context) {
 	running := m.store.raft.Load()
 	for ctx.Err() == nil {
@@ -181,7 +183,8 @@ func (m *members) change(ctx context.Context) {
 	}
 }
 
-// settle records that no further membership change is possible for now, and why.
+// settle records why no further membership change is possible for now. In a new cluster, it also clears Store.founding
+// once a majority of the desired voters can vote.
 func (m *members) settle(state quorum.State, reason string) {
 	votes := 0
 	for _, server := range state.Servers {
@@ -226,7 +229,7 @@ func carryOut(running *raft.Raft, change quorum.Change) error {
 	return running.AddVoter(id, address, 0, changeTimeout).Error() // quorum.Promote and quorum.Readdress
 }
 
-// nameVoters stores the configured voters in the metadata when another node first joins.
+// nameVoters stores the configured voters in the metadata, if it lists none yet and their node ids are known.
 func (s *Store) nameVoters(ctx context.Context) error {
 	if len(s.Latest().Voters) > 0 || !s.knowsVoters() {
 		return nil
@@ -250,7 +253,7 @@ func (m *members) state(ctx context.Context, configuration raft.Configuration) q
 		Leader: s.options.NodeID, Directory: s.Directory(), Peers: map[kafka.BrokerID]quorum.Peer{},
 		Servers: servers(configuration),
 	}
-	if s.knowsVoters() { // until then nodes replicate the log, but none is promoted or demoted
+	if s.knowsVoters() { // Until the voters' ids are known, nodes replicate the log, but none is promoted or demoted.
 		state.Wanted = voterIDs(s.voters())
 	}
 	for _, broker := range s.Latest().Brokers {

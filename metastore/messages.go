@@ -11,22 +11,24 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// The calls between stores. Each message starts with a version byte, and uses the encoding of package command.
+// The kinds of call between the stores of different nodes. Messages start with a version byte, and use the encoding of
+// package command.
 const (
 	// callGreet requests a node's view of the cluster. The response is a greeting.
 	callGreet byte = 'g'
-	// callReport sends a node's log position to the leader. The response is an account.
+	// callReport sends a node's log position to the leader. The response is a reportResponse.
 	callReport byte = 'r'
 	// callPropose asks the leader to append a command. The response is an outcome.
 	callPropose byte = 'p'
 	// callIndex requests the index of the last committed command. The response is an outcome without a result.
 	callIndex byte = 'i'
-	// callAsk sends an RPC, whose first byte is its kind, to the controller. The response is an outcome with bytes.
+	// callAsk sends an RPC to the controller. The request's first byte is the RPC's kind. The response is an outcome whose
+	// result is a byte slice.
 	callAsk byte = 'a'
 
 	messageVersion = 1
-	// greetingWithLevel is the version of a greeting that ends with the initial level. A node sends it only if the request
-	// is this byte. Older releases ignore the request and send version 1.
+	// greetingWithLevel is the version of a greeting that ends with the initial feature level. A node sends it only if the
+	// request's first byte is at least this value. Older releases ignore that byte and send version 1.
 	greetingWithLevel = 2
 )
 
@@ -36,7 +38,7 @@ type greeting struct {
 	owner   kafka.UUID // the cluster that owns its log directories
 	listed  []command.Voter
 	wanted  []command.Voter
-	leader  kafka.BrokerID // kafka.NoBroker if it knows none
+	leader  kafka.BrokerID // the quorum leader, or kafka.NoBroker if the node knows none
 	// level is the node's Cluster.InitialLevel. It is 1 for older releases, which do not send it.
 	level int16
 }
@@ -91,7 +93,7 @@ func voterIDs[T command.Voter | quorum.Voter](voters []T) []kafka.BrokerID {
 	return all
 }
 
-// reportMessage is what a node tells the leader.
+// reportMessage is a node's periodic report to the quorum leader.
 type reportMessage struct {
 	lastIndex uint64 // the last index of the node's log
 	features  []command.FeatureRange

@@ -53,7 +53,7 @@ func (m *metrics) applied(entry *raft.Log) {
 
 func (m *metrics) proposed(start time.Time) { m.propose.Observe(time.Since(start).Seconds()) }
 
-// registerQuorum shows raft's state under the names of Kafka's raft-metrics.
+// registerQuorum registers gauges for raft's state, named like Kafka's raft-metrics.
 func (s *Store) registerQuorum(registry prometheus.Registerer) {
 	factory := promauto.With(registry)
 	gauge := func(name, help string, value func(running *raft.Raft) float64) {

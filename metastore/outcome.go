@@ -11,18 +11,18 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// A follower forwards its commands to the leader. The response is an outcome, the encoded result of Propose:
+// outcomeVersion is the version of an encoded outcome, the leader's response to a command that a follower forwarded:
 //
 //	1 byte   version, 1
-//	uvarint  index of the command in the log; 0 if it is not there
-//	error
-//	1 byte   type of the result, and the result
+//	uvarint  log index of the command; 0 if it has none
+//	error    see below
+//	1 byte   type of the result, followed by the result
 //
-// An error is its length plus one and its text, as a nullable string; if there is one, Kafka's code (varint) and one
-// byte for the error that callers compare with, or 0.
+// An error starts with its text, as a nullable string. Unless that is null, the Kafka error code (varint) follows, and
+// then one byte with the error's index in sentinels, or 0.
 const outcomeVersion = 1
 
-// The types of results.
+// The tags that identify the type of the result in an encoded outcome.
 const (
 	resultNone          = 0
 	resultUUID          = 1

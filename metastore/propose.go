@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// leaderTimeout is how long a proposal waits for a quorum leader: an election takes two seconds, and one that fails
-	// is repeated.
+	// leaderTimeout is how long a proposal waits for a quorum leader. It allows for several elections of about two seconds
+	// each.
 	leaderTimeout = 15 * time.Second
 	// leaderRetry is the interval between attempts to reach a leader.
 	leaderRetry = 50 * time.Millisecond
@@ -25,11 +25,11 @@ var errTermEnded = errors.New("the controller's term has ended")
 // proposal is a command on its way into the log.
 type proposal struct {
 	data []byte
-	term uint64       // the term in which it must be appended; 0: any
+	term uint64       // the term in which the command must be appended, or 0 for any term
 	done chan applied // buffered, so that sending does not block if the caller has left
 }
 
-// flight is a proposal that raft has taken.
+// flight is a proposal that has been submitted to raft, with the future for its result.
 type flight struct {
 	proposal *proposal
 	future   raft.ApplyFuture
@@ -58,7 +58,8 @@ func (s *Store) Propose(ctx context.Context, cmd command.Command) (any, error) {
 	return outcome.result, outcome.err
 }
 
-// Propose is Store.Propose without the wait for the watchers. On the leader, Image has the command when it returns.
+// Propose is like Store.Propose, but does not wait for the watchers. On the leader, Image reflects the command by the
+// time Propose returns.
 func (v ControllerView) Propose(ctx context.Context, cmd command.Command) (any, error) {
 	outcome := v.commit(ctx, cmd)
 	return outcome.result, outcome.err
@@ -72,7 +73,7 @@ func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
 		return applied{err: err}
 	}
 	cmd = command.AtLevel(cmd, level)
-	// A command that this program could not read back would stop the state machine, here and at every restart.
+	// Check that the command can be decoded. Otherwise it would stop the state machine, now and at every restart.
 	data := command.Encode(cmd)
 	if _, err := command.Decode(data); err != nil {
 		return applied{err: fmt.Errorf("propose %s: %w", cmd.Type(), err)}
@@ -85,7 +86,8 @@ func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
 	return outcome
 }
 
-// propose tries until a leader has taken the command.
+// propose submits a command to the quorum leader, and retries for up to leaderTimeout while there is none. data is the
+// encoded command.
 func (s *Store) propose(ctx context.Context, cmd command.Command, data []byte) applied {
 	if s.options.Cluster == nil {
 		return s.append(ctx, cmd)
@@ -96,8 +98,8 @@ func (s *Store) propose(ctx context.Context, cmd command.Command, data []byte) a
 	return s.untilLed(ctx, func() applied { return s.proposeOnce(ctx, cmd, data) })
 }
 
-// proposeInTerm appends a command on this node, and retries as long as it is the leader in term. An attempt can fail
-// while the node is still taking over, or during a leadership transfer.
+// proposeInTerm appends a command on this node, and retries for up to leaderTimeout while the node is the leader in
+// term. An attempt can fail while the node is still taking over, or during a leadership transfer.
 func (s *Store) proposeInTerm(ctx context.Context, cmd command.Command, term uint64) applied {
 	outcome := s.untilLed(ctx, func() applied {
 		switch {
@@ -108,7 +110,7 @@ func (s *Store) proposeInTerm(ctx context.Context, cmd command.Command, term uin
 		}
 		return s.append(ctx, cmd)
 	})
-	if errors.Is(outcome.err, errTermEnded) { // the sender of an RPC repeats it at the next controller
+	if errors.Is(outcome.err, errTermEnded) { // ErrNotLeader makes the sender of an RPC retry it at the next controller.
 		outcome.err = fmt.Errorf("%w: %w", errTermEnded, ErrNotLeader)
 	}
 	return outcome
@@ -190,7 +192,7 @@ func (s *Store) submit(quorum *raft.Raft, inFlight chan<- flight) {
 	for {
 		select {
 		case p := <-s.proposals:
-			if p.term != 0 && !leadsIn(quorum, p.term) { // it may have waited behind other proposals
+			if p.term != 0 && !leadsIn(quorum, p.term) { // the term may have ended while p was queued
 				p.done <- applied{err: ErrNotLeader}
 				continue
 			}
@@ -218,7 +220,7 @@ func (s *Store) outcome(future raft.ApplyFuture) applied {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return applied{err: ErrNotLeader}
 	default:
-		// Leadership lost, or the log could not be written: the entry may be there, or on another voter.
+		// Leadership was lost, or the log write failed. The entry may still be in this node's log or in another voter's.
 		return applied{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, err)}
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// quorumTimeout is how long Quorum looks for a leader: an election takes two seconds.
+// quorumTimeout is how long Quorum waits for a leader's response. It allows for an election, which takes about two
+// seconds.
 const quorumTimeout = 5 * time.Second
 
 // Quorum returns the leader's view of the metadata quorum, on any node. If no leader responds, it returns this node's
@@ -109,9 +110,9 @@ func withWanted(nodes []image.QuorumNode, wanted []quorum.Voter) []image.QuorumN
 	return nodes
 }
 
-// AddVoter adds a node to the voters. It starts to vote once it has caught up with the log. If timeout is not zero,
-// the call waits that long for it, and removes the node again on a timeout. Otherwise the node may start at any later
-// time.
+// AddVoter adds a node to the desired voters. The node starts to vote once it has caught up with the log. If timeout is
+// not zero, AddVoter waits for this, and removes the node again if the timeout expires. With a zero timeout it does not
+// wait, and the node need not be running yet.
 func (s *Store) AddVoter(ctx context.Context, id kafka.BrokerID, address string, timeout time.Duration) error {
 	state, err := s.quorumToChange(ctx)
 	if err != nil {
@@ -182,7 +183,8 @@ func (s *Store) quorumToChange(ctx context.Context) (image.Quorum, error) {
 	return s.Quorum(ctx)
 }
 
-// alterVoters changes the voters in the metadata. If it has none yet, the configured ones are stored first.
+// alterVoters proposes a change to the desired voters. If the metadata lists no voters yet, it first stores the
+// configured ones.
 func (s *Store) alterVoters(ctx context.Context, change command.AlterVoters) error {
 	if len(s.Latest().Voters) == 0 {
 		if _, err := s.Propose(ctx, s.firstVoters()); err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 // Items returns a partition's tier state and the top level of its manifest, in offset order. Both come from one
-// snapshot, which includes every command that has returned. The state is nil if tiering has not started. An unknown
-// partition is an error, so that "not known yet" is not mistaken for "no remote segments".
+// database snapshot, which reflects every Propose that has returned on this node. The state is nil if tiering has not
+// started. An unknown partition is an error, so that "not known yet" is not mistaken for "no remote segments".
 func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items []command.Item, err error) {
 	tier, err = s.scanManifest(tp, func(_, value []byte) error {
 		item, err := command.ParseItem(value)
@@ -27,8 +27,8 @@ func (s *Store) Items(tp kafka.TopicIDPartition) (tier *image.TierState, items [
 	return tier, items, nil
 }
 
-// Summaries is like Items, for a caller that visits many partitions. It overwrites buffer, and allocates nothing per
-// item.
+// Summaries is like Items, but returns only the items' summaries, for callers that visit many partitions. It overwrites
+// buffer, and allocates nothing per item.
 func (s *Store) Summaries(tp kafka.TopicIDPartition, buffer []command.Summary) (
 	*image.TierState, []command.Summary, error,
 ) {
@@ -80,9 +80,10 @@ func (s *Store) scanManifest(tp kafka.TopicIDPartition, visit func(key, value []
 	return tier, nil
 }
 
-// GarbageFrom yields the objects that may be in the bucket but no longer belong to a log, starting at first. They are
-// ordered by topic, partition and upload id, so the zero value starts at the first. It omits those of a deleted topic:
-// they are removed with the topic, or listed again after an undo. The loop holds a database iterator and must not wait.
+// GarbageFrom yields the objects that may be in the bucket but no longer belong to a log, ordered by topic, partition
+// and upload id. It starts at first; pass the zero value to list them all. It omits the garbage of deleted topics,
+// which is removed with the topic or listed again after an undo. The loop body must not block, because a database
+// iterator is open.
 func (s *Store) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error] {
 	return func(yield func(command.Garbage, error) bool) {
 		img, keys, stopped := s.Image(), state.Prefix([]byte{keyGarbage}), false
@@ -106,7 +107,7 @@ func (s *Store) GarbageFrom(first command.CollectedObject) iter.Seq2[command.Gar
 	}
 }
 
-// Garbage returns all of GarbageFrom, for tests. The list has no bound.
+// Garbage returns all entries that GarbageFrom yields. It is meant for tests, because the list is unbounded.
 func (s *Store) Garbage() (all []command.Garbage, _ error) {
 	for garbage, err := range s.GarbageFrom(command.CollectedObject{}) {
 		if err != nil {
@@ -135,8 +136,8 @@ func (scan tierScan) deletedTopics() ([]command.DeletedTopic, error) {
 	return all, nil
 }
 
-// Uncollected returns the index of the newest command whose garbage may still be in the bucket. Older checkpoints refer
-// to such objects. Uncommitted uploads do not count, because no checkpoint refers to them.
+// Uncollected returns the log index of the newest command whose garbage may still be in the bucket. Checkpoints from
+// before that index may refer to those objects. Uncommitted uploads do not count, because no checkpoint refers to them.
 func (s *Store) Uncollected() (newest uint64, err error) {
 	for piece, err := range s.GarbageFrom(command.CollectedObject{}) {
 		if err != nil {
@@ -158,8 +159,8 @@ func (s *Store) Uncollected() (newest uint64, err error) {
 	return newest, err
 }
 
-// Reserved lists the upload ids that are reserved for a partition, in no particular order: there may be an object under
-// each that is not committed yet.
+// Reserved lists the upload ids that are reserved for a partition, in no particular order. Each may have an uncommitted
+// object in the bucket.
 func (s *Store) Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error) {
 	var all []kafka.UUID
 	err := s.scanTier(partitionKey(keyReservation, tp), func(key, _ []byte) error {

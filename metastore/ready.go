@@ -9,7 +9,8 @@ import (
 )
 
 // WaitReady returns once this node has applied, and delivered to its watchers, every command that was acknowledged
-// before the call. A leader first confirms its leadership: after a pause, it may not have noticed its successor yet.
+// before the call. A leader first confirms its leadership, because it may have been replaced without noticing, for
+// example while its process was paused.
 func (s *Store) WaitReady(ctx context.Context) error {
 	for {
 		changed := s.changed.wait()
@@ -52,7 +53,7 @@ func (s *Store) ConfirmLeader() error {
 		return nil
 	}
 	round := s.acks.NewRound()
-	running.VerifyLeader() // only to have heartbeats sent now: see peer.Acks
+	running.VerifyLeader() // Called only to trigger heartbeats. See peer.Acks for why the result is not usable.
 	timeout := time.NewTimer(transportTimeout)
 	defer timeout.Stop()
 	for {
@@ -90,8 +91,9 @@ func (s *Store) otherVoters(running *raft.Raft) (others []raft.ServerAddress, ne
 	return others, voters/2 + 1 - (voters - len(others))
 }
 
-// Reign is like ConfirmLeader, and returns the term. While the term is unchanged, no other node has been the leader,
-// and this node has every command that was acknowledged before the first call.
+// Reign is like ConfirmLeader, but first waits for the watchers to catch up, and returns the raft term. If two calls
+// return the same term, no other node was the leader between them, and this node has applied every command acknowledged
+// before the first call.
 func (s *Store) Reign() (term uint64, err error) {
 	term = s.reign.Load()
 	ctx, cancel := context.WithTimeout(s.running, leaderTimeout)

@@ -44,7 +44,7 @@ func parseVersions[T any](what string, value []byte, newest uint8, read func(*co
 
 func encodeNumber(value int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(value)) }
 
-// parseNumber reads a number; an absent one is 0.
+// parseNumber decodes a value written by encodeNumber. It returns 0 for an empty value.
 func parseNumber(what string, value []byte) (int64, error) {
 	switch len(value) {
 	case 0:
@@ -55,7 +55,7 @@ func parseNumber(what string, value []byte) (int64, error) {
 	return 0, fmt.Errorf("%s in the state database has %d bytes, expected 8", what, len(value))
 }
 
-// encodeBroker uses the oldest version that can hold the value, so that older releases can read it.
+// encodeBroker encodes a broker in the oldest record version that can represent it, so that older releases can read it.
 func encodeBroker(broker *image.Broker) []byte {
 	version := byte(recordVersion)
 	switch {
@@ -141,7 +141,8 @@ func imageEndpoints(endpoints []command.Endpoint) []image.Endpoint {
 	return listeners
 }
 
-// encodeTopic uses the oldest version from 2 on that can hold the value, so that older releases can read it.
+// encodeTopic encodes a topic in the oldest record version that can represent it, so that older releases can read it.
+// It never writes version 1.
 func encodeTopic(topic *image.Topic) []byte {
 	version := byte(recordVersion2)
 	switch {
@@ -199,7 +200,8 @@ func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
 	})
 }
 
-// encodePartition uses the oldest version that can hold the value, so that older releases can read it.
+// encodePartition encodes a partition in the oldest record version that can represent it, so that older releases can
+// read it.
 func encodePartition(partition *image.Partition) []byte {
 	version := byte(recordVersion)
 	if partition.MinISR != 0 || partition.Unheard != 0 ||
@@ -272,7 +274,8 @@ func parseConfigs(value []byte) (map[string]string, error) {
 	return parseRecord("settings", value, (*command.Cursor).Configs)
 }
 
-// encodeTier uses the oldest version that can hold the value, so that older releases can read it.
+// encodeTier encodes a tier state in the oldest record version that can represent it, so that older releases can read
+// it.
 func encodeTier(tier *image.TierState) []byte {
 	version := byte(recordVersion)
 	switch {
@@ -335,10 +338,11 @@ func parseTier(value []byte) (*image.TierState, error) {
 		})
 }
 
-// reservation is an upload id that may be committed until it lapses.
+// reservation is the stored state of a reserved upload id. An object with that id can be committed until the
+// reservation expires.
 type reservation struct {
 	leaderEpoch kafka.LeaderEpoch
-	lowest      int64 // lowest base offset of an object with this id
+	lowest      int64 // lower bound on the base offset of the uploaded object
 	deadlineMs  int64
 	rewrite     bool // the object may replace other items, and may be a sealed manifest
 }

@@ -44,7 +44,8 @@ func (r *Recovery) Voters(ctx context.Context) []VoterState {
 	return voters
 }
 
-// ask returns the leader that a voter knows. It fails if the voter is unreachable or runs with a different disk.
+// ask asks a voter which node is the leader. It fails if the voter is unreachable or runs with a different metadata
+// directory.
 func (r *Recovery) ask(ctx context.Context, address string, voter quorum.Server) (leader kafka.BrokerID, err error) {
 	if address == "" {
 		return kafka.NoBroker, fmt.Errorf("the address of node %d is unknown", voter.ID)

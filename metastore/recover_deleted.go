@@ -19,9 +19,9 @@ type FoundUpload struct {
 	Undo     command.Undo      // the hidden ranges, including records that are not uploaded
 }
 
-// SetDeleted adds a deleted topic that can be brought back, or replaces the one with its id. Its wait starts again, and
-// last uploads that are not done count as unsure. Surviving replicas may still finish them. Its partitions
-// need neither replicas nor directories.
+// SetDeleted adds a deleted topic that an undo can bring back, or replaces the deleted topic with the same id. The
+// period in which an undo is possible restarts. Unfinished last uploads are marked Unsure, although surviving replicas
+// may still finish them. The partitions in found need neither replicas nor directories.
 func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.DeleteTopic, uploads []FoundUpload,
 	groups []command.SavedGroup, lost []kafka.BrokerID,
 ) error {
@@ -69,7 +69,8 @@ func (r *Recovery) SetDeleted(found command.RestoredTopic, deletion command.Dele
 	})
 }
 
-// survivingUploaders returns the brokers that can finish each pending last upload, for the partitions that have any.
+// survivingUploaders returns, by partition, the surviving ISR members that can finish a pending last upload. Partitions
+// without such a broker are omitted.
 func survivingUploaders(known *image.DeletedTopic, uploads []FoundUpload,
 	lost []kafka.BrokerID,
 ) map[int][]kafka.BrokerID {
@@ -84,11 +85,13 @@ func survivingUploaders(known *image.DeletedTopic, uploads []FoundUpload,
 	return uploaders
 }
 
-// repeatedDeletion is the deletion time that DeleteTopic sets. It is earlier than any real one.
+// repeatedDeletion is the placeholder DeletedAt that Recovery.DeleteTopic sets. It is earlier than any real deletion
+// time.
 const repeatedDeletion = 1
 
-// DeleteTopic repeats a deletion by the lost nodes. The objects stay in the bucket, because the topic's last settings
-// are unknown. If it is undoable, SetDeleted or SetTopic must follow with its current state.
+// DeleteTopic repeats a topic deletion that only the lost nodes had recorded. The objects stay in the bucket, because
+// the topic's last settings are unknown. If undoable is set, the caller must then pass the topic's current state to
+// SetDeleted or SetTopic.
 func (r *Recovery) DeleteTopic(id kafka.TopicID, undoable bool) error {
 	deletion := command.DeleteTopic{ID: id, ElapsedMs: r.image.ElapsedMs, Keep: true}
 	if undoable {
@@ -104,7 +107,7 @@ func (r *Recovery) DropDeleted(id kafka.TopicID) error {
 	})
 }
 
-// SetDeletedLink replaces the link state that an undo gives a deleted topic.
+// SetDeletedLink replaces the link state of a deleted topic. It takes effect if the deletion is undone.
 func (r *Recovery) SetDeletedLink(deleted image.DeletedTopic, link *image.TopicLink) error {
 	return r.change(func(t *transition) error {
 		topic := *deleted.Topic
@@ -115,7 +118,8 @@ func (r *Recovery) SetDeletedLink(deleted image.DeletedTopic, link *image.TopicL
 	})
 }
 
-// jumpDeletedEpochs is jumpEpochs for deleted topics: the lost nodes may have brought them back in the next epochs.
+// jumpDeletedEpochs is like jumpEpochs, but for deleted topics. The lost nodes may have undone a deletion and then used
+// higher epochs.
 func (t *transition) jumpDeletedEpochs() error {
 	for _, deleted := range slices.Collect(t.image.DeletedTopics()) {
 		t.changeDeleted(deleted.Topic.ID, func(_ int, p *image.Partition, _ *image.LastUpload) {
@@ -126,7 +130,8 @@ func (t *transition) jumpDeletedEpochs() error {
 	return nil
 }
 
-// changeDeleted changes each partition of a deleted topic.
+// changeDeleted calls change with a copy of each partition of a deleted topic and its last upload, and stores the
+// results.
 func (t *transition) changeDeleted(id kafka.TopicID, change func(int, *image.Partition, *image.LastUpload)) {
 	before, _ := t.image.Deleted(id)
 	deleted := *before

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// positionRequest is the request of a callGreet that asks for the end of the node's log. Older releases ignore it and
-	// send a greeting.
+	// positionRequest is the callGreet payload that asks for the end of the node's log. Older releases ignore it and send
+	// a greeting.
 	positionRequest = "\x01position"
-	// positionResponse starts the response, where a greeting has its version.
+	// positionResponse is the first byte of the response to a positionRequest. It distinguishes that response from a
+	// greeting, which starts with its version.
 	positionResponse = 'P'
 )
 
@@ -29,7 +30,7 @@ type OtherLog struct {
 	Err      error // why the position is not known
 }
 
-// ReadPosition returns the end of the log in the raft database of a stopped node, and does not change it.
+// ReadPosition opens the raft database of a stopped node read-only, and returns the end of its log.
 func ReadPosition(options state.Options) (Position, error) {
 	options.ReadOnly = true
 	db, err := state.Open(options)

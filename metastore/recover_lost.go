@@ -8,16 +8,17 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// MovedPartition is a partition whose replicas were all on lost nodes.
+// MovedPartition is a partition that a recovery has assigned to a broker because it has no known surviving replica.
 type MovedPartition struct {
 	Topic     string
 	Partition int32
 	Broker    kafka.BrokerID // its new broker
-	Tiered    bool           // it continues from the bucket; otherwise it starts empty
+	Tiered    bool           // the partition resumes from its remote segments instead of starting empty
 }
 
-// Lose removes brokers that were lost with their disks. Partitions without a surviving replica are assigned to the
-// remaining brokers, where they continue from the bucket or start empty. If no broker remains, they are unchanged.
+// Lose removes brokers that were lost with their disks. It assigns partitions without a surviving replica to the
+// remaining brokers, where they resume from the bucket or start empty, and returns those partitions. If no broker
+// remains, no partition is changed.
 func (r *Recovery) Lose(lost []kafka.BrokerID) (moved []MovedPartition, err error) {
 	err = r.change(func(t *transition) error {
 		for _, id := range lost {
@@ -46,8 +47,9 @@ func (r *Recovery) PlacementBrokers(lost []kafka.BrokerID) (ids []kafka.BrokerID
 	return ids
 }
 
-// placementBrokers returns the brokers for partitions that only the bucket has. If all are lost, the partitions wait
-// for their replacements, as in Lose.
+// placementBrokers returns the brokers on which to place partitions that exist only in the bucket: the surviving
+// brokers with log directories. If there are none, it returns the lost brokers, and the partitions wait until those are
+// replaced, as in Lose.
 func placementBrokers(img *image.Image, lost []kafka.BrokerID) []*image.Broker {
 	left := slices.DeleteFunc(withDirectories(img), func(b *image.Broker) bool { return slices.Contains(lost, b.ID) })
 	if len(left) == 0 {
@@ -62,8 +64,8 @@ func withDirectories(img *image.Image) []*image.Broker {
 	})
 }
 
-// lose removes the lost replicas from a topic. Partitions with no replica left go to the remaining brokers, round
-// robin.
+// lose removes the lost replicas from a topic. It assigns partitions without a surviving replica to the brokers in
+// left, round robin starting at turn, and returns those partitions.
 func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*image.Broker, turn int) []MovedPartition {
 	isLost := func(id kafka.BrokerID) bool { return slices.Contains(lost, id) }
 	var moved []MovedPartition
@@ -101,9 +103,9 @@ func (t *transition) lose(topic *image.Topic, lost []kafka.BrokerID, left []*ima
 	return moved
 }
 
-// keepOthers removes the lost replicas from a partition. A reassignment that can no longer finish ends with all
-// surviving replicas. If the leader is lost, its last ISR changes may be too, so the longest log wins among the
-// replicas that may have all committed records. If none of those survives, the other replicas are the candidates.
+// keepOthers removes the lost replicas from a partition. A reassignment that can no longer finish is ended, keeping all
+// surviving replicas. If the leader is lost, the recorded ISR may be stale, so the next leader is chosen by log length
+// among the surviving in-sync, eligible and witness replicas. If there are none, all surviving replicas are candidates.
 func keepOthers(p *image.Partition, isLost func(kafka.BrokerID) bool) {
 	without := func(ids []kafka.BrokerID) []kafka.BrokerID { return slices.DeleteFunc(slices.Clone(ids), isLost) }
 	if slices.ContainsFunc(p.Target(), isLost) || len(without(p.Original())) == 0 {

@@ -30,7 +30,7 @@ func (p Position) Compare(other Position) int {
 	return cmp.Or(cmp.Compare(p.Term, other.Term), cmp.Compare(p.Index, other.Index))
 }
 
-// String prints TERM:INDEX, which ParsePosition reads.
+// String formats p as TERM:INDEX, the form that ParsePosition accepts.
 func (p Position) String() string { return fmt.Sprintf("%d:%d", p.Term, p.Index) }
 
 // ParsePosition reads TERM:INDEX.
@@ -49,26 +49,28 @@ func ParsePosition(text string) (Position, error) {
 // A recovery skips ahead by these amounts, so that it reuses no index, term or epoch that the lost nodes may have
 // issued beyond the surviving log.
 const (
-	// indexJump far exceeds a cluster's commands in a year. Broker epochs are log indexes too. The jump also forces every
-	// other node to install a snapshot, since none of its entries can match the new log.
+	// indexJump is added to the log index, and therefore to new broker epochs, which are log indexes. It far exceeds the
+	// number of commands in a year. The jump also forces every other node to install a snapshot, since none of its entries
+	// can match the new log.
 	indexJump = 1 << 32
-	// termJump far exceeds the number of elections that this node can have missed.
+	// termJump is added to the raft term. It far exceeds the number of elections that this node can have missed.
 	termJump = 1 << 16
-	// versionJump is for partition epochs and the versions of manifests. Leader epochs skip epochs.Margin.
+	// versionJump is added to partition epochs and manifest versions. Leader epochs advance by epochs.Margin instead.
 	versionJump = 1000
 )
 
-// recoveringKey exists from the first write of a recovery to the last. No store may run while it does.
+// recoveringKey is set in raft's stable store while a quorum recovery writes its changes. As long as it is set, the
+// store can only be opened for another recovery.
 const recoveringKey = "firn.recovering"
 
 // errRecovering means that a recovery was interrupted.
 var errRecovering = errors.New("cluster recovery was interrupted: run `firn cluster recover --execute` again")
 
 // Recovery makes a stopped node the only voter of a cluster that has permanently lost the majority of its voters. Every
-// entry in the node's log counts as committed. Nothing is written before Commit.
+// entry in the node's log counts as committed. The recovery's changes are not written until Commit.
 type Recovery struct {
-	// Note is the caller's data, which Commit stores until it completes. After an interrupted Commit, OpenRecovery loads
-	// it again.
+	// Note is opaque data of the caller. Commit keeps it on disk while it runs, so that OpenRecovery can load it again
+	// after an interruption.
 	Note []byte
 
 	store         *Store
@@ -96,7 +98,7 @@ func OpenRecovery(options Options) (*Recovery, error) {
 	return r, nil
 }
 
-// Close drops what was not committed.
+// Close discards uncommitted changes and closes the store.
 func (r *Recovery) Close() error {
 	r.batch.Close()
 	return r.store.Close()
@@ -132,7 +134,8 @@ func (r *Recovery) read() error {
 	return nil
 }
 
-// readSnapshot finds where the newest snapshot ends, and takes over its state if the database is behind.
+// readSnapshot reads the position and raft configuration of the newest snapshot, and restores the snapshot if the state
+// database is older.
 func (r *Recovery) readSnapshot() error {
 	s := r.store
 	snapshots, err := s.snapshots.List()
@@ -238,7 +241,8 @@ func (r *Recovery) Commit(address string) error {
 	return nil
 }
 
-// begin replaces the log with a snapshot of the state.
+// begin replaces the raft log with a snapshot of the recovered state, in a new term and with this node as the only
+// voter.
 func (r *Recovery) begin() error {
 	s := r.store
 	known, err := s.stable.GetUint64([]byte(currentTermKey))

@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// SetTopic adds a topic or updates the one with its id, and returns the partitions that it has newly assigned to
-// brokers. Existing partitions keep their replicas. It is called before Lose. SetHistory adds the remote segments.
+// SetTopic adds a topic, or updates the topic with the same id, and returns the partitions that it has newly assigned
+// to brokers. Existing partitions keep their replicas. Call it before Lose, and use SetHistory to add the remote
+// segments.
 func (r *Recovery) SetTopic(found command.RestoredTopic, lost []kafka.BrokerID) (placed []MovedPartition, err error) {
 	err = r.change(func(t *transition) error {
 		topic, known := t.image.TopicByID(found.ID)
@@ -36,8 +37,8 @@ func (r *Recovery) SetTopic(found command.RestoredTopic, lost []kafka.BrokerID) 
 						Tiered: found.Partitions[i].Tiered,
 					})
 				}
-				// The epoch jump in Commit is not enough: a link promotion that only the lost nodes knew of may have raised the
-				// epoch by as much.
+				// Adopt the leader epoch that was found. The jump in Commit is not enough, because a link promotion that only the
+				// lost nodes recorded may have raised the epoch by the same amount.
 				p := image.Change(partitions, i)
 				p.Epoch = max(p.Epoch, topic.FirstEpoch, found.Partitions[i].LeaderEpoch)
 			}
@@ -59,8 +60,8 @@ func (r *Recovery) SetTopic(found command.RestoredTopic, lost []kafka.BrokerID) 
 	return placed, err
 }
 
-// topicWithoutLogs returns a topic without partitions. If it was deleted, it continues as after an undo: it keeps its
-// saved offsets, and brokers discard the logs from before the deletion.
+// topicWithoutLogs returns a new topic without partitions. If id belongs to a deleted topic, that topic is revived as
+// by an undo: it keeps its saved offsets, and brokers discard their logs from before the deletion.
 func (t *transition) topicWithoutLogs(id kafka.TopicID, name string) *image.Topic {
 	topic := &image.Topic{ID: id, Name: name}
 	if deleted, found := t.image.Deleted(id); found {
@@ -74,7 +75,8 @@ func (t *transition) topicWithoutLogs(id kafka.TopicID, name string) *image.Topi
 	return topic
 }
 
-// placeInTurn spreads single replicas over brokers, and over the directories of each.
+// placeInTurn returns a placement with a single replica. Successive values of turn cycle through the brokers, and
+// through each broker's log directories.
 func placeInTurn(brokers []*image.Broker, turn int) command.NewPartition {
 	broker := brokers[turn%len(brokers)]
 	return command.NewPartition{
@@ -83,7 +85,8 @@ func placeInTurn(brokers []*image.Broker, turn int) command.NewPartition {
 	}
 }
 
-// Items is a partition's tier state with the top level of its manifest. The state is nil if tiering has not begun.
+// Items returns a partition's tier state and the top level of its manifest. The state is nil if tiering has not
+// started.
 func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error) {
 	partition, found := r.image.PartitionByID(tp)
 	if !found {
@@ -96,7 +99,7 @@ func (r *Recovery) Items(tp kafka.TopicIDPartition) (*image.TierState, []command
 	return partition.Tier, step.items(tp), step.fault
 }
 
-// changePartition makes a change that concerns one partition of an existing topic.
+// changePartition is like change, but also passes the partition tp to make. It fails if the partition does not exist.
 func (r *Recovery) changePartition(tp kafka.TopicIDPartition, make func(*transition, *image.Partition) error) error {
 	partition, found := r.image.PartitionByID(tp)
 	if !found {
@@ -105,8 +108,9 @@ func (r *Recovery) changePartition(tp kafka.TopicIDPartition, make func(*transit
 	return r.change(func(t *transition) error { return make(t, partition) })
 }
 
-// SetHistory replaces a partition's tier state and manifest. It drops the upload reservations, because some of those
-// objects may now be part of the log. The others stay in the bucket until it is compared with the metadata.
+// SetHistory replaces a partition's tier state and manifest. It drops the upload reservations without creating garbage
+// entries, because some reserved objects may now be part of the log. The unreferenced objects remain until the bucket
+// is compared with the metadata.
 func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredPartition,
 	endEpoch kafka.LeaderEpoch,
 ) error {
@@ -129,13 +133,15 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 		t.setTier(tp, p.Epoch, image.TierState{
 			Start: found.Start, End: found.End, Version: max(found.Version, before.Version) + versionJump,
 			Bytes: found.Bytes, Segments: found.Segments, EndEpoch: max(endEpoch, 0), EndsInEpochZero: endEpoch == 0,
-			Undo: t.restoredUndo(&found, math.MaxInt64), // a leader that lacks the records proposes ClampHidden
+			// Keep hidden ranges beyond the remote end. A leader whose log ends earlier truncates them with ClampHidden.
+			Undo: t.restoredUndo(&found, math.MaxInt64),
 		})
 		return nil
 	})
 }
 
-// SetCeiling sets the lowest offset for a new record of a partition. It requires feature level 9.
+// SetCeiling raises a partition's ceiling, the lowest offset for a new record. It does nothing unless ceiling is above
+// both the current ceiling and the remote end. It requires feature level 9.
 func (r *Recovery) SetCeiling(tp kafka.TopicIDPartition, ceiling int64) error {
 	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
 		if tier := tierOf(p); ceiling > max(tier.Ceiling, tier.End) {
@@ -156,8 +162,9 @@ func (r *Recovery) CapOffsets(id kafka.TopicID, atMs int64, ends []int64) error 
 	})
 }
 
-// AddOffsets saves offsets that the coordinators commit for the groups that have none, as after an undo. CapOffsets
-// does not apply to them. If newer is set, they replace offsets that are already saved. It requires feature level 3.
+// AddOffsets saves group offsets for a topic. As after an undo, the coordinators commit them for groups that have no
+// committed offsets. They are not capped by an earlier CapOffsets. If newer is set, they replace offsets that are
+// already saved. It requires feature level 3.
 func (r *Recovery) AddOffsets(id kafka.TopicID, groups []command.SavedGroup, newer bool) error {
 	return r.change(func(t *transition) error {
 		saved := map[string][]command.SavedOffset{}
@@ -176,7 +183,8 @@ func (r *Recovery) AddOffsets(id kafka.TopicID, groups []command.SavedGroup, new
 	})
 }
 
-// mergeOffsets returns one offset for each partition, in order.
+// mergeOffsets merges two lists of offsets, sorted by partition. If a partition is in both, the offset in preferred
+// wins.
 func mergeOffsets(preferred, others []command.SavedOffset) []command.SavedOffset {
 	all := slices.Concat(preferred, others)
 	slices.SortStableFunc(all, func(a, b command.SavedOffset) int { return int(a.Partition) - int(b.Partition) })

@@ -20,7 +20,7 @@ import (
 type reporter struct {
 	store  *Store
 	begun  time.Time
-	offers map[string]context.CancelFunc // by the voter's address
+	offers map[string]context.CancelFunc // stops offering connections to a voter; keyed by its address
 	wait   sync.WaitGroup
 }
 
@@ -81,8 +81,9 @@ func (r *reporter) once(running *raft.Raft) (settled bool) {
 	return server.Suffrage == raft.Voter || !s.isWanted()
 }
 
-// unheard returns the likely cause if the leader responds to this node but none of its log arrives. The leader
-// addresses a node id and a directory id, so only one of two copies of a node receives the log.
+// unheard is called when the leader responds to this node. It returns the likely cause if the leader's raft messages
+// have not arrived for silentAfter, and otherwise "". The leader addresses a node by its node id and directory id, so
+// only one of two clones of a node receives the log.
 func (r *reporter) unheard(running *raft.Raft) string {
 	if time.Since(r.begun) < silentAfter || time.Since(running.LastContact()) < silentAfter {
 		return ""
@@ -99,9 +100,9 @@ func (r *reporter) unheard(running *raft.Raft) string {
 		"process with node.id=%d and a copy of this node's disks%s receives it", id, at)
 }
 
-// findLeader returns the leader that raft knows, or else asks the voters. It asks in parallel, because machines that
-// are down time out. It includes the configured voters, which may have replaced all those in the metadata. Without a
-// leader it returns the cause, if known.
+// findLeader returns the leader known to raft, or else asks the voters, in parallel because a call to a dead machine
+// lasts until its timeout. It also asks the voters in the settings, which may have replaced all voters in the metadata.
+// If it finds no leader, it returns the cause, if known.
 func (r *reporter) findLeader(ctx context.Context) (leader quorum.Voter, cause string) {
 	s := r.store
 	if leader := s.leader(); leader != kafka.NoBroker && leader != s.options.NodeID {

@@ -37,7 +37,7 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 		}
 	}
 	if deleted, found := t.image.Deleted(restored.ID); found {
-		t.purgeDeleted(deleted, 0) // the restored topic replaces it
+		t.purgeDeleted(deleted, 0) // the restored topic replaces the deleted one
 	}
 	next := topic.WithPartitions(func(partitions []*image.Partition) []*image.Partition {
 		for i := range restored.Partitions {
@@ -50,7 +50,8 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 	}
 	t.setTopic(next)
 	if restored.First == 0 {
-		t.batch.Delete(state.SpaceTier, topicKey(keyDeletedTopic, next.ID)) // the marker of a kept topic
+		// Remove the deletion marker, which exists if the topic was deleted but its objects were kept.
+		t.batch.Delete(state.SpaceTier, topicKey(keyDeletedTopic, next.ID))
 		t.delta.TopicsCreated = append(t.delta.TopicsCreated, next)
 	}
 	return nil
@@ -90,7 +91,8 @@ func (t *transition) restoredTopic(restored *command.RestoredTopic) (*image.Topi
 	}, nil
 }
 
-// checkRestored checks that a partition's items are what its tier state says.
+// checkRestored checks that a restored partition's manifest items are valid and contiguous, and match its offsets and
+// totals. origins is the number of the topic's origins.
 func checkRestored(p *command.RestoredPartition, origins int) error {
 	if p.LeaderEpoch < 0 {
 		return fmt.Errorf("invalid leader epoch %d: %w", p.LeaderEpoch, kafka.InvalidRequest)
@@ -147,7 +149,7 @@ func (t *transition) restoredTier(p *command.RestoredPartition) *image.TierState
 	return &tier
 }
 
-// setRestored writes one partition with its tier to the batch.
+// setRestored writes a restored partition to the batch, with its tier state and manifest items.
 func (t *transition) setRestored(topic *image.Topic, partition int, items []command.Item) {
 	t.setPartition(topic, partition)
 	tier := topic.Partitions[partition].Tier

@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// checkState rejects a command that the state of its topic forbids. Brokers check that too, but only the order of the
-// log decides between a command and a change of state that were requested at the same time. The commands of leaders,
-// links and erasures are also checked where they look up their topic.
+// checkState rejects a command that the state of its topic forbids. Brokers make the same check, but a command can race
+// with a state change, and only the log order decides which came first. Commands from partition leaders, links and
+// erasures have further checks where they look up their topic.
 func (t *transition) checkState(cmd command.Command) error {
 	switch cmd := cmd.(type) {
 	case command.DeleteTopic:
@@ -62,8 +62,8 @@ func (t *transition) enforced() image.States {
 	return image.AllStates &^ image.Held.If(level < feature.LegalHold) &^ image.Registry.If(level < feature.SchemaRegistry)
 }
 
-// check returns an error if a topic's state forbids op. It accepts an unknown topic, for which each command has its own
-// error.
+// check returns an error if a topic's state forbids op. It returns nil for an unknown topic, which each command reports
+// with its own error.
 func (t *transition) check(id kafka.TopicID, op image.Operation) error {
 	if deleted, found := t.image.Deleted(id); found { // a deleted attached topic still belongs to its source
 		return t.image.CheckOnly(image.Attached, deleted.Topic.TopicInfo(), op)
@@ -79,7 +79,8 @@ func (t *transition) checkSettings(cmd command.AlterConfigs) error {
 	}
 	after := alter(topic.Configs, cmd.Ops)
 	if cmd.Resource != command.ResourceTopic {
-		// Released versions apply this rule to any resource with a topic's name, and a replay must agree with them.
+		// Earlier releases apply this topic rule to any resource that shares a topic's name. Replaying the log must give the
+		// same result as it does in those releases.
 		if settings.DecodesOtherKeys(topic.Configs, after) {
 			return t.image.Check(topic, image.DecodeKeys)
 		}
@@ -92,7 +93,7 @@ func (t *transition) checkSettings(cmd command.AlterConfigs) error {
 	return cmp.Or(checkSchemaID(cmd.Ops, topic.Configs, after), t.image.CheckSettings(image.Registry, topic, after))
 }
 
-// checkSchemaID lets each schema id be taken only once.
+// checkSchemaID rejects ops that set the last schema id without increasing it, so that no id is assigned twice.
 func checkSchemaID(ops []command.ConfigOp, before, after map[string]string) error {
 	takes := slices.ContainsFunc(ops, func(op command.ConfigOp) bool {
 		return op.Name == settings.RegistryLastID && op.Value != nil

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxBatch is how many commands share one write of the log.
+	// maxBatch is the maximum number of commands in one write to the raft log.
 	maxBatch = 64
 	// maxInFlight bounds the proposals that wait for raft; more wait in Propose.
 	maxInFlight = 1024
@@ -22,8 +22,9 @@ const (
 	cachedEntries = 4 * maxBatch
 	// transportTimeout bounds raft's calls to another node.
 	transportTimeout = 2 * time.Second
-	// commitTimeout is the idle time after which a leader sends AppendEntries besides heartbeats, so that a returning node
-	// learns what it has missed. New commit indexes need not wait for it: the transport sends them immediately.
+	// commitTimeout is the idle time after which a leader sends AppendEntries in addition to heartbeats, so that a
+	// returning node learns what it has missed. It does not delay new commit indexes, which the transport sends
+	// immediately.
 	commitTimeout = 250 * time.Millisecond
 )
 
@@ -119,7 +120,7 @@ func (s *Store) raftConfig(leadership chan<- bool) *raft.Config {
 	config.MaxAppendEntries = maxBatch
 	config.BatchApplyCh = true
 	config.CommitTimeout = commitTimeout
-	config.SnapshotThreshold = math.MaxUint64 // see watchLog
+	config.SnapshotThreshold = math.MaxUint64 // watchLog sets the real threshold
 	config.SnapshotInterval = s.tuning.snapshotInterval
 	config.ShutdownOnRemove = false
 	config.NoLegacyTelemetry = true
@@ -127,12 +128,13 @@ func (s *Store) raftConfig(leadership chan<- bool) *raft.Config {
 	return config
 }
 
-// elect checks that this node belongs to the quorum. A sole voter starts its election without waiting for the timeout.
+// elect checks that the stored raft configuration is consistent with this node's id and settings. If this node is the
+// only voter, it starts an election without waiting for the election timeout.
 func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 	configuration := quorum.GetConfiguration().Configuration()
 	votes, own := 0, false
 	for _, server := range servers(configuration) {
-		// A node that was taken out of a cluster is no longer listed, and may be put in again.
+		// This node need not be listed: it may have been removed from the cluster, and can be added again.
 		isOther := server.ID != s.options.NodeID
 		if isOther && (server.Directory.IsZero() || server.Directory == s.Directory()) {
 			return fmt.Errorf("the metadata in %s belongs to node %d, not to %d: restore the previous node.id",
@@ -156,7 +158,7 @@ func (s *Store) elect(quorum *raft.Raft, transport *peer.Transport) error {
 		return nil
 	}
 	if err := s.standForElection(transport); err != nil {
-		// It only costs time: raft stands for election by itself a little later.
+		// The failure only causes a delay: raft starts an election itself after its timeout.
 		s.options.Logger.Warn("the only voter of the metadata quorum is still waiting to be elected", "err", err)
 	}
 	return nil

@@ -36,7 +36,7 @@ const (
 	maxSnapshotField = 64 << 20
 )
 
-// writeSnapshot writes the replicated spaces of a frozen database.
+// writeSnapshot writes the replicated key spaces of a database snapshot to sink.
 func writeSnapshot(sink io.Writer, frozen *state.Snapshot) error {
 	value, err := frozen.Get(state.SpaceApplied, nil)
 	if err != nil {
@@ -49,7 +49,7 @@ func writeSnapshot(sink io.Writer, frozen *state.Snapshot) error {
 	checksum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	w := bufio.NewWriterSize(io.MultiWriter(sink, checksum), 64<<10)
 	header := append([]byte(snapshotMagic), snapshotVersion)
-	// A buffered writer keeps its first error and gives it back at the flush.
+	// bufio.Writer remembers its first error, and Flush returns it.
 	_, _ = w.Write(binary.BigEndian.AppendUint64(header, uint64(index)))
 	var keys uint64
 	for _, space := range state.ReplicatedSpaces() {
@@ -75,14 +75,15 @@ func writeSnapshot(sink io.Writer, frozen *state.Snapshot) error {
 	return nil
 }
 
-// snapshotReader reads a snapshot's stream.
+// snapshotReader decodes a metadata snapshot and verifies its checksum.
 type snapshotReader struct {
 	source   *bufio.Reader
 	checksum hash.Hash32
 	keys     uint64
 }
 
-// openSnapshot reads the header and gives the index of the last command in the snapshot.
+// openSnapshot reads a snapshot's header. It returns a reader for the keys, and the index of the last command in the
+// snapshot.
 func openSnapshot(source io.Reader) (*snapshotReader, uint64, error) {
 	r := &snapshotReader{
 		source:   bufio.NewReaderSize(source, 64<<10),
@@ -177,8 +178,8 @@ func (r *snapshotReader) finish() error {
 	return io.EOF
 }
 
-// readSnapshot replaces the replicated spaces with the snapshot, once it is fully read and verified. On an error they
-// are unchanged.
+// readSnapshot atomically replaces the replicated key spaces with a snapshot's contents. It changes nothing until the
+// snapshot is fully read and verified.
 func readSnapshot(source io.Reader, db *state.DB) (err error) {
 	r, index, err := openSnapshot(source)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// recover checks at startup that the log, the snapshots and the state are consistent. The state database is written
-// unsynced, so a power loss may roll it back to any earlier index, and replaying the log repairs that. But it must
-// never be ahead of the log and snapshots, and there must be no gap between them.
+// recover checks at startup that the log, the snapshots and the state database are consistent. The database is written
+// unsynced, so a power loss may roll it back, which replaying the log repairs. But the database must not be ahead of
+// both the log and the snapshots, and the log must follow the newest snapshot without a gap.
 func (s *Store) recover() error {
 	applied, err := appliedIndex(s.options.State)
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *Store) end() uint64 {
 }
 
 func (s *Store) logRange() (first, last uint64) {
-	// Both are kept in memory and cannot fail; raft's interface has the error.
+	// Both indexes are kept in memory. The methods return an error only to satisfy raft's interface.
 	first, _ = s.log.FirstIndex()
 	last, _ = s.log.LastIndex()
 	return first, last
@@ -93,8 +93,9 @@ func (s *Store) recoverFromSnapshot(applied uint64, newest *raft.SnapshotMeta) e
 	return s.clearUnfinished(applied)
 }
 
-// dropReplacedLog completes the installation of a snapshot: it deletes a log that the snapshot does not belong to. Such
-// a log may have entries that were never committed.
+// dropReplacedLog completes an interrupted snapshot installation. It deletes the raft log if the log ends before the
+// newest snapshot, or has a different term at the snapshot's index. Such a log may contain entries that were never
+// committed.
 func (s *Store) dropReplacedLog(newest *raft.SnapshotMeta) error {
 	first, last := s.logRange()
 	if last == 0 {
@@ -112,8 +113,8 @@ func (s *Store) dropReplacedLog(newest *raft.SnapshotMeta) error {
 	return s.log.DeleteRange(first, last)
 }
 
-// clearUnfinished empties the replicated spaces if there is no applied index. That removes what is left of an
-// interrupted snapshot restore, which deletes the applied index first.
+// clearUnfinished empties the replicated key spaces if there is no applied index, so that the state is not rebuilt on
+// top of leftover keys.
 func (s *Store) clearUnfinished(applied uint64) error {
 	if applied != 0 {
 		return nil
@@ -126,11 +127,11 @@ func (s *Store) clearUnfinished(applied uint64) error {
 	return batch.Commit(state.Unsynced)
 }
 
-// currentTermKey is raft's key of its term in the stable store.
+// currentTermKey is the key under which raft keeps the current term in the stable store.
 const currentTermKey = "CurrentTerm"
 
 // bootstrap starts the log with a configuration in which this node is the only voter. It makes the same two writes as
-// raft's BootstrapCluster, which cannot be repeated after a crash between them.
+// raft.BootstrapCluster but, unlike that function, can be retried after a crash between them.
 func (s *Store) bootstrap(address raft.ServerAddress) error {
 	term, err := s.stable.GetUint64([]byte(currentTermKey))
 	if err != nil {

@@ -43,12 +43,12 @@ type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers no metrics
 	Cluster    *Cluster              // nil on a single node
-	// Misconfigured is why Cluster is nil although the settings name other nodes; nil if they name none.
+	// Misconfigured explains why Cluster is nil although the settings list other nodes. It is nil in every other case.
 	Misconfigured error
-	// Snapshots say when the log is truncated; zero means the defaults.
+	// Snapshots holds the thresholds for taking a snapshot and truncating the log. The zero value selects the defaults.
 	Snapshots thresholds.Snapshots
 
-	recovering bool   // for a Recovery: the store does not run
+	recovering bool   // the store is opened for a Recovery, and will not run
 	tuning     tuning // set by tests; zero means no override
 }
 
@@ -75,10 +75,11 @@ type Store struct {
 	raft     atomic.Pointer[raft.Raft] // nil until the node belongs to a cluster
 	leads    atomic.Bool               // this node leads and has applied all earlier entries
 	reign    atomic.Uint64             // the term in which this node last became the leader
-	founding atomic.Bool               // this node created the cluster and is still its only voter
-	changed  signal                    // raised when leads, founding or the leader changes
-	// leaderFound is the leader that the last report located. It is used while raft knows no leader, as when a copy of
-	// this node runs elsewhere and receives the leader's messages.
+	// This node created the cluster, and a majority of the desired voters cannot vote yet.
+	founding atomic.Bool
+	changed  signal // raised when leads or founding changes
+	// leaderFound is the leader that the reporter last located. It is used while raft knows no leader, for example when a
+	// clone of this node runs elsewhere and receives the leader's messages.
 	leaderFound atomic.Pointer[quorum.Voter]
 	locator     locator
 	newest      newest
@@ -87,17 +88,17 @@ type Store struct {
 
 	unhealthy  atomic.Bool   // see SetUnhealthy
 	stalled    atomic.Bool   // a write to the metadata disk hangs
-	suspended  atomic.Bool   // stalled, and other voters can go on without this node
+	suspended  atomic.Bool   // this node is stalled, and the other voters can continue without it
 	suspension chan struct{} // capacity 1; signals a change of suspended
 
-	ledUntil atomic.Pointer[time.Time] // when this node last stopped leading; nil: never
+	ledUntil atomic.Pointer[time.Time] // when this node last stopped leading; nil if it never has
 	givenUp  atomic.Pointer[time.Time] // the last contact with a leader that this node is trying to replace
 
 	shown     atomic.Pointer[image.Image]
 	proposals chan *proposal
 	running   context.Context // ends when stopping is closed
 	cancel    context.CancelFunc
-	stopping  chan struct{} // closed when nothing is proposed any more
+	stopping  chan struct{} // closed when the store stops accepting proposals
 	stopOnce  sync.Once
 	failed    chan error // capacity 1; the first fatal error
 

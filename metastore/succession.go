@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// formerLeaderTimeout is how long a replaced leader has to show that it is alive. After an orderly handover, it still
-	// responds to the calls that it has accepted, and their outcome would otherwise be unknown.
+	// formerLeaderTimeout is how long a replaced leader has to answer a ping before the calls in flight to it are
+	// canceled. They are not canceled at once, because after an orderly handover it still responds to them, and canceling
+	// would leave their outcome unknown.
 	formerLeaderTimeout = 250 * time.Millisecond
 	// formerLeaderGrace is how long a replaced leader that is alive has to finish the calls in flight. The limit is needed
 	// because a node with a hung disk responds to pings, but to nothing else.
@@ -26,7 +27,7 @@ var errLeaderReplaced = errors.New("the leader of the metadata quorum was replac
 
 // succession notifies in-flight calls to a leader when another leader is elected.
 type succession struct {
-	mu      sync.Mutex // guards the field below; a leaf
+	mu      sync.Mutex // guards tenures; no other lock is acquired while it is held
 	tenures map[kafka.BrokerID]tenure
 }
 
@@ -35,7 +36,7 @@ type tenure struct {
 	end context.CancelFunc
 }
 
-// tenureOf returns a context that ends at the next election of another node.
+// tenureOf returns a context that is canceled the next time a node other than leader is elected.
 func (s *succession) tenureOf(leader kafka.BrokerID) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,7 +62,8 @@ func (s *succession) elected(leader kafka.BrokerID) {
 	}
 }
 
-// callUntilReplaced calls a leader. It gives up soon after another one is elected.
+// callUntilReplaced sends a request to leader. If another node is elected in the meantime, it cancels the call after a
+// short grace period.
 func (s *Store) callUntilReplaced(ctx context.Context, leader quorum.Voter, kind byte, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

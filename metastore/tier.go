@@ -37,7 +37,8 @@ func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (
 	return partition, nil
 }
 
-// opened is like leads, but also requires that tiering has started, and returns the tier state.
+// opened returns a partition's tier state. It fails if epoch is not the current leader epoch, or if tiering has not
+// started.
 func (t *transition) opened(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (image.TierState, error) {
 	partition, err := t.leads(tp, epoch)
 	switch {
@@ -56,7 +57,8 @@ func tierOf(partition *image.Partition) image.TierState {
 	return *partition.Tier
 }
 
-// setTier stores the next tier state; its version is one above the last, and it keeps a pending ceiling.
+// setTier increments the version of next, sets its leader epoch, and stores and returns it as the partition's tier
+// state. The previous ceiling is kept until the remote end reaches it.
 func (t *transition) setTier(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, next image.TierState) image.TierState {
 	before, _ := t.image.PartitionByID(tp)
 	next = t.withCeiling(next, tierOf(before).Ceiling)
@@ -199,7 +201,7 @@ func (t *transition) reservation(tp kafka.TopicIDPartition, upload kafka.UUID) (
 	return reserved, err == nil
 }
 
-// consume ends the reservations of uploads, all of them or none.
+// consume deletes the reservations of uploads. If any of them is not reserved, it fails and deletes none.
 func (t *transition) consume(tp kafka.TopicIDPartition, uploads ...kafka.UUID) error {
 	deadlines := make([]int64, len(uploads))
 	for i, upload := range uploads {
@@ -216,7 +218,8 @@ func (t *transition) consume(tp kafka.TopicIDPartition, uploads ...kafka.UUID) e
 	return nil
 }
 
-// checkOrigin rejects an object with another cluster's origin, because the key derived from it would be wrong.
+// checkOrigin rejects a new object unless origin is this cluster's index in the topic's Origins. The object's key is
+// derived from its origin, and would otherwise be wrong.
 func (t *transition) checkOrigin(tp kafka.TopicIDPartition, origin int) error {
 	topic, _ := t.image.TopicInfoByID(tp.ID)
 	if want := topic.Origin(); origin != want {
@@ -279,8 +282,8 @@ func (t *transition) emptyTier(cmd command.EmptyTier) (any, error) {
 		t.batch.Delete(state.SpaceTier, headKey(cmd.Partition, item.Summary().BaseOffset))
 		t.discard(cmd.Partition, expired(item), elapsedMs)
 	}
-	// The remote end may move back. An object uploaded below its reservation's lowest offset would not be found if the
-	// reservation expired, so end all reservations.
+	// Expire all reservations, because the remote end may move back. An upload could then start below its reservation's
+	// lowest offset, where garbage collection would not look for it.
 	t.lapseAll(cmd.Partition, elapsedMs)
 	tier.Segments, tier.Bytes, tier.Cleaned = 0, 0, image.Cleaned{}
 	tier.Start, tier.End, tier.EndEpoch, tier.EndsInEpochZero = start, start, 0, false
@@ -310,7 +313,8 @@ func expiredPart(tree command.Reference, gone command.Below, oldStart, newStart 
 	}
 }
 
-// discard records a garbage entry. An entry for a whole tree supersedes the earlier entries for its parts.
+// discard records a garbage entry. An entry for a whole manifest tree replaces the earlier entries for parts of that
+// tree.
 func (t *transition) discard(tp kafka.TopicIDPartition, garbage command.Garbage, elapsedMs int64) {
 	garbage.Partition, garbage.ElapsedMs, garbage.Index = tp, elapsedMs, t.index
 	if garbage.Kind == command.ExpiredTree && garbage.Whole {
@@ -349,7 +353,7 @@ func (t *transition) lapse(tp kafka.TopicIDPartition, upload kafka.UUID, reserve
 	t.discard(tp, garbage, elapsedMs)
 }
 
-// lapseAll ends the reservations of a partition.
+// lapseAll turns all upload reservations of a partition into garbage entries.
 func (t *transition) lapseAll(tp kafka.TopicIDPartition, elapsedMs int64) {
 	reserved := map[kafka.UUID]reservation{}
 	prefix := partitionKey(keyReservation, tp)

@@ -55,7 +55,8 @@ func (t *transition) checkNewTopic(name string, id kafka.TopicID) error {
 	return nil
 }
 
-// isDeleted reports whether the id belongs to a deleted topic that still has objects: its keys must not be used again.
+// isDeleted reports whether id belongs to a deleted topic that can be brought back or may still have objects in the
+// bucket. A new topic must not reuse such an id.
 func (t *transition) isDeleted(id kafka.TopicID) bool {
 	_, undoable := t.image.Deleted(id)
 	return undoable || t.get(topicKey(keyDeletedTopic, id)) != nil
@@ -120,13 +121,14 @@ func newPartition(new *command.NewPartition) *image.Partition {
 	}
 }
 
-// setTopic puts a topic, but not its partitions, into image and batch.
+// setTopic puts a topic into the image, and writes its record to the batch. The caller must write changed partitions
+// with setPartition.
 func (t *transition) setTopic(topic *image.Topic) {
 	t.image = t.image.WithTopic(topic)
 	t.batch.Set(state.SpaceMetadata, topicKey(keyTopic, topic.ID), encodeTopic(topic))
 }
 
-// setPartition writes one partition to the batch and notes the change.
+// setPartition writes one partition to the batch and adds it to the delta. It does not update the image.
 func (t *transition) setPartition(topic *image.Topic, partition int) {
 	t.storePartition(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(partition)}, topic.Partitions[partition])
 }
@@ -165,8 +167,9 @@ func (t *transition) removeTopicKeys(id kafka.TopicID) {
 	t.batch.DeleteRange(state.SpaceMetadata, state.Prefix(topicKey(keyPartition, id)))
 }
 
-// dropTier replaces a topic's tier records with one marker. Unless keep is set, all its objects become garbage, and are
-// found by listing the topic id's prefix. lapseReservations cleans up the deadline index.
+// dropTier deletes a topic's keys in the tier space and, unless the topic is attached, writes a DeletedTopic marker.
+// Unless keep is set, the marker makes every object under the topic id's prefix garbage. The deadline index is left for
+// lapseReservations to clean up.
 func (t *transition) dropTier(topic *image.Topic, elapsedMs int64, keep bool) {
 	for _, kind := range []byte{keyTier, keyHead, keyReservation, keyGarbage, keySavedOffsets, keyUndoEnds} {
 		t.batch.DeleteRange(state.SpaceTier, state.Prefix(topicKey(kind, topic.ID)))

@@ -9,20 +9,20 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// LevelApplied is the level at which each applied command is logged. It is below every level that a setting selects;
-// the simulation enables it for its trace.
+// LevelApplied is the log level at which each applied command is logged. No setting can select a level this low; the
+// simulation enables it for its trace.
 const LevelApplied = slog.LevelDebug - 4
 
-// AppliedCommand is the only attribute of a line at LevelApplied.
+// AppliedCommand describes an applied command. It is the only attribute of a log record at LevelApplied.
 type AppliedCommand struct {
 	Index   uint64
 	Term    uint64
 	Data    []byte // the encoded command
 	Command command.Command
-	Err     error // why the state machine has rejected it
+	Err     error // why the state machine rejected the command, or nil
 }
 
-// LogValue leaves out the content of the command, which may be a secret.
+// LogValue implements slog.LogValuer. It omits the command's contents, which may include secrets.
 func (a AppliedCommand) LogValue() slog.Value {
 	return slog.GroupValue(slog.Uint64("index", a.Index), slog.String("type", a.Command.Type().String()))
 }

@@ -13,10 +13,10 @@ import (
 // command is fully validated before it changes anything, so a rejected one has no effect.
 type transition struct {
 	batch *state.Batch
-	image *image.Image // before the command, then after it
+	image *image.Image // the metadata, updated as the command is applied
 	delta image.Delta
 	index uint64
-	fault error // the database could not be read: the state machine must stop
+	fault error // a fatal error, such as a failed database read, that stops the state machine
 }
 
 // apply runs the command. A rejection is an error with a Kafka code, and may come with a result.
@@ -61,7 +61,7 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:
-		return nil, nil // see digestingMachine
+		return nil, nil // these change no metadata; digestingMachine handles them
 	default:
 		return t.applyTier(cmd)
 	}
@@ -131,8 +131,8 @@ func (t *transition) applyTier(cmd command.Command) (result any, rejection error
 	}
 }
 
-// get reads a key of the tier space, including changes by earlier commands of the batch. It returns nil if it is
-// absent.
+// get reads a key of the tier space, including changes by earlier commands of the batch. It returns nil if the key is
+// absent, and records a read error in t.fault.
 func (t *transition) get(key []byte) []byte {
 	value, err := t.batch.Get(state.SpaceTier, key)
 	t.note(err)

@@ -19,8 +19,8 @@ type update struct {
 	number     uint64         // sequence number of the update
 }
 
-// maxUpdates bounds the backlog of watchers that are blocked, since each update keeps an image alive. A longer backlog
-// is replaced by the newest image, as if that had come by snapshot.
+// maxUpdates limits the updates that are queued while a watcher is blocked, since each keeps an image in memory. At the
+// limit, the backlog is replaced by one update with the newest image and Delta.Reset.
 const maxUpdates = 8192
 
 // watchers delivers each update in two stages. publish makes it the latest image, which the controller uses, and never
@@ -31,15 +31,15 @@ type watchers struct {
 	show   func(*image.Image)
 	latest atomic.Pointer[image.Image]
 
-	told      atomic.Uint64 // index of the last command that every watcher knows of
-	delivered atomic.Uint64 // number of the last update that every watcher knows of
+	told      atomic.Uint64 // index of the last command delivered to all watchers
+	delivered atomic.Uint64 // sequence number of the last update delivered to all watchers
 	advanced  signal        // raised when delivered grows
 
 	image *image.Image // the last delivered image; used only by run
 
 	mu        sync.Mutex // guards the fields below
 	list      []*watcher
-	prompt    []func(*image.Image, image.Delta) // called by publish
+	prompt    []func(*image.Image, image.Delta) // watchers that publish calls synchronously
 	backlog   []update
 	published uint64
 	ended     bool
@@ -134,7 +134,8 @@ func (w *watchers) run() {
 	}
 }
 
-// next takes the oldest update of the backlog, which is zero if there is none.
+// next dequeues the oldest update, or returns the zero update if the backlog is empty. It also returns the current
+// watchers, and whether end has been called.
 func (w *watchers) next() (u update, list []*watcher, ended bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -176,7 +177,8 @@ func (w *watchers) await(ctx context.Context, stopping <-chan struct{}, reached 
 	}
 }
 
-// AwaitWatchers returns when Image is at least as new as Latest was at the call, and every watcher has dealt with it.
+// AwaitWatchers waits until the watchers have processed every update published before the call. Image is then at least
+// as new as Latest was at the time of the call.
 func (s *Store) AwaitWatchers(ctx context.Context) error {
 	w := s.watchers
 	w.mu.Lock()
@@ -189,11 +191,11 @@ func (s *Store) AwaitWatchers(ctx context.Context) error {
 // busy, so the broker may not have acted on it yet.
 func (s *Store) Latest() *image.Image { return s.watchers.latest.Load() }
 
-// ControllerView is the store as the controller uses it. Nothing in it waits for the watchers: the controller must
-// continue while the broker of its own node waits for a disk.
+// ControllerView is the store as the controller uses it. Its own methods, unlike those of Store, do not wait for the
+// broker's watchers: the controller must keep working while the broker on its node waits for a disk.
 type ControllerView struct{ *Store }
 
-// Image is Store.Latest.
+// Image returns Store.Latest, which may be ahead of Store.Image.
 func (v ControllerView) Image() *image.Image { return v.Latest() }
 
 // Watch registers tell, which is called with the latest image (Delta.Reset) and then for each change, before its

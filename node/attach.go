@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// newAttachments returns the stores from which the node reads, and the service that follows attached clusters.
+// newAttachments returns the object stores from which the node reads, both its own and those of attached clusters, and
+// the service that keeps attached topics up to date.
 func newAttachments(parts *lifecycle.Parts, b *base.Base, own objectstore.Bucket, deps Dependencies) (
 	*attach.Stores, *attach.Service,
 ) {
@@ -60,8 +61,8 @@ func lendsCredentials(b *base.Base) func(url string) bool {
 	}
 }
 
-// attachAtStart attaches the stores of firn.attach before clients are served. Otherwise a client might create topics
-// with the same names.
+// attachAtStart attaches the clusters listed in firn.attach. It must run before clients are served, or a client could
+// create a topic under a name that an attached topic needs.
 func (f *front) attachAtStart(ctx context.Context, parts *lifecycle.Parts) error {
 	if f.base.Restoring || len(f.base.Config.Attach) == 0 {
 		return nil

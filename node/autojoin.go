@@ -52,13 +52,13 @@ func addOwnVote(ctx context.Context, b *base.Base) error {
 	return nil
 }
 
-// listenAddress is the HOST:PORT of the settings as a net.Addr.
+// listenAddress adapts a configured HOST:PORT to net.Addr.
 type listenAddress string
 
 func (listenAddress) Network() string  { return "tcp" }
 func (a listenAddress) String() string { return string(a) }
 
-// machineName is the name under which other machines know this one.
+// machineName returns the host name under which other machines can reach this one.
 func machineName(ctx context.Context) (string, error) {
 	name, err := os.Hostname()
 	if err != nil {

@@ -42,11 +42,12 @@ func newBackup(b *base.Base, h *history, p *partitions) *backup.Service {
 	})
 }
 
-// waitingBytes is what a fast broker writes while an upload waits for the next restore point.
+// waitingBytes estimates how much a busy broker writes to disk while an upload waits for the next restore point.
 const waitingBytes = 2 << 30
 
 // cannotWait returns a function that reports whether a log directory is too full for uploads to wait for the next
-// restore point. It is like diskShort, but caps the tenth of the disk at waitingBytes.
+// restore point. That is so if its free space is below twice the reserve, or below the smaller of waitingBytes and a
+// tenth of the disk.
 func cannotWait(b *base.Base) func(dir string) bool {
 	return func(dir string) bool {
 		space, err := b.FS.Space(dir)
@@ -66,7 +67,8 @@ func (h *history) discardBackup(b *base.Base, unguarded objectstore.Bucket) func
 	}
 }
 
-// checkBackup implements verify.Options.Backup. The verifier runs only once the service exists.
+// checkBackup implements verify.Options.Backup. h.backup is not nil here, because the verifier starts after the backup
+// service is created.
 func (h *history) checkBackup(ctx context.Context, pace func(context.Context, int64) error) (map[string]error, error) {
 	return h.backup.Load().Check(ctx, pace)
 }
@@ -87,7 +89,7 @@ func backupSetup(b *base.Base) func(*image.Image) health.BackupSetup {
 	_, hasStore := b.Config.Settings.Lookup("firn.object.store")
 	return func(img *image.Image) health.BackupSetup {
 		value, isSet := b.Layers(img).Lookup(settings.BackupIntervalMs)
-		intervalMs, _ := settings.ParseLong(value) // it was validated
+		intervalMs, _ := settings.ParseLong(value) // the setting has already been validated
 		return health.BackupSetup{
 			HasStore: hasStore, Wanted: intervalMs > 0, Undecided: hasStore && !isSet && mindsOccupants(&b.Config),
 		}

@@ -54,8 +54,9 @@ func OpenBucketForReading(ctx context.Context, parts *lifecycle.Parts, cfg confi
 // itself may contain a password.
 const openedKey = "opened"
 
-// openOwnBucket opens the node's object store and the guard that checks that the cluster owns it. Only a new URL
-// creates the root of a file:// bucket.
+// openOwnBucket opens the node's object store, and creates the guard that checks that the cluster owns it. It sets
+// h.bucket to the guarded bucket, and returns the unguarded one. The root directory of a file:// bucket is not created
+// if the URL is the one that last passed that check.
 func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (
 	objectstore.Bucket, error,
 ) {
@@ -75,7 +76,7 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	if err != nil {
 		return nil, err
 	}
-	store, _ := bucket.(*objectstore.Store) // nil in tests
+	store, _ := bucket.(*objectstore.Store) // nil if deps.Bucket supplies another implementation
 	moved := opened != nil && !reopen && !b.Restoring
 	h.proof = newProof(b)
 	h.guard, err = owner.NewGuard(owner.Options{
@@ -85,12 +86,12 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		Crashed: b.Crashed, LogEnd: func(tp kafka.TopicPartition) (int64, bool) { return flushedEnd(b, tp) },
 		Replaced: func() bool { return store != nil && store.Replaced() },
 		Lost: func() {
-			if h.checkpoints != nil { // the writer starts with a checkpoint anyway
+			if h.checkpoints != nil { // If the checkpoint writer does not exist yet, it will write a checkpoint when it starts.
 				h.checkpoints.Request()
 			}
 		},
 		Passed: func() error {
-			if b.Restoring { // the restore may name the store by another URL than the node does
+			if b.Restoring { // Do not record the URL: a restore may use a different URL for the store than the node will.
 				return nil
 			}
 			if moved { // verify the new store, because the ownership check samples only its newest objects
@@ -115,7 +116,8 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 	return bucket, checkAtStart(ctx, b, h.guard, store)
 }
 
-// verifySoon schedules a verification. A single node's first ownership check comes before its verifier exists.
+// verifySoon schedules a verification of the bucket and the backup. A single node's first ownership check can call it
+// before the verifier exists, so it also records the request in h.unverified.
 func (h *history) verifySoon() {
 	if h.unverified = true; h.verifier != nil {
 		h.verifier.Schedule()
@@ -172,7 +174,7 @@ func WriterName(id kafka.BrokerID) string {
 	return fmt.Sprintf("node %d on %s", id, host)
 }
 
-// newProof creates the check that this node uses the same bucket as its cluster.
+// newProof returns the component that verifies that this node uses the same bucket as the rest of its cluster.
 func newProof(b *base.Base) *marker.Proof {
 	proof := &marker.Proof{
 		Logger: b.Logger, NodeID: b.Config.NodeID, ClusterID: b.Meta.Image().ClusterID,

@@ -8,8 +8,9 @@ import (
 	"github.com/firnlog/firn/metastore"
 )
 
-// confirmedServer is an rpc.Server that confirms before each call that this node still leads the quorum. It is for RPCs
-// that may succeed without a proposal: after a pause, a controller may not have noticed that it was replaced.
+// confirmedServer is an rpc.Server that confirms before each call that this node still leads the quorum. RPCs that can
+// succeed without proposing a command need this, because a controller whose process was paused may not have noticed
+// that it was replaced.
 type confirmedServer struct{ meta *metastore.Store }
 
 // Serve implements rpc.Server.

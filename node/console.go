@@ -78,7 +78,8 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 	)
 }
 
-// erasureRoutes returns the routes for erasure, and adds erasures to the metrics and health.
+// erasureRoutes returns the HTTP routes for erasures. It also registers their metrics, and adds them to the health
+// report.
 func erasureRoutes(b *base.Base, p *partitions, exports *tables.Manager) []call.Route {
 	erasures := &erasure.API{Metadata: b.Meta, Eraser: p.eraser, Tables: exports, Brokers: p.questions}
 	b.Registerer.MustRegister(erasures.Collectors()...)

@@ -5,7 +5,7 @@ import (
 	"net/url"
 )
 
-// ConsoleURL is where a browser on the node's machine finds the console.
+// ConsoleURL returns the URL of the web console, for a browser on the node's machine.
 func (n *Node) ConsoleURL() string {
 	address := url.URL{Scheme: "http", Host: n.front.httpAddress, Path: "/"}
 	if n.base.Channels.Store(n.base.Config.HTTPAccess.Listener) != nil {

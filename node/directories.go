@@ -15,9 +15,9 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
-// directories reports to the cluster that a replica moves to another log directory, or that all directories have
-// failed. It proposes the changes itself, conditional on the partition epoch, so it works with a controller of any
-// release.
+// directories updates the metadata when a replica moves to another log directory, and reassigns the broker's replicas
+// if all its directories fail. It proposes the changes itself, conditional on the partition epoch, so it works with a
+// controller of any release.
 type directories struct {
 	base    *base.Base
 	member  *registration.Member
@@ -61,14 +61,14 @@ func (d *directories) assign(ctx context.Context, tp kafka.TopicIDPartition, dir
 		}
 		own, _ := img.Broker(b.Config.NodeID)
 		if img.Alone() && (change.Leader == kafka.NoBroker || !own.Serves(directory)) {
-			d.member.Changed() // a single node derives its leaderships from its registration
+			d.member.Changed() // Register again: a standalone node's registration determines which partitions it leads.
 		}
 		return nil
 	}
 	return fmt.Errorf("%s keeps changing: %w", tp, kafka.InvalidUpdateVersion)
 }
 
-// failed says that a log directory has failed.
+// failed notifies evacuate that a log directory has failed.
 func (d *directories) failed() {
 	retry.Wake(d.failure)
 }
@@ -76,8 +76,8 @@ func (d *directories) failed() {
 // evacuationInterval is how often a broker without usable log directories tries to reassign its replicas.
 const evacuationInterval = 5 * time.Second
 
-// evacuate waits until no log directory is left. From then on it has the broker fenced, and its replicas moved to other
-// brokers.
+// evacuate waits until all log directories have failed. It then asks the controller to fence the broker, and keeps
+// reassigning its replicas to other brokers until ctx ends.
 func (d *directories) evacuate(ctx context.Context) error {
 	for len(d.base.ServingDirectories()) > 0 {
 		select {

@@ -19,7 +19,7 @@ func newEraser(b *base.Base, h *history, p *partitions) *erase.Eraser {
 	})
 }
 
-// erasedLeader returns a partition that this broker leads, as an erasure sees it.
+// erasedLeader returns the erase.Leader for a partition. It fails unless this broker leads the partition.
 func (p *partitions) erasedLeader(id kafka.TopicIDPartition) (erase.Leader, error) {
 	partition, err := p.replicas.PartitionByID(id)
 	if err != nil {
@@ -33,7 +33,9 @@ func (p *partitions) erasedLeader(id kafka.TopicIDPartition) (erase.Leader, erro
 	return erase.Leader{
 		Log: log, Epoch: epoch, UploadsPaused: partition.Config().RemoteCopyDisable,
 		HighWatermark: func(ctx context.Context) (int64, error) {
-			if partition.Behind() { // records with acks=1 wait only for the disk
+			// Records produced with acks=1 are uncommitted only because they are not flushed. Flush, so that the high watermark
+			// covers them.
+			if partition.Behind() {
 				if err := log.Flush(); err != nil {
 					return 0, err
 				}

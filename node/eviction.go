@@ -29,7 +29,8 @@ func newEvictor(b *base.Base, h *history, p *partitions) *retention.Evictor {
 	return retention.NewEvictor(options)
 }
 
-// diskShort returns a function that reports whether a log directory is about to reject writes.
+// diskShort returns a function that reports whether a log directory is low on space: less than twice the reserve, or
+// less than a tenth of the disk, is free.
 func diskShort(b *base.Base) func(dir string) bool {
 	return func(dir string) bool {
 		space, err := b.FS.Space(dir)

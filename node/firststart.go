@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/tiering/owner"
 )
 
-// unstartedKey is in the state database of a restored node until the bucket has a record of its start.
+// unstartedKey is set in the state database of a restored node until the node has recorded its first start in the
+// bucket.
 const unstartedKey = "unstarted"
 
 // MarkUnstarted makes a restored node record its first start in the bucket before it serves.
@@ -33,7 +34,8 @@ func IsUnstarted(db *state.DB) (bool, error) {
 }
 
 // recordFirstStart records in the bucket that a restored cluster has started, after which --take-back cannot undo the
-// restore. It retries while the store is unreachable, because the node must accept no records before then.
+// restore. It does nothing unless the node was marked by MarkUnstarted. It retries while the store is unreachable,
+// because the node must not accept writes while the restore can still be undone.
 func (h *history) recordFirstStart(ctx context.Context, b *base.Base, unguarded objectstore.Bucket) error {
 	if unstarted, err := IsUnstarted(b.State); err != nil || !unstarted || b.Restoring {
 		return err
@@ -41,7 +43,7 @@ func (h *history) recordFirstStart(ctx context.Context, b *base.Base, unguarded 
 	notes, cluster := b.State.Space(state.SpaceVerify), b.Meta.Image().ClusterID
 	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
-		err := h.mayStart(ctx, unguarded, cluster) // a wrong store must not get the record
+		err := h.mayStart(ctx, unguarded, cluster) // check first, to avoid writing to the wrong bucket
 		if err == nil {
 			err = checkpoint.RecordStart(ctx, unguarded, cluster)
 		}

@@ -42,8 +42,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// front is the last stage of a node: the Kafka and HTTP listeners, their handlers, and the broker registration that
-// advertises them.
+// front is the last of a node's four startup stages: the Kafka and HTTP listeners, their handlers, and the broker
+// registration that advertises them.
 type front struct {
 	base       *base.Base
 	membership *membership
@@ -69,7 +69,7 @@ type condition interface {
 	brokerState() adminmetrics.BrokerState
 }
 
-// newFront makes the servers. Clients reach them once open has returned.
+// newFront creates the Kafka and HTTP servers. They accept no connections until open is called.
 func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node condition) *front {
 	f := &front{base: b, membership: p.membership, network: deps.Network, registry: registryListener{schemas: p.schemas}}
 	f.configured = h.configured
@@ -159,7 +159,8 @@ func (f *front) open(ctx context.Context, parts *lifecycle.Parts) error {
 	return nil
 }
 
-// httpListener describes the HTTP listener, which is open before a client is served.
+// httpListener returns the address and TLS use of the HTTP listener. The port is known by the time a Kafka request is
+// served, because open binds the listener first.
 func (f *front) httpListener() httpaddr.Listener {
 	cfg := &f.base.Config
 	host, _, _ := net.SplitHostPort(cfg.HTTPListener)
@@ -238,7 +239,7 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 		described := api.LogDirectory{ID: dir.ID, Path: dir.Path, Err: dir.Err, TotalBytes: -1, UsableBytes: -1}
 		described.Cordoned = settings.IsCordoned(b.Live().CordonedLogDirs, dir.Path)
 		if absolute, err := filepath.Abs(dir.Path); err == nil {
-			described.Path = absolute // as in Kafka
+			described.Path = absolute // Kafka reports absolute paths too
 		}
 		if space, err := b.FS.Space(dir.Path); err == nil && dir.Err == nil {
 			described.TotalBytes, described.UsableBytes = space.TotalBytes, space.FreeBytes
@@ -248,7 +249,8 @@ func logDirectories(b *base.Base) []api.LogDirectory {
 	return dirs
 }
 
-// placement places new partitions. A single node rejects them while it has no room.
+// placement implements api.Placement on top of controller.Placement. On a single node, it rejects new partitions while
+// a disk is nearly full.
 type placement struct {
 	controller.Placement
 	room   func() error
@@ -273,8 +275,8 @@ func (p placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartitio
 	return offline.ElectUnclean(img, wanted)
 }
 
-// checkRoom checks the disks of a single node. In a cluster, the disks of the controller say nothing about those of the
-// brokers that get the partitions.
+// checkRoom returns an error if a single node has too little disk space for new logs. In a cluster it returns nil,
+// because the partitions may be placed on other brokers.
 func (p placement) checkRoom(img *image.Image) error {
 	if len(img.Voters) > 0 {
 		return nil

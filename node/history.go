@@ -33,27 +33,28 @@ import (
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// history is the second stage of a node: the bucket, and the components that upload to it, read from it and maintain
-// it.
+// history is the second of a node's four startup stages: the bucket, and the components that upload to it, read from it
+// and maintain it.
 type history struct {
-	bucket      objectstore.Bucket // wrapped by guard
+	bucket      objectstore.Bucket // the object store, behind the ownership checks of guard
 	checkpoints *checkpoint.Writer
 	guard       *owner.Guard
 	tier        *tiering.Manager
 	points      *backup.Gate                   // keeps uploads and deletions from passing the newest restore point
-	backup      atomic.Pointer[backup.Service] // set by the next stage
+	backup      atomic.Pointer[backup.Service] // nil until the partitions stage is created
 	reads       *attach.Stores
 	attachments *attach.Service
 	configured  *attach.Configured
 	verifier    *verify.Verifier
 	unverified  bool              // a verification was requested, possibly before the verifier existed
 	rewriter    *rewrite.Rewriter // gives the log cleaner access to remote segments
-	postponed   *pack.Postponed   // uploads that are still to be packed
+	postponed   *pack.Postponed   // remote segments that were uploaded unpacked, and are still to be packed
 	proof       *marker.Proof     // checks that all nodes use the same bucket
-	serving     atomic.Bool       // the node has registered its real listeners
+	serving     atomic.Bool       // the node has opened its listeners, and is not the temporary node of a restore
 }
 
-// openHistory opens the bucket and creates its components. They start after the partitions stage.
+// openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages
+// exist.
 func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (*history, error) {
 	h := &history{points: backup.NewGate(b.Meta.Image, b.Layers)}
 	unguarded, err := h.openOwnBucket(ctx, parts, b, deps)
@@ -106,8 +107,8 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 	return h, h.rewriter.Prepare()
 }
 
-// brokerSettings returns the static settings that checkpoints store. It returns nil on a dedicated controller, whose
-// settings do not apply to any records.
+// brokerSettings returns a lookup of the node's static settings, for inclusion in checkpoints. It returns nil on a
+// dedicated controller, whose settings do not apply to any records.
 func brokerSettings(cfg *config.Config) settings.BrokerLookup {
 	if !isBroker(cfg) {
 		return nil
@@ -126,7 +127,7 @@ func listenerHosts(b *base.Base) func(listener string) []string {
 			}
 		}
 		if machine, err := os.Hostname(); err == nil {
-			return []string{machine, "localhost"} // the name may not resolve
+			return []string{machine, "localhost"} // include localhost in case the host name does not resolve
 		}
 		return []string{"localhost"}
 	}
@@ -172,6 +173,6 @@ func uploadLimits(c config.TierConfig) upload.Limits {
 	}
 }
 
-// checkpointsBeforeDeletion is how many checkpoints must be written without an object before it may be deleted. It is
-// two, in case the newest checkpoint is corrupt.
+// checkpointsBeforeDeletion is how many checkpoints that no longer refer to an object must be written before the object
+// may be deleted. It is two, in case the newest checkpoint is corrupt.
 const checkpointsBeforeDeletion = 2

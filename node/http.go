@@ -5,7 +5,8 @@ import (
 	"github.com/firnlog/firn/node/base"
 )
 
-// httpAccess gives the HTTP listener the same TLS key, users and ACLs as Kafka clients have.
+// httpAccess returns the TLS, authentication and authorization settings of the HTTP listener. It reuses the keys, users
+// and ACLs that apply to Kafka clients.
 func httpAccess(b *base.Base) admin.Access {
 	cfg := b.Config.HTTPAccess
 	access := admin.Access{

@@ -19,10 +19,10 @@ import (
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// Inspector is a view of a running node, for the tests of this module. Package firn does not export it.
+// Inspector exposes the internals of a running node to the tests of this module. Package firn does not export it.
 type Inspector struct{ node *Node }
 
-// Inspect returns the view of a node that Start has returned.
+// Inspect returns an Inspector for a started node.
 func Inspect(n *Node) Inspector { return Inspector{n} }
 
 // Propose commits a metadata command directly, so that a test can create state that no request could.
@@ -49,7 +49,8 @@ func (i Inspector) Hidden() *hidden.Records { return i.node.partitions.reports.h
 // Verifier returns the component that verifies the bucket.
 func (i Inspector) Verifier() *verify.Verifier { return i.node.history.verifier }
 
-// CollectWithoutCheckpoint does what `firn tier gc --now --without-checkpoint` asks of the controller.
+// CollectWithoutCheckpoint triggers garbage collection without waiting for a checkpoint, like `firn tier gc --now
+// --without-checkpoint`. Call it on the controller.
 func (i Inspector) CollectWithoutCheckpoint() { i.node.history.tier.CollectWithoutCheckpoint() }
 
 // Reserved lists the upload ids that are reserved for a partition.
@@ -70,10 +71,10 @@ func (i Inspector) DeletedTopics() ([]command.DeletedTopic, error) {
 	return i.node.base.Meta.DeletedTopics()
 }
 
-// Pins lists the ranges that bulk reads protect from garbage collection.
+// Pins lists the offset ranges that bulk reads and exports protect from garbage collection.
 func (i Inspector) Pins() ([]command.Pin, error) { return i.node.base.Meta.Pins() }
 
-// Health is the node's response to GET /api/v1/health for a caller that may see everything.
+// Health returns the node's response to GET /api/v1/health for a fully authorized caller.
 func (i Inspector) Health(ctx context.Context) view.Health {
 	all := func(string) bool { return true }
 	return i.node.partitions.reports.health.Health(ctx, all, all)
@@ -101,15 +102,15 @@ func (i Inspector) Replica(id kafka.TopicIDPartition) (Replica, bool) {
 	return inspectReplica(p), true
 }
 
-// Replica is the state of one replica. Its fields were read without waiting for a lock of the log or for the disk. Its
-// methods read the log as it is at the call, and must not be called if Err is set.
+// Replica is the state of one replica. Its fields are a snapshot, taken without waiting for the log's locks or the
+// disk. Its methods read the live log, and must not be called if Err is set.
 type Replica struct {
 	Topic string
 	ID    kafka.TopicIDPartition
-	// Leader and LeaderEpoch are the leadership that the replica acts on.
+	// Leader and LeaderEpoch are the values that the replica currently uses, which may lag behind the metadata.
 	Leader      kafka.BrokerID
 	LeaderEpoch kafka.LeaderEpoch
-	// Config is the topic configuration that the replica acts on.
+	// Config is the topic configuration that the replica currently uses.
 	Config *settings.TopicConfig
 	// Err says why the replica has no usable log. The offsets are 0 then.
 	Err error
@@ -135,7 +136,8 @@ func inspectReplica(p *replica.Partition) Replica {
 	return r
 }
 
-// Followers returns the lag of each follower. It returns nil on a follower, and while the log is blocked.
+// Followers returns the lag of each follower. It returns nil if this replica is not the leader, or if the follower
+// state stays locked, as when a disk hangs.
 func (r Replica) Followers() []replica.FollowerLag { return r.partition.FollowerLags() }
 
 // Epochs returns where each leader epoch starts.
@@ -144,7 +146,7 @@ func (r Replica) Epochs() epochs.History { return slices.Clone(r.log.Epochs()) }
 // EpochAt returns the leader epoch of the record at an offset.
 func (r Replica) EpochAt(offset int64) kafka.LeaderEpoch { return r.log.EpochAt(offset) }
 
-// AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
+// AwaitsEpochs reports whether the log has yet to load the leader epochs of its oldest offsets from the bucket.
 func (r Replica) AwaitsEpochs() bool { return r.log.AwaitsEpochs() || r.log.AwaitsRecall() }
 
 // Producers returns the producer state, ordered by producer id.

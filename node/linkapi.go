@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/node/base"
 )
 
-// linkRoutes returns the routes for cluster links, and adds links to the metrics and health.
+// linkRoutes returns the HTTP routes for cluster links. It also registers their metrics, and adds them to the health
+// report.
 func linkRoutes(b *base.Base, p *partitions, checker *check.Checker) []call.Route {
 	api := &links.API{Metadata: b.Meta, Check: checker.Run}
 	b.Registerer.MustRegister(links.NewCollector(api.Describe))

@@ -28,11 +28,13 @@ func newLinkSecurity(b *base.Base, p *partitions) security.Copier {
 	return security.Copier{Logger: b.Logger, Metadata: b.Meta, Source: p.sourceOf, Policy: b.Config.Authorization}
 }
 
-// RestoreCopiedOffsets stores offsets that a link had copied, on a node from StartRestored that coordinates the group.
+// RestoreCopiedOffsets restores the committed offsets that a link had copied from its source for the group id. n must
+// come from StartRestored, and be the group's coordinator.
 func RestoreCopiedOffsets(ctx context.Context, n *Node, id string, offsets []checkpoint.Offset) error {
 	copies := make([]group.Committed, len(offsets))
 	for i, offset := range offsets {
-		topic, _ := n.base.Meta.Image().TopicInfo(offset.Topic) // a topic that is restored empty has a new id
+		// Look the topic up by name, because a topic that is restored empty gets a new id.
+		topic, _ := n.base.Meta.Image().TopicInfo(offset.Topic)
 		copies[i] = group.Committed{
 			TopicPartition: kafka.TopicPartition{Topic: offset.Topic, Partition: offset.Partition}, Group: id,
 			TopicID: topic.ID, Offset: offset.Offset, LeaderEpoch: offset.LeaderEpoch, Metadata: offset.Metadata,

@@ -23,7 +23,8 @@ func sourceOptions(b *base.Base, deps Dependencies) source.Options {
 	}
 }
 
-// addLinks creates the parts of links that run on every broker.
+// addLinks creates the cluster link components that run on every broker: the clients for source clusters, and the
+// copiers of records and group offsets.
 func (p *partitions) addLinks(parts *lifecycle.Parts, b *base.Base, deps Dependencies) {
 	p.sources = source.NewClients(sourceOptions(b, deps))
 	parts.OnClose("the sources of links", func() error { p.sources.Close(); return nil })
@@ -49,8 +50,8 @@ func newLinks(b *base.Base, p *partitions, handlers *api.Handlers, deps Dependen
 	return service
 }
 
-// linkReports returns the copier's progress reports for linked partitions. If the request asks for it, it adds details
-// from each log, and omits the partitions whose logs cannot be examined.
+// linkReports returns the copier's progress reports for linked partitions. If request.Examine or request.LastBatch is
+// set, it adds details from each log, and omits the partitions whose logs cannot be examined.
 func (p *partitions) linkReports(ctx context.Context, request link.ReportRequest) []link.Report {
 	reports := p.copier.Reports(request)
 	if !request.Examine && !request.LastBatch {

@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
-// membership holds the broker's registration and the controller's management of all brokers. The latter is idle unless
-// this node leads the metadata quorum.
+// membership holds both sides of broker registration: member registers this node's broker, and registrar manages all
+// brokers for the controller. The registrar is idle unless this node leads the metadata quorum.
 type membership struct {
 	base      *base.Base
 	registrar *registration.Registrar
@@ -40,7 +40,8 @@ func newMembership(b *base.Base) *membership {
 	}
 	var recalled []string
 	if _, shared := b.Config.Settings.Lookup("firn.object.store"); shared && b.Config.Tier.Enabled {
-		recalled = append(recalled, kafka.GroupMetadataTopic) // checkpoints have the offsets of groups
+		// Committed offsets can be recovered from the checkpoints in the bucket if all replicas are lost.
+		recalled = append(recalled, kafka.GroupMetadataTopic)
 	}
 	m.registrar = registration.NewRegistrar(registration.RegistrarOptions{
 		Logger: b.Logger, NodeID: b.Config.NodeID, Metadata: metastore.ControllerView{Store: b.Meta},
@@ -90,7 +91,7 @@ func balanceInterval(cfg *config.Config) time.Duration {
 	return cfg.Quorum.BalanceInterval
 }
 
-// topicConfig are the settings of a topic as the controller sees them.
+// topicConfig resolves a topic's effective settings, using this node's broker settings as defaults.
 func topicConfig(b *base.Base, img *image.Image, topic image.TopicInfo) settings.TopicConfig {
 	cfg, _ := settings.ResolveReadable(topic.Configs, b.Layers(img).Lookup) // the replica manager logs the error
 	return cfg
@@ -105,7 +106,8 @@ func internalReplicas(topic string, cfg config.InternalTopicConfig) controller.I
 // shutdownNoticeTimeout is how long a stopping broker waits for the controller's acknowledgement.
 const shutdownNoticeTimeout = 5 * time.Second
 
-// control starts the controller's duties. They do not wait for this node's broker, which has not opened its logs yet.
+// control starts the controller's side of broker registration. It is called before this node's logs are opened, so that
+// the controller does not have to wait for them.
 func (m *membership) control(parts *lifecycle.Parts) {
 	view := metastore.ControllerView{Store: m.base.Meta}
 	view.Watch(m.registrar.Apply)
@@ -121,12 +123,14 @@ func (m *membership) control(parts *lifecycle.Parts) {
 	}
 }
 
-// drainTimeout is how long a broker that has closed its listeners remains a leader, so that requests in progress can
-// complete. It keeps sending heartbeats, so a hung disk or a stalled request would otherwise keep others from leading.
+// drainTimeout is the longest that a stopping broker keeps its remaining leaderships while requests in progress
+// complete. It is still sending heartbeats, so without this limit a hung disk or a stalled request would keep other
+// brokers from taking over.
 const drainTimeout = 5 * time.Second
 
-// run prepares the shutdown. Call it before starting the logs, so that the controller is notified only after they have
-// stopped, or after drainTimeout.
+// run arranges for the controller to be notified when the broker shuts down. Call it before starting the logs:
+// components stop in reverse order, so the final notification is sent once the logs have stopped, or after
+// drainTimeout.
 func (m *membership) run(parts *lifecycle.Parts) {
 	if !isBroker(&m.base.Config) {
 		return
@@ -209,10 +213,12 @@ func (m *membership) findEndpoints(ctx context.Context) error {
 	return nil
 }
 
-// lookupTimeout bounds the lookup of the machine's name in a running broker, since a shutdown waits for it.
+// lookupTimeout limits the host name lookup when a running broker registers again, because a shutdown has to wait for
+// that lookup.
 const lookupTimeout = 10 * time.Second
 
-// describe returns the broker's registration. Once a second broker has joined, it has a host for every listener.
+// describe returns the broker's registration request. Once a second broker has joined, it first tries to find a host
+// name for each listener that was registered without one.
 func (m *membership) describe() (controller.Registration, error) {
 	if len(m.base.Meta.Latest().Brokers) > 1 && m.hostless.Swap(false) {
 		ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-// messageRoutes are the calls of the JSON API that read and write records, and show their schemas.
+// messageRoutes returns the routes of the JSON API that read and write records, and show their schemas.
 func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Route {
 	options := messages.Options{
 		Image: b.Meta.Image, Heavy: b.Heavy, BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
@@ -25,8 +25,8 @@ func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Rout
 	return append(messages.Routes(options), schemas.Routes()...)
 }
 
-// httpSkipsLogins reports whether other machines reach the HTTP listener without a login, while another listener has
-// one.
+// httpSkipsLogins reports whether the HTTP listener would bypass authentication: it gives other machines read-only
+// access without a login, while a Kafka listener requires SASL or a client certificate.
 func httpSkipsLogins(b *base.Base) bool {
 	access := httpAccess(b)
 	hasLogin := func(l config.Listener) bool {

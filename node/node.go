@@ -37,31 +37,32 @@ type Dependencies struct {
 	LogLevel *slog.LevelVar
 	// Registry receives the node's metrics. Nodes must not share one.
 	Registry *prometheus.Registry
-	// FS holds the logs, and a directory bucket; PebbleFS the metadata. The type of FS is internal to this module: other
-	// modules leave it nil.
+	// FS is the file system for the logs and for a file:// bucket. PebbleFS is the file system for the metadata databases.
+	// The type of FS is internal to this module: other modules leave it nil.
 	FS       vfs.FS
 	PebbleFS pebblevfs.FS
-	// Network makes connections. Its type is internal to this module: other modules leave it nil.
+	// Network is used to listen and to dial. Its type is internal to this module: other modules leave it nil.
 	Network network.Network
 	// Now is the wall clock, which may jump. It determines the age of stored data. Timers use package time.
 	Now func() time.Time
 	// Features are the feature levels that the node supports. Tests set them to simulate an older release.
 	Features []command.FeatureRange
-	// Boot identifies the current boot of the operating system: unsynced writes survive while it is unchanged. Zero
-	// means the real boot id. Its type is internal to this module: other modules leave it zero.
+	// Boot identifies the current boot of the operating system: unsynced writes survive while it is unchanged. If it is
+	// zero and FS is nil, the real boot id is used. Its type is internal to this module: other modules leave it zero.
 	Boot kafka.UUID
-	// Bucket takes the place of what Config.ObjectStore names.
+	// Bucket, if not nil, is used instead of the object store in Config.ObjectStore.
 	Bucket objectstore.Bucket
-	// Sources takes the place of the object stores of attached clusters. It may be nil.
+	// Sources, if not nil, returns the bucket to use for an attached cluster's URL, instead of opening that object store.
 	Sources func(url string) objectstore.Bucket
 	// Console replaces the embedded console files. It may be nil.
 	Console fs.FS
-	// Reload triggers an immediate reload of key and trust stores, besides the one every 10 seconds. It may be nil.
+	// Reload triggers an immediate reload of the TLS key and trust stores, which are also reloaded every 10 seconds. It
+	// may be nil.
 	Reload <-chan os.Signal
-	// Exporter starts the process that exports the topics with firn.export.table. Only the firn program has one: other
-	// modules leave it nil, and their nodes reject that setting.
+	// Exporter starts the process that exports topics that set firn.export.table. Only the firn command provides one.
+	// Other modules leave it nil, and their nodes reject that setting.
 	Exporter tables.Launcher
-	// Thresholds are for tests. Their type is internal to this module: other modules leave them zero.
+	// Thresholds lets tests override internal limits. Its type is internal to this module: other modules leave it zero.
 	Thresholds thresholds.Overrides
 }
 
@@ -93,7 +94,7 @@ func (d Dependencies) withDefaults() Dependencies {
 	return d
 }
 
-// BaseOptions returns the options for a node's first stage.
+// BaseOptions returns the options for base.Open, the first stage of a node's startup.
 func BaseOptions(cfg config.Config, deps Dependencies) base.Options {
 	deps = deps.withDefaults()
 	return base.Options{
@@ -103,8 +104,9 @@ func BaseOptions(cfg config.Config, deps Dependencies) base.Options {
 	}
 }
 
-// Node is one running broker. It is built in four stages, each of which uses the completed earlier ones. Package firn
-// exposes its exported methods, so methods for internal use belong on a stage.
+// Node is a running broker, controller, or both. It is built in four stages, each of which depends on the earlier ones:
+// base, history, partitions and front. Package firn exposes its exported methods, so methods for internal use belong on
+// a stage.
 type Node struct {
 	parts      *lifecycle.Parts
 	base       *base.Base
@@ -116,7 +118,7 @@ type Node struct {
 	stopping atomic.Bool
 }
 
-// Start creates and runs a broker, and returns when it is serving. ctx limits only the startup. On failure, Start stops
+// Start creates and runs a node, and returns when it is serving. ctx limits only the startup. On failure, Start stops
 // all components that it has started.
 func Start(ctx context.Context, cfg config.Config, deps Dependencies) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
@@ -134,8 +136,8 @@ func start(ctx context.Context, options base.Options, deps Dependencies) (*Node,
 	return n, nil
 }
 
-// open creates the stages. Components above the base start only after all stages exist, so that no event or metadata
-// change reaches a partly built one.
+// open creates the node's stages and starts serving. The components of the stages after the base are generally started
+// only once all stages exist, so that no event or metadata change reaches a partly built stage.
 func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies) (err error) {
 	begun := time.Now()
 	n.parts.OnStop(func() {
@@ -170,7 +172,8 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	n.front = newFront(n.base, n.history, n.partitions, deps, n)
 	n.run()
 	close(opened)
-	if n.base.Disks != nil { // a hung disk blocks the registration
+	// Start timing the disks before the broker registers, because a hung disk would block the registration.
+	if n.base.Disks != nil {
 		n.parts.Run("disk timer", n.partitions.monitor.TimeDisks)
 	}
 	if err := n.history.proof.Verify(ctx); err != nil {
@@ -195,13 +198,14 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	return nil
 }
 
-// openChannels reads keys and certificates, before anything is written. A restore's node is on a network of its own,
-// and needs none.
+// openChannels loads the TLS keys and certificates. It runs before anything is written to disk. It returns nil for the
+// temporary node of a restore, which uses a private network.
 func (n *Node) openChannels(options base.Options, deps Dependencies) (*channel.Channels, error) {
 	if options.Restoring {
 		return nil, nil
 	}
-	if options.Config.CheckQuorum() != nil { // the node either runs standalone or fails to start
+	// With invalid quorum settings, the node either runs standalone or fails to start later.
+	if options.Config.CheckQuorum() != nil {
 		options.Config = options.Config.Apart()
 	}
 	channels, err := channel.Open(options.Logger, options.Registerer, options.Config)
@@ -223,16 +227,17 @@ func (n *Node) Addr() string {
 	return n.front.addresses[0]
 }
 
-// Addrs are the HOST:PORT of all listeners, in the order of the configuration.
+// Addrs returns the HOST:PORT of each Kafka listener, in the order of the configuration.
 func (n *Node) Addrs() []string { return slices.Clone(n.front.addresses) }
 
-// HTTPAddr is the HOST:PORT of metrics, health and the JSON API.
+// HTTPAddr returns the HOST:PORT of the HTTP listener, which serves metrics, health checks and the JSON API.
 func (n *Node) HTTPAddr() string { return n.front.httpAddress }
 
-// Failed is closed when a component has failed and the node must stop; Stop then returns why.
+// Failed returns a channel that is closed when a component has failed and the node must stop. Stop then returns the
+// cause.
 func (n *Node) Failed() <-chan struct{} { return n.parts.Failed() }
 
-// Ready says why the node cannot serve, or nil.
+// Ready returns nil if the node can serve requests, and otherwise an error that explains why not.
 func (n *Node) Ready() error {
 	if err := n.parts.Err(); err != nil {
 		return err

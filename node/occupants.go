@@ -34,13 +34,14 @@ const (
 )
 
 // mayFound returns a check that keeps a node from creating a cluster in a bucket with another cluster's records, or nil
-// if that check is disabled. The check waits for an unreachable store, because it runs only at the first start, and a
-// disk is often lost in the same outage.
+// if that check is disabled. If the store is unavailable, the check waits for it: there is no second check after the
+// first start, and the same outage may have destroyed the node's disk.
 func mayFound(cfg config.Config, deps Dependencies) func(context.Context) error {
 	if !cfg.Tier.RefuseOccupied || !mindsOccupants(&cfg) {
 		return nil
 	}
-	deps.Registry = prometheus.NewRegistry() // the node registers the store's metrics again later
+	// Use a throwaway registry: the node later registers the same metrics for its own bucket.
+	deps.Registry = prometheus.NewRegistry()
 	return func(ctx context.Context) (err error) {
 		parts := lifecycle.New(deps.Logger)
 		defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
@@ -84,7 +85,8 @@ func mindsOccupants(cfg *config.Config) bool {
 	return cfg.Tier.Enabled && !slices.ContainsFunc(cfg.Attach, isOwn)
 }
 
-// storeLocation reduces a store's URL to the parts that say where its objects are.
+// storeLocation normalizes an object store URL to its endpoint and location, so that URLs can be compared. It returns
+// text unchanged if the URL is invalid or has no location.
 func storeLocation(text string) string {
 	parsed, err := storeurl.Parse(text)
 	if err != nil || parsed.Location() == "" {
@@ -117,8 +119,9 @@ func hexIDs(clusters []kafka.UUID) (ids []string) {
 	return ids
 }
 
-// occupantWatch runs on the node that has created the cluster. It warns of other clusters' records in the store until
-// each is restored, removed, attached or acknowledged, and then never looks again.
+// occupantWatch warns if this node created its cluster in a bucket that holds the records of other clusters
+// (occupants). It stops checking permanently once each occupant has been restored, removed, attached or acknowledged in
+// the settings.
 type occupantWatch struct {
 	base   *base.Base
 	bucket objectstore.Bucket
@@ -127,7 +130,7 @@ type occupantWatch struct {
 	found []kafka.UUID
 }
 
-// Run checks for other clusters if this node has created the cluster. It returns when ctx ends.
+// Run watches for other clusters' records in the bucket, if this node created the cluster. It returns when ctx ends.
 func (w *occupantWatch) Run(ctx context.Context) error {
 	founded, err := w.base.Founded()
 	if err == nil && founded && (!mindsOccupants(&w.base.Config) || w.watch(ctx)) {
@@ -140,10 +143,12 @@ func (w *occupantWatch) Run(ctx context.Context) error {
 	return nil
 }
 
-// watch returns true once there is nothing to warn of, and false if ctx ends first.
+// watch looks for other clusters' records in the bucket, logs them, and keeps w.found up to date. It returns true once
+// no such cluster remains, and false if ctx ends first.
 func (w *occupantWatch) watch(ctx context.Context) bool {
 	found, err := findOccupants(ctx, w.bucket, w.ignores)
-	for backoff := (retry.Backoff{Min: time.Second, Max: time.Minute}); err != nil; { // health reports the outage
+	// retry silently: the health report shows an object store outage.
+	for backoff := (retry.Backoff{Min: time.Second, Max: time.Minute}); err != nil; {
 		if retry.Sleep(ctx, backoff.Next()) != nil {
 			return false
 		}
@@ -184,5 +189,6 @@ func (w *occupantWatch) remaining() []kafka.UUID {
 	return slices.DeleteFunc(slices.Clone(w.found), w.ignores)
 }
 
-// Unacknowledged returns the ids of the clusters that health warns of.
+// Unacknowledged returns the hex ids of the other clusters that have records in the bucket and are neither attached nor
+// acknowledged in the settings. The health report warns about them.
 func (w *occupantWatch) Unacknowledged() []string { return hexIDs(w.remaining()) }

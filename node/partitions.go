@@ -42,7 +42,7 @@ import (
 	"github.com/firnlog/firn/tiering/repair"
 )
 
-// partitions is the third stage of a node: the replicas, the coordinators and log maintenance.
+// partitions holds the components of the third startup stage: the replicas, the coordinators and log maintenance.
 type partitions struct {
 	peers        *peers.Client // reaches the other brokers
 	questions    *peers.Questions
@@ -75,7 +75,8 @@ type partitions struct {
 	catchUp     *selfcheck.CatchUp
 }
 
-// newPartitions creates the components. Partitions appear only once the replica manager receives metadata.
+// newPartitions creates and connects the components of the partitions stage. No partition is served until the replica
+// manager receives metadata.
 func newPartitions(parts *lifecycle.Parts, b *base.Base, h *history, m *membership, deps Dependencies) *partitions {
 	p := &partitions{membership: m, scrubber: storage.NewScrubber(b.Logs, b.Config.Log.ScrubInterval)}
 	p.directories = newDirectories(b, p.membership.member)
@@ -164,7 +165,8 @@ func newReplicas(b *base.Base, h *history, p *partitions) *replica.Manager {
 	})
 }
 
-// ledOffsets implements checkpoint.Logs.
+// ledOffsets returns the high watermark and log end offset of tp. They are valid only if leads is true, meaning that
+// this broker is the leader in the given epoch. It implements checkpoint.Logs.
 func (p *partitions) ledOffsets(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (
 	highWatermark, end int64, leads bool,
 ) {
@@ -178,7 +180,8 @@ func (p *partitions) ledOffsets(tp kafka.TopicIDPartition, epoch kafka.LeaderEpo
 	return highWatermark, end, partition.CheckLeader(epoch) == nil
 }
 
-// epochStart implements checkpoint.EpochStart.
+// epochStart returns the start offset of the leader epoch that contains offset, or 0 if the local log does not have
+// that epoch. It implements checkpoint.EpochStart.
 func (p *partitions) epochStart(tp kafka.TopicIDPartition, offset int64) (start int64) {
 	partition, err := p.replicas.PartitionByID(tp)
 	if err != nil {
@@ -205,7 +208,7 @@ func newPeers(b *base.Base, deps Dependencies) *peers.Client {
 	})
 }
 
-// newRewriters returns the components that replace objects without changing their records.
+// newRewriters creates the merger and the repacker, which rewrite remote segments without changing their records.
 func newRewriters(b *base.Base, h *history, tiered func() []merge.Partition) (*merge.Merger, *repack.Repacker) {
 	return newMerger(b, h, tiered), repack.New(repack.Options{
 		Logger: b.Logger, BrokerID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta, Heavy: b.Heavy,
@@ -254,7 +257,7 @@ func (p *partitions) logEvents(tier *tiering.Manager) storage.Events {
 	}
 }
 
-// producerIDBlockSize is how many producer ids one command of the metastore hands out.
+// producerIDBlockSize is the number of producer ids that a broker allocates from the metastore at a time.
 const producerIDBlockSize = 1000
 
 // newProducerIDs returns the producer id allocator. It discards its block of ids when a link moves the cluster to
@@ -276,8 +279,9 @@ func producerIDBlock(ctx context.Context, b *base.Base) (first, end int64, err e
 	return block.First, block.End, nil
 }
 
-// newestCheckpoint returns the cluster's newest checkpoint, or nil if there is none. It also returns nil for a single
-// node, which loses its journals together with its metadata and is restored as a whole.
+// newestCheckpoint reads the cluster's newest checkpoint from the bucket, or returns nil if there is none. It always
+// returns nil in a single-node cluster, which loses its coordinator state together with its metadata and is restored as
+// a whole.
 func newestCheckpoint(
 	ctx context.Context, b *base.Base, bucket objectstore.Bucket,
 ) (*checkpoint.Checkpoint, error) {

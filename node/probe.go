@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// probeTimeout bounds the connect of a probe.
+	// probeTimeout is the dial timeout when probing whether a broker's process is still listening.
 	probeTimeout = 200 * time.Millisecond
 	// probeLinger is how long a probe waits to see whether a proxy without a backend closes the connection.
 	probeLinger = 50 * time.Millisecond
 )
 
-// rejects reports whether no process serves a broker's inter-broker listener. It sends nothing, so a dedicated
-// controller needs no credentials. Such a controller may not know the listener's name, and then probes the first.
+// rejects probes a broker's inter-broker listener, and reports whether the connection is refused or closed at once,
+// which means that no process serves it. The probe sends no data, so a dedicated controller needs no credentials. Such
+// a controller may not know the listener's name, and then probes the broker's first listener.
 func (m *membership) rejects(ctx context.Context, broker *image.Broker) bool {
 	at := max(0, slices.IndexFunc(broker.Listeners, func(endpoint image.Endpoint) bool {
 		return endpoint.Name == m.base.Config.Quorum.BrokerListener

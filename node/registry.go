@@ -39,12 +39,13 @@ func newSchemas(b *base.Base, h *history, p *partitions) *schemas.Service {
 // registryListener is the listener of the schema registry.
 type registryListener struct {
 	schemas  *schemas.Service
-	listener net.Listener // nil if the node has none
+	listener net.Listener // nil if the node does not serve the schema registry
 	address  string
 	tls      bool
 }
 
-// RegistryAddr returns the HOST:PORT of the schema registry, or "" if the node has no firn.registry.listener.
+// RegistryAddr returns the HOST:PORT of the schema registry, or "" if the node is a dedicated controller or has no
+// firn.registry.listener.
 func (n *Node) RegistryAddr() string { return n.front.registry.address }
 
 func (r *registryListener) listen(ctx context.Context, b *base.Base, via network.Network) error {
@@ -90,8 +91,9 @@ func (r *registryListener) run(parts *lifecycle.Parts, b *base.Base) {
 	b.Logger.Info("schema registry is listening", "address", r.address, "tls", r.tls, "authentication", access.Closed)
 }
 
-// registryAccess requires authentication if any Kafka listener does. It uses firn.http.security.listener or, if that
-// authenticates nobody, the first listener that does.
+// registryAccess returns the access policy of the schema registry, which requires authentication if any Kafka listener
+// does. Clients authenticate as on the listener named by firn.http.security.listener or, if that requires no
+// authentication, as on the first listener that does.
 func registryAccess(b *base.Base) admin.Access {
 	authenticates := func(l config.Listener) bool {
 		keys := b.Channels.Store(l.Name)
@@ -116,7 +118,8 @@ func registryAccess(b *base.Base) admin.Access {
 	return access
 }
 
-// registryHealth returns the node's part of a health report, or nil if it has no registry listener.
+// registryHealth returns the schema registry section of the node's health report, or nil if the node does not serve the
+// registry.
 func registryHealth(b *base.Base, p *partitions) *health.Registry {
 	if !servesRegistry(&b.Config) {
 		return nil

@@ -19,7 +19,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// reports are the parts of the HTTP API that other nodes call, too.
+// reports holds the components behind the HTTP API's status and maintenance routes. Most of them also serve RPCs from
+// other nodes.
 type reports struct {
 	leaders    *survey.Leaders
 	attached   *attachments.API
@@ -86,7 +87,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 	}
 	r.watch.Occupants = r.occupants.Unacknowledged
-	// Register this watcher first, because the others may wait for a disk.
+	// Register the change log before the watchers of Node.follow, which may block on disk I/O.
 	b.Meta.Watch((&registration.ChangeLog{Logger: b.Logger, NodeID: cfg.NodeID}).Apply)
 	risks.Serve()
 	r.leaders.Serve()

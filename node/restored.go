@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// StartRestored starts a node on directories that a restore has not finished yet. It removes no records, and writes no
-// checkpoint before CheckpointRestored.
+// StartRestored starts a node on the directories of a restore that is still in progress. The node deletes no records,
+// and writes no checkpoint to the bucket until CheckpointRestored is called.
 func StartRestored(ctx context.Context, cfg config.Config, deps Dependencies) (*Node, error) {
 	deps = deps.withDefaults()
 	options := BaseOptions(cfg, deps)
@@ -21,7 +21,8 @@ func StartRestored(ctx context.Context, cfg config.Config, deps Dependencies) (*
 	return start(ctx, options, deps)
 }
 
-// CheckpointRestored returns once a checkpoint has everything that a node from StartRestored knows. Call it once.
+// CheckpointRestored starts the checkpoint writer of a node returned by StartRestored, and waits until the node's
+// metadata and committed offsets are saved in the bucket. Call it only once.
 func CheckpointRestored(ctx context.Context, n *Node) error {
 	if err := n.awaitGroups(ctx); err != nil {
 		return fmt.Errorf("wait for %s to load: %w", kafka.GroupMetadataTopic, err)
@@ -33,14 +34,15 @@ func CheckpointRestored(ctx context.Context, n *Node) error {
 	return n.history.checkpoints.Flush(ctx)
 }
 
-// awaitGroups polls at groupsPoll, because new __consumer_offsets partitions load within milliseconds. groupsTimeout
-// ends the wait for an offline partition.
+// The poll interval and timeout of awaitGroups. The interval is short because new __consumer_offsets partitions load
+// within milliseconds. The timeout keeps an offline partition from blocking forever.
 const (
 	groupsPoll    = 10 * time.Millisecond
 	groupsTimeout = 5 * time.Minute
 )
 
-// awaitGroups waits until all groups are loaded. Until then, a checkpoint at feature level 0 has none of their offsets.
+// awaitGroups waits until all __consumer_offsets partitions are loaded, because a checkpoint written earlier would lack
+// committed offsets. This is needed only at feature level 0; at higher levels it returns at once.
 func (n *Node) awaitGroups(ctx context.Context) error {
 	img := n.base.Meta.Image()
 	topic, found := img.Topic(kafka.GroupMetadataTopic)

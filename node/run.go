@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// run starts the components of all stages except the front. They stop in reverse order. The logs start first, because
-// the others append to them and wait for their flushes.
+// run starts the components of all stages except the front, which serves clients. They stop in reverse order. The logs
+// start before the components that append to them and wait for their flushes.
 func (n *Node) run() {
 	b, h, p, parts := n.base, n.history, n.partitions, n.parts
 	p.membership.run(parts)
@@ -24,7 +24,7 @@ func (n *Node) run() {
 	parts.Run("linked groups", p.linkGroups.Run)
 	parts.Run("transactions", p.coordinators.Transactions.Run)
 	parts.Run("orphaned transactions", p.coordinators.EndOrphans)
-	if b.Restoring { // a restore removes and uploads nothing, and starts the checkpoints last
+	if b.Restoring { // a restore deletes and uploads nothing; CheckpointRestored starts the checkpoint writer later
 		return
 	}
 	parts.Run("tiering", h.tier.Run)
@@ -34,7 +34,8 @@ func (n *Node) run() {
 		return nil
 	})
 	parts.Run("retention", p.retention.Run)
-	parts.Run("backup", p.backup.Run) // its last restore point needs the logs, the coordinators and the checkpoints
+	// Stops before the logs, coordinators and checkpoint writer, which its final restore point needs.
+	parts.Run("backup", p.backup.Run)
 	parts.Run("eviction", p.evictor.Run)
 	parts.Run("compaction", func(ctx context.Context) error {
 		context.AfterFunc(ctx, h.rewriter.Stop)
@@ -64,10 +65,10 @@ func (n *Node) run() {
 // follow subscribes the components to metadata changes. They are called in this order.
 func (n *Node) follow() {
 	for _, apply := range []func(*image.Image, image.Delta){
-		n.partitions.replicas.Apply,     // first: the next two need up-to-date partitions and logs
+		n.partitions.replicas.Apply,     // first: tiering and the coordinators need up-to-date partitions and logs
 		n.history.tier.Apply,            // uploads the partitions that this broker leads
 		n.partitions.coordinators.Apply, // loads the journals that this broker leads
-		n.history.checkpoints.Apply,     // only notes what has changed, as do those below
+		n.history.checkpoints.Apply,     // this callback and the following ones only record what has changed
 		n.applySettings,
 		n.partitions.backup.Apply,
 		n.partitions.linkGroups.Apply,

@@ -19,7 +19,8 @@ func schemaStores(b *base.Base, own *schemas.Service) *adminregistry.Stores {
 	return &adminregistry.Stores{Image: b.Meta.Image, Of: func(id kafka.UUID) adminregistry.Store { return own.Of(id) }}
 }
 
-// namedRegistry returns the registry of firn.console.schema.registry.url, or nil.
+// namedRegistry returns a client for the external schema registry at firn.console.schema.registry.url, or nil if none
+// is configured.
 func namedRegistry(b *base.Base, via network.Network) *schema.Client {
 	if named := b.Config.Messages.Registry; len(named.URLs) > 0 {
 		return schema.NewClient(via, named, schema.Access{LoginAdvice: "check firn.console.schema.registry.user.info"})
@@ -27,7 +28,8 @@ func namedRegistry(b *base.Base, via network.Network) *schema.Client {
 	return nil
 }
 
-// tableSchemas returns a function that returns the schemas for a table, with all permissions.
+// tableSchemas returns a function that selects the schema source for an exported table: the external registry or the
+// built-in one. Lookups in the built-in registry bypass ACLs.
 func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.Table) schema.Source {
 	named, stores := namedRegistry(b, via), schemaStores(b, p.schemas)
 	return func(table tables.Table) schema.Source {
@@ -41,8 +43,9 @@ func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.
 	}
 }
 
-// ownDecoders returns the function for messages.Options.OwnRegistry. Each request gets a new decoder, because what an
-// id stands for depends on the topic, and changes with a deletion, an import or a new copy of _schemas.
+// ownDecoders returns the messages.Options.OwnRegistry callback, which provides decoders backed by the built-in schema
+// registry. Each request gets a new decoder, because the schema that an id refers to depends on the topic, and can
+// change with a deletion, an import or a new copy of _schemas.
 func ownDecoders(stores *adminregistry.Stores) func(*call.Caller, string) (*schema.Registry, func(string) bool) {
 	return func(c *call.Caller, topic string) (*schema.Registry, func(string) bool) {
 		img := stores.Image()
@@ -54,7 +57,8 @@ func ownDecoders(stores *adminregistry.Stores) func(*call.Caller, string) (*sche
 	}
 }
 
-// advertisedRegistry describes the registry's listener, which is open before a client is served.
+// advertisedRegistry returns the address of the schema registry's listener, or false if the node has none. The listener
+// opens before any client is served, so its port is already known.
 func (f *front) advertisedRegistry() (httpaddr.Listener, bool) {
 	cfg := &f.base.Config
 	host, _, _ := net.SplitHostPort(cfg.RegistryListener)

@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/node/selfcheck"
 )
 
-// checkSelf makes the parts that decide on the node's readiness. disconnect closes the connections of all clients.
+// checkSelf creates the self-check monitor and the catch-up tracker, which determine whether the node is ready.
+// disconnect must close all client connections.
 func (p *partitions) checkSelf(b *base.Base, disconnect func()) {
 	p.catchUp = selfcheck.NewCatchUp(b.Config.NodeID, p.membership.member.RegisteredIn)
 	p.monitor = selfcheck.New(selfcheck.Options{
@@ -43,7 +44,7 @@ func yieldWhileOpening(parts *lifecycle.Parts, b *base.Base, opened <-chan struc
 			case <-late:
 				b.Meta.SetUnhealthy(true)
 			case <-opened:
-				b.Meta.SetUnhealthy(false) // the self-check decides from here on
+				b.Meta.SetUnhealthy(false) // from now on, the self-check monitor sets the node's health
 				opened, late = nil, nil
 			case <-ctx.Done():
 				return nil
@@ -52,7 +53,7 @@ func yieldWhileOpening(parts *lifecycle.Parts, b *base.Base, opened <-chan struc
 	})
 }
 
-// self is what the node's self-check has found, for the health report.
+// self returns the results of the node's self-check, for the health report.
 func (p *partitions) self() health.Self {
 	sickness, cause := p.monitor.Sickness()
 	self := health.Self{Sickness: sickness, Isolated: p.monitor.Isolated()}

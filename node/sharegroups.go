@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// RestoreShareGroup stores the states of a share group on a node from StartRestored, which coordinates the group.
+// RestoreShareGroup writes a share group's partition states from a checkpoint, and waits until they are stored. n must
+// come from StartRestored, and acts as the group's coordinator.
 func RestoreShareGroup(ctx context.Context, n *Node, saved checkpoint.Group) error {
 	level := n.base.Meta.Image().FeatureLevel(command.Feature)
 	if err := command.NeedLevel("a share group", feature.ShareGroups, level); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/node/base"
 )
 
-// newShares creates the partition leaders' side of share groups. It uses n.front, which is created later, only to
-// create dead-letter topics.
+// newShares creates the share partition manager, the part of share groups that runs on partition leaders. n.front need
+// not exist yet: it is used only later, to create dead-letter topics.
 func (n *Node) newShares(b *base.Base, p *partitions) *share.Manager {
 	letters := &share.LetterTopics{
 		Image: b.Meta.Image, CatchUp: b.Meta.WaitReady, Layers: b.Layers, Replicas: p.replicas, Brokers: p.questions,

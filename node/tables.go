@@ -20,19 +20,21 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// warehouseOf returns the URL of the location of a node's tables. It is empty if the catalog chooses the locations.
+// warehouseOf returns the URL under which the node stores exported tables, or "" if the catalog chooses their
+// locations.
 func warehouseOf(cfg *config.Config) string {
 	warehouse, _ := objectstore.SplitClass(cfg.Export.WarehouseIn(cfg.ObjectStore))
 	return warehouse
 }
 
-// inheritsSSEC reports whether a node's tables get SSE-C only because its object store has it.
+// inheritsSSEC reports whether exported tables are encrypted with a customer-provided key (SSE-C) only because the
+// default warehouse inherits that option from firn.object.store.
 func inheritsSSEC(cfg *config.Config) bool {
 	warehouse, err := url.Parse(warehouseOf(cfg))
 	return err == nil && cfg.Export.Warehouse == "" && warehouse.Query().Get("sse") == "c"
 }
 
-// newTables makes the component that keeps the tables of topics current.
+// newTables creates the manager that continuously exports topics to their tables.
 func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, deps Dependencies) *tables.Manager {
 	cfg, pins := &b.Config, newPins(b, h, p, deps)
 	manager := tables.New(tables.Options{
@@ -65,13 +67,14 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 	return manager
 }
 
-// writesTable implements api.Options.WritesTable.
+// writesTable reports whether a topic has an exported table and its export is not failing. It implements
+// api.Options.WritesTable.
 func (p *partitions) writesTable(ctx context.Context, img *image.Image, topic *image.Topic) bool {
 	status, _ := tables.Describe(ctx, p.questions, img, topic)
 	return status.Location != "" && status.State != tables.Failing
 }
 
-// mayExport returns why the node must not write to tables now, or nil.
+// mayExport returns an error if the node must not write to exported tables at present.
 func mayExport(ctx context.Context, b *base.Base, h *history) error {
 	switch img := b.Meta.Image(); {
 	case b.Config.Export == config.Export{} && !h.proof.Shared(img):

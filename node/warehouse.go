@@ -21,7 +21,7 @@ func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
 	location := warehouseOf(&b.Config)
 	return warehouse.Routes(b.Meta.Image, location, func(ctx context.Context) (objectstore.Bucket, func() error, error) {
 		switch export := b.Config.Export; {
-		case httpSkipsLogins(b): // a table's metadata has the names of its records' fields
+		case httpSkipsLogins(b): // table metadata would reveal the field names of records
 			return nil, nil, call.Reject(http.StatusForbidden, "this listener serves no tables, because it accepts remote "+
 				"connections without authentication: set firn.http.security.listener on the node")
 		case export.Catalog != "":
@@ -33,7 +33,8 @@ func warehouseRoutes(b *base.Base, h *history, deps Dependencies) []call.Route {
 		store, err := open.ForReading(ctx, location, objectstore.Dependencies{
 			Logger: b.Logger, Registerer: prometheus.NewRegistry(), FS: deps.FS, Rand: newRand(),
 		})
-		if errors.Is(err, fs.ErrNotExist) { // the first table creates the directory
+		// The warehouse directory does not exist until the first table is exported; serve an empty catalog.
+		if errors.Is(err, fs.ErrNotExist) {
 			return objectstore.NewMemory(), func() error { return nil }, nil
 		}
 		if err != nil {

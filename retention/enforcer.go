@@ -22,13 +22,14 @@ var ErrUnknown = errors.New("the log's segments are not known yet")
 type Log interface {
 	// State returns the current state of the log. On an error, this run skips the log and keeps its segments.
 	State(ctx context.Context) (PartitionState, error)
-	// Expire removes the hidden records whose time for an undo has run out.
+	// Expire permanently removes the hidden records whose undo period has ended.
 	Expire(ctx context.Context) error
 	// Roll seals the active segment.
 	Roll() error
 	// MoveLogStart advances the log start offset. The leader of a tiered log commits it to the metastore.
 	MoveLogStart(ctx context.Context, offset int64) error
-	// MoveLocalStart removes local segments that end at or before the offset, except the only copy of hidden records.
+	// MoveLocalStart deletes the local segments that end at or before offset, but keeps any that hold the only copy of
+	// hidden records.
 	MoveLocalStart(offset int64) error
 }
 
@@ -38,15 +39,16 @@ type Options struct {
 	Registerer prometheus.Registerer // nil registers nothing
 	// Interval is the time between two runs over all logs (log.retention.check.interval.ms).
 	Interval time.Duration
-	// Tiered and Untiered list the logs. Only the former may wait for the bucket.
+	// Tiered and Untiered list the logs with and without remote storage. Only operations on tiered logs may block on the
+	// bucket.
 	Tiered, Untiered func() []kafka.TopicPartition
 	// Find returns a log, or nil if it is gone.
 	Find func(tp kafka.TopicPartition) Log
-	Now  func() time.Time // the wall clock; nil: time.Now
+	Now  func() time.Time // the wall clock; defaults to time.Now
 }
 
-// Enforcer applies retention to one tiered and one untiered log at a time, so that an outage of the bucket does not
-// delay the untiered ones.
+// Enforcer periodically applies retention to all logs. It processes tiered and untiered logs on two separate
+// goroutines, so that an outage of the bucket does not delay the untiered ones.
 type Enforcer struct {
 	options Options
 	metrics *metrics
@@ -69,7 +71,8 @@ func New(options Options) *Enforcer {
 	}
 }
 
-// Wake schedules a run over one log, because an upload may have made local segments deletable. It does not block.
+// Wake schedules retention for one log ahead of the next interval, for example after an upload has made local segments
+// deletable. It does not block.
 func (e *Enforcer) Wake(tp kafka.TopicPartition) {
 	e.mu.Lock()
 	e.due[tp] = struct{}{}
@@ -151,7 +154,7 @@ func (e *Enforcer) enforce(ctx context.Context, tp kafka.TopicPartition) (retain
 	if RollDue(state, now) || rollFollowsUpload(state) {
 		err := log.Roll()
 		switch {
-		case err != nil: // a full disk may have no room for a new segment; still delete the older ones
+		case err != nil: // the roll may fail on a full disk; still delete the older segments
 			e.metrics.failures.Inc()
 			e.options.Logger.Warn("failed to roll the active segment; the next retention run retries",
 				"partition", tp.String(), "err", err)

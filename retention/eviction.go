@@ -7,13 +7,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Disk is a log directory at one moment.
+// Disk is a snapshot of a log directory's space usage, on which eviction bases its decisions.
 type Disk struct {
 	FreeBytes    int64
 	LogBytes     int64 // the total size of its logs
 	ReserveBytes int64 // firn.log.dirs.reserve.bytes
 	Logs         []CachedLog
-	// WaitingCopies are the sizes of the logs whose repair or move to this directory has found no room.
+	// WaitingCopies are the sizes of the logs that are waiting for free space in order to be repaired in, or moved to,
+	// this directory.
 	WaitingCopies []int64
 }
 
@@ -23,20 +24,22 @@ type CachedLog struct {
 	Follower  bool
 	Segments  []Segment // ascending; the last one is the active one
 	RemoteEnd int64
-	// EvictableEnd is RemoteEnd, or less if the bucket may lack some records.
+	// EvictableEnd is the offset below which segments may be evicted: RemoteEnd, or less if the bucket may lack some
+	// records.
 	EvictableEnd int64
 	// Unconfirmed is set if the object store has failed to confirm that it has this log's remote segments.
 	Unconfirmed bool
 }
 
-// evictable returns the sealed segments that the bucket has.
+// evictable returns the sealed segments that end at or before EvictableEnd.
 func (l CachedLog) evictable() []Segment {
 	end := slices.IndexFunc(l.Segments, func(s Segment) bool { return s.Active || s.EndOffset > l.EvictableEnd })
 	return l.Segments[:max(end, 0)]
 }
 
-// unsealedBytes returns the size of the segments that cannot be evicted before the leader rolls. A follower does not
-// know where the leader has rolled.
+// unsealedBytes returns the size of the segments that cannot be evicted until the leader rolls. On the leader, that is
+// the active segment. A follower does not know where the leader has rolled, so it also counts every segment that is not
+// fully uploaded.
 func (l CachedLog) unsealedBytes() (total int64) {
 	for _, segment := range l.Segments {
 		if segment.Active || l.Follower && segment.EndOffset > l.RemoteEnd {
@@ -53,9 +56,9 @@ func (d Disk) evictableBytes() (total int64) {
 	return total
 }
 
-// wantedBytes returns the free space that eviction maintains, for bursts and outages of the store. It does not follow
-// the size of the disk, most of which may belong to other programs. It is higher while a log's repair or move waits for
-// space, unless even evicting everything would not make room for that log.
+// wantedBytes returns the free space that eviction maintains for write bursts and object store outages. It scales with
+// the free space plus the size of the logs, not with the disk's size, since other programs may use most of the disk. It
+// is raised to fit a log that waits for space for a repair or move, if eviction can free enough for that log.
 func (d Disk) wantedBytes() int64 {
 	wanted := d.FreeBytes/4 + d.LogBytes/4
 	for _, size := range d.WaitingCopies {
@@ -86,7 +89,8 @@ func (d Disk) evictions() []int64 {
 			rank = 1
 		}
 		for _, segment := range log.evictable() {
-			appendedAt = max(appendedAt, segment.LastAppendedAt) // a log loses its segments in order, whatever the clock did
+			// Keep a log's segments in offset order even if the clock went backwards.
+			appendedAt = max(appendedAt, segment.LastAppendedAt)
 			candidates = append(candidates, candidate{i, rank, appendedAt, segment.EndOffset, segment.Bytes})
 		}
 	}
@@ -118,8 +122,9 @@ func (l CachedLog) pendingBytes() (total int64) {
 	return total
 }
 
-// overdue returns the logs with the most data that is not uploaded, if all such data exceeds twice unsealedLimit. Their
-// leaders may have larger disks, or may be delaying the uploads.
+// overdue returns the partitions whose leaders should be asked to upload now. If the data awaiting upload exceeds twice
+// unsealedLimit, these are the logs with more than half the average backlog. Their leaders may have larger disks, or
+// may be delaying the uploads.
 func (d Disk) overdue() (due []kafka.TopicPartition) {
 	var pending int64
 	for _, log := range d.Logs {
@@ -136,9 +141,10 @@ func (d Disk) overdue() (due []kafka.TopicPartition) {
 	return due
 }
 
-// rolls returns the logs whose active segments should be sealed early, because those alone could fill a small disk.
-// They may take a quarter of the space that is free or evictable, without the reserve. That leaves room for the writes
-// during their upload, also on a follower, which evicts a segment only after the leader's next one is uploaded.
+// rolls returns the logs whose active segments should be sealed early, because active segments cannot be evicted and
+// could fill a small disk. Together they may use a quarter of the free or evictable space, excluding the reserve. The
+// rest absorbs writes during their upload, even on a follower, which evicts a segment only after the leader's next one
+// is uploaded.
 func (d Disk) rolls() (due []kafka.TopicPartition) {
 	var unsealed, written int64
 	for _, log := range d.Logs {
@@ -158,7 +164,8 @@ func (d Disk) rolls() (due []kafka.TopicPartition) {
 			if active.BaseOffset < log.RemoteEnd && (unsealed > limit || d.isShort()) {
 				due = append(due, log.Partition)
 			}
-		case unsealed > limit && active.Bytes >= limit/(2*written): // smaller segments total at most half the limit
+		case unsealed > limit && active.Bytes >= limit/(2*written):
+			// The segments below this threshold total at most half the limit.
 			due = append(due, log.Partition)
 		}
 	}

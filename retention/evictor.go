@@ -19,8 +19,8 @@ import (
 const (
 	// spaceInterval is the time between two reads of a disk's free space.
 	spaceInterval = time.Second
-	// A pass lists all segments of a disk. It runs when the disk has lost 1/passFraction of its free space, and every
-	// shortInterval while it is short of space.
+	// An eviction pass lists all segments of a disk, so it does not run at every check. It runs when the disk has lost
+	// 1/passFraction of its free space, and every shortInterval while the disk is short of space.
 	passFraction, shortInterval = 32, 10 * time.Second
 	// confirmationDelay is the wait after the object store confirms a partition's objects, so that one eviction pass
 	// covers the confirmations of many partitions.
@@ -29,7 +29,8 @@ const (
 
 // Cache is eviction's interface to the local logs. No method waits for the object store.
 type Cache interface {
-	// CachedLogs returns the logs of a directory that allow eviction now, and the size of all its logs.
+	// CachedLogs returns the logs in dir from which segments may currently be evicted, and the total size of all logs in
+	// dir.
 	CachedLogs(dir string) (logs []CachedLog, logBytes int64)
 	// Evict deletes the local segments below an offset whose objects the store has confirmed to exist, and returns their
 	// size. It calls confirmed later if more segments may have become evictable.
@@ -46,13 +47,13 @@ type EvictorOptions struct {
 	Directories  []string // the log directories to watch; an empty list disables eviction
 	FreeBytes    func(dir string) (int64, error)
 	ReserveBytes int64
-	// WaitingCopies returns Disk.WaitingCopies.
+	// WaitingCopies returns the sizes of the logs that are waiting for free space in dir, for a repair or a move.
 	WaitingCopies func(dir string) []int64
 	// Hurry asks the leaders of some partitions to upload them now.
 	Hurry func(context.Context, []kafka.TopicPartition)
 }
 
-// Evictor deletes the oldest uploaded segments from disks that are short of space, whatever local.retention.* says.
+// Evictor deletes the oldest uploaded segments from disks that are short of space, regardless of local.retention.*.
 type Evictor struct {
 	options      EvictorOptions
 	evictedBytes prometheus.Counter

@@ -7,48 +7,53 @@ const Unlimited = -1
 
 // Limits are a topic's retention settings; Unlimited switches one off.
 type Limits struct {
-	Ms, Bytes           int64 // retention.ms, retention.bytes: of the whole log
-	LocalMs, LocalBytes int64 // local.retention.*: of the local copies of remote segments
+	Ms, Bytes           int64 // retention.ms and retention.bytes, which limit the whole log
+	LocalMs, LocalBytes int64 // local.retention.*, which limit the local copies of remote segments
 }
 
 // Segment is one segment, local or remote: the records of [BaseOffset, EndOffset).
 type Segment struct {
 	BaseOffset, EndOffset int64
 	Bytes                 int64
-	MaxTimestamp          int64 // largest record time in ms; −1 unknown
-	LastAppendedAt        int64 // broker's time of the last append in ms; −1 unknown
-	Active                bool  // still written to: never removed, only rolled
+	MaxTimestamp          int64 // the largest record timestamp in ms, or −1 if unknown
+	LastAppendedAt        int64 // the broker's time of the last append in ms, or −1 if unknown
+	Active                bool  // true for the active segment, which must be rolled before it can be deleted
 
-	// Parts is set if this value summarizes several segments, and lists them in order, so that a long history is loaded
-	// only when needed. Bytes is then their total, and the times are those of the newest. Segments is their number; 0
-	// means one.
+	// Parts is non-nil if this value summarizes several segments. It lists them in order, so that a long history is loaded
+	// only when needed. Bytes is then their total size, the timestamps are those of the newest, and Segments is their
+	// number. A Segments of 0 counts as 1.
 	Parts    func() iter.Seq2[Segment, error]
 	Segments int64
-	// Oldest is a lower bound on the timestamps of the parts, in ms.
+	// Oldest is a lower bound on the timestamps of the segments in Parts, in ms.
 	Oldest int64
 }
 
-// PartitionState is a log at one moment.
+// PartitionState is a snapshot of a log's offsets, segments and limits, on which retention bases its decisions.
 type PartitionState struct {
-	LogStart      int64
-	VisibleStart  int64 // records below it are hidden, and stay until the log start offset passes them; 0 if none are
+	LogStart int64
+	// VisibleStart is the end of the hidden records, or 0 if there are none. Hidden records are kept until the log start
+	// offset passes them.
+	VisibleStart  int64
 	HighWatermark int64
 	Local         []Segment // ascending; the last one is the active one
-	// Tiered logs have a remote part: Remote ascending, ending at RemoteEnd. Local segments below RemoteEnd are copies.
+	// Tiered is true if the log uses remote storage. Remote then lists its remote segments in offset order, up to
+	// RemoteEnd. Local segments below RemoteEnd are copies of remote data.
 	Tiered    bool
 	Remote    []Segment
 	RemoteEnd int64
 	// BytesAboveRemoteEnd is the size of the batches at or above RemoteEnd in the local segment that contains RemoteEnd.
 	// Replicas roll at different offsets, so the start of that segment may be a copy of remote segments.
 	BytesAboveRemoteEnd int64
-	// UncommittedBytes do not count towards retention.bytes, because a leader change may discard them.
+	// UncommittedBytes is the size of the batches that are not committed yet. They do not count towards retention.bytes,
+	// because a leader change may discard them.
 	UncommittedBytes int64
 	Limits           Limits
 	// Follower is set if another broker leads the partition. LeaderStart is the leader's last known log start offset.
 	Follower    bool
 	LeaderStart int64
-	// KeepsAll is set when the cleanup policy has no delete, or under a legal hold: only the log start offset removes
-	// segments.
+	// KeepsAll disables retention.ms and retention.bytes, so that only the log start offset removes records. It is set if
+	// cleanup.policy lacks delete, under a legal hold, and for a linked partition that follows its source's log start
+	// offset.
 	KeepsAll bool
 }
 
@@ -74,7 +79,8 @@ func (s Segment) Expired(maxAge, now int64) bool {
 // Bytes returns the size of the log. Data that is both local and remote counts once.
 func (v PartitionState) Bytes() int64 { return bytesOf(v.whole()) }
 
-// whole lists every segment of the log once: the remote ones, then the local ones as far as they are not copies.
+// whole returns the remote segments, followed by the local data at or above RemoteEnd, so that each record is counted
+// once.
 func (v PartitionState) whole() []Segment {
 	segments := make([]Segment, 0, len(v.Remote)+len(v.Local))
 	segments = append(segments, v.Remote...)
@@ -101,7 +107,7 @@ const (
 	reasons = 3
 )
 
-// String is the reason as a label of metrics.
+// String returns the value of the "reason" metric label.
 func (r Reason) String() string { return [reasons]string{"size", "age", "log_start"}[r] }
 
 // Loss describes one or more segments to delete.
@@ -111,10 +117,10 @@ type Loss struct {
 	Segments int64
 }
 
-// Start returns the new log start offset, past the oldest segments that exceed the time or size limit, and the segments
-// that end at or before it. The offset never decreases, passes the high watermark or enters the active segment. If
-// listing a segment's parts fails, nothing may be deleted. A follower adopts the leader's offset and returns no losses,
-// because the leader counts them.
+// Start returns the new log start offset, past the oldest segments that exceed the time or size limit, and describes
+// the segments to delete. It never lowers the offset, and the limits never move it past the high watermark or into the
+// active segment. If it returns an error, nothing may be deleted. For a follower, it returns the leader's log start
+// offset, capped at the high watermark, and no losses: the leader counts them.
 func Start(v PartitionState, now int64) (int64, []Loss, error) {
 	if v.Follower {
 		return max(v.LogStart, min(v.LeaderStart, v.HighWatermark)), nil, nil
@@ -132,8 +138,9 @@ func Start(v PartitionState, now int64) (int64, []Loss, error) {
 	return c.start, c.lost, nil
 }
 
-// StartByLocalLimits is Start with the local limits in place of the total ones: disabling tiered storage may delete the
-// records below it. It does not depend on which records any disk has, and never passes the remote end.
+// StartByLocalLimits is like Start, but applies local.retention.* instead of retention.*, and never returns more than
+// the remote end. Disabling tiered storage may delete the records below the result. Records that are within the limits
+// are kept even if no disk holds them any more.
 func StartByLocalLimits(v PartitionState, now int64) (int64, error) {
 	v.Limits.Ms, v.Limits.Bytes = v.Limits.LocalMs, v.Limits.LocalBytes
 	start, _, err := Start(v, now)
@@ -150,7 +157,7 @@ func StartByLocalLimits(v PartitionState, now int64) (int64, error) {
 	return min(start, remoteEnd), err
 }
 
-// cursor goes through a log from its oldest segment on.
+// cursor walks a log from its oldest segment, and accumulates the segments to delete and the new log start offset.
 type cursor struct {
 	state  PartitionState
 	now    int64
@@ -159,14 +166,15 @@ type cursor struct {
 	lost   []Loss
 }
 
-// take adds a segment, or its leading parts, to the losses if it is due. It reports whether the whole segment is
-// deleted.
+// take advances the cursor past a segment if it must be deleted. For a summary of several segments, it may advance past
+// only the leading ones. It reports whether the whole segment is deleted.
 func (c *cursor) take(segment Segment) (goes bool, err error) {
 	reason, goes := c.state.reason(segment, c.excess, c.now)
 	if goes && !segment.Active && segment.EndOffset <= c.state.HighWatermark {
 		c.excess -= segment.Bytes
 		c.start = max(c.start, segment.EndOffset)
-		// In a tiered log, the command that advanced the log start offset has already released the remote segments.
+		// Do not count a tiered log's segments below the log start offset: the command that advanced the offset has already
+		// released them.
 		if reason != ByStart || !c.state.Tiered {
 			c.lost = append(c.lost, Loss{Reason: reason, Bytes: segment.Bytes, Segments: max(segment.Segments, 1)})
 		}
@@ -186,7 +194,8 @@ func (c *cursor) take(segment Segment) (goes bool, err error) {
 	return true, nil
 }
 
-// mayLoseParts reports whether a limit can apply to any part of a segment. Listing the parts reads the bucket.
+// mayLoseParts reports whether the size or age limit could delete any of the segments that segment summarizes. It
+// avoids needless calls of segment.Parts, which may read from the bucket.
 func (c *cursor) mayLoseParts(segment Segment) bool {
 	limits := c.state.Limits
 	return !c.state.KeepsAll &&
@@ -213,8 +222,9 @@ func bytesOf(segments []Segment) (total int64) {
 	return total
 }
 
-// LocalStart is where the local part of the log should begin: past the segments that lie below the log start offset
-// and, where the bucket has them, past those that are hidden, too old or too large for local disk.
+// LocalStart returns the offset below which local segments should be deleted, or 0 if there are none to delete. It
+// passes the sealed segments below the log start offset, and the uploaded ones that are hidden or exceed
+// local.retention.*.
 func LocalStart(v PartitionState, now int64) int64 {
 	start := int64(0)
 	excess := bytesOf(v.Local) - v.Limits.LocalBytes
@@ -243,8 +253,9 @@ func RollDue(v PartitionState, now int64) bool {
 		(active.Expired(v.Limits.Ms, now) || v.Limits.Bytes == 0)
 }
 
-// rollFollowsUpload reports whether a follower should seal its active segment because the leader has uploaded records
-// of it. Only the leader rolls by firn.tier.roll.ms, and local retention never deletes an active segment.
+// rollFollowsUpload reports whether a follower should roll because the leader has uploaded some of the records in the
+// follower's active segment. Their local copies would otherwise remain: only the leader applies firn.tier.roll.ms, and
+// local retention never deletes an active segment.
 func rollFollowsUpload(v PartitionState) bool {
 	if !v.Follower || len(v.Remote) == 0 || len(v.Local) == 0 {
 		return false

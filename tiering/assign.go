@@ -55,7 +55,7 @@ func (m *Manager) assign(img *image.Image, delta image.Delta) {
 
 func (m *Manager) assignChanged(img *image.Image, changed []kafka.TopicIDPartition) {
 	var settings *upload.Settings
-	var resolved kafka.TopicID // the topic that settings belongs to; a topic's partitions are adjacent
+	var resolved kafka.TopicID // the topic that settings was resolved for; changed lists a topic's partitions together
 	for _, id := range changed {
 		partition, found := img.PartitionByID(id)
 		if !found || !m.leads(partition) {
@@ -82,7 +82,8 @@ func (m *Manager) leads(partition *image.Partition) bool {
 
 func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {
 	var settings *upload.Settings
-	if slices.ContainsFunc(topic.Partitions, m.leads) { // resolving settings is slow, so skip other topics
+	// Resolving settings is slow, so do it only if this broker leads a partition.
+	if slices.ContainsFunc(topic.Partitions, m.leads) {
 		settings = m.settings(img, topic.TopicInfo())
 	}
 	for i, partition := range topic.Partitions {
@@ -105,7 +106,7 @@ func (m *Manager) settings(img *image.Image, topic image.TopicInfo) *upload.Sett
 	if !cfg.RemoteStorageEnable {
 		return &upload.Settings{Off: true, Paused: cfg.Hold, Compacted: cfg.CleanupCompact}
 	}
-	if img.Erasing(topic.ID) { // the erasure waits for the uploads
+	if img.Erasing(topic.ID) { // upload without delay, because the erasure waits for the uploads
 		cfg.RemoteCopyLagMs, cfg.RemoteCopyLagBytes = 0, 0
 	}
 	unseen := m.options.Shared != nil && !m.options.Shared(img)
@@ -119,7 +120,8 @@ func (m *Manager) assignPartition(
 	topic image.TopicInfo, index int32, partition *image.Partition, settings *upload.Settings,
 ) {
 	id := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
-	if settings == nil || !m.leads(partition) || settings.Off && partition.Tier == nil { // never tiered
+	// With tiering off, a task is needed only while tier state remains.
+	if settings == nil || !m.leads(partition) || settings.Off && partition.Tier == nil {
 		m.unassign(id)
 		return
 	}
@@ -139,7 +141,7 @@ func (m *Manager) unassign(id kafka.TopicIDPartition) {
 	}
 }
 
-// runningTask is a task with its goroutine.
+// runningTask is an upload task together with the means to stop its goroutine and wait for it.
 type runningTask struct {
 	task     *upload.Task
 	settings upload.Settings
@@ -147,7 +149,7 @@ type runningTask struct {
 	done     chan struct{} // closed when the task has exited
 }
 
-// supervise starts and stops tasks until ctx ends, and waits for all of them.
+// supervise starts and stops upload tasks to match m.wanted until ctx ends, and then waits for them to exit.
 func (m *Manager) supervise(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -183,7 +185,8 @@ func (m *Manager) takeTouched() (wanted []assignment, unwanted []kafka.TopicIDPa
 			unwanted = append(unwanted, id)
 		}
 	}
-	m.touched = map[kafka.TopicIDPartition]struct{}{} // a cleared map iterates as slowly as when it was full
+	// Allocate a new map, because a cleared one iterates as slowly as when it was full.
+	m.touched = map[kafka.TopicIDPartition]struct{}{}
 	return wanted, unwanted
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// The time between two attempts to drop a log's corrupt segments. It grows, because each may download their objects.
+// The backoff between attempts to delete a log's corrupt local segments. It grows because each attempt may download the
+// remote copies to verify them.
 const (
 	dropAgainMin = time.Second
 	dropAgainMax = 10 * time.Minute
@@ -60,8 +61,9 @@ func (m *Manager) attemptDrop(ctx context.Context, log *storage.Log, last dropAt
 	return last
 }
 
-// dropUploaded deletes the first corrupt segment if it is uploaded. A log has no holes, so the segments before it go
-// too. These may be the last intact copies of their objects, which are therefore all verified.
+// dropUploaded deletes a log's first corrupt local segment if it has been uploaded. The local log must stay contiguous,
+// so all earlier segments are deleted too. They may be the only intact copies of their records, so all the
+// corresponding remote segments are verified first.
 func (m *Manager) dropUploaded(ctx context.Context, log *storage.Log) error {
 	id := kafka.TopicIDPartition{ID: log.TopicID(), Partition: log.TopicPartition().Partition}
 	damaged := log.DamagedSegments()
@@ -75,7 +77,8 @@ func (m *Manager) dropUploaded(ctx context.Context, log *storage.Log) error {
 	return log.DropCorrupt(end)
 }
 
-// uploadedEnd returns the offset below which the bucket keeps the records of a local log.
+// uploadedEnd returns the offset below which a local log's records are also in the bucket. It returns 0 if tiering is
+// disabled or the bucket has failed the ownership check.
 func (m *Manager) uploadedEnd(id kafka.TopicIDPartition, log *storage.Log) int64 {
 	img := m.options.Metadata.Image()
 	partition, found := img.PartitionByID(id)

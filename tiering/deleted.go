@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/tiering/upload"
 )
 
-// ParkedLogs gives access to the local logs of deleted topics that await their last upload. storage.Manager
-// implements it.
+// ParkedLogs gives access to parked logs: the local logs of deleted topics, which are kept until their remaining
+// records are uploaded. storage.Manager implements it.
 type ParkedLogs interface {
 	Parked() []storage.ParkedLog
 	OpenParked(id kafka.TopicIDPartition) (log *storage.Log, release func(), err error)
@@ -24,11 +24,14 @@ type ParkedLogs interface {
 }
 
 const (
-	// lastUploadsAtOnce bounds the parked logs that are open. Uploads have their own limit.
+	// lastUploadsAtOnce limits how many logs of deleted topics are open for their final upload at a time. The uploads
+	// themselves are limited separately.
 	lastUploadsAtOnce = 64
-	// unsureWait is how long a broker whose log may lack records lets a replica that is down come back and upload first.
+	// unsureWait is how long a broker whose log of a deleted topic may be incomplete delays its final upload, so that an
+	// unavailable replica can return and upload instead.
 	unsureWait = 30 * time.Second
-	// parkedInterval is the interval between checks of parked logs, and between upload attempts.
+	// parkedInterval is the interval between checks of deleted topics' logs that await their final upload, and the initial
+	// backoff after a failed attempt.
 	parkedInterval = time.Second
 )
 
@@ -53,7 +56,7 @@ type lastUploads struct {
 	group   sync.WaitGroup
 }
 
-// finishDeleted uploads the rest of deleted topics and deletes their parked logs, until ctx ends.
+// finishDeleted uploads the remaining records of deleted topics and then deletes their local logs, until ctx ends.
 func (m *Manager) finishDeleted(ctx context.Context) {
 	u := &lastUploads{Manager: m, random: m.lastRandom, states: map[kafka.TopicIDPartition]*parkedState{}}
 	defer u.group.Wait()
@@ -113,7 +116,8 @@ func (u *lastUploads) look(ctx context.Context) {
 	}
 }
 
-// collect takes the result of an attempt that has ended.
+// collect handles the result of a partition's upload attempt if it has finished, scheduling a retry after a failure. It
+// does not block.
 func (u *lastUploads) collect(ctx context.Context, id kafka.TopicIDPartition, state *parkedState) {
 	select {
 	case err := <-state.done:
@@ -140,7 +144,8 @@ func (u *lastUploads) advance(ctx context.Context, img *image.Image, deleted *im
 	}
 	wait := turnAfter(img, deleted.Index, partition.ISR, u.options.BrokerID, log.Unsure, u.options.Config.UploadDeadline)
 	uploads := now.Sub(state.since) >= wait && (u.options.Shared == nil || u.options.Shared(img))
-	trims := !state.trimmed && now.Sub(state.since) >= parkedInterval // most parked logs are deleted sooner
+	// Delay trimming, because most parked logs are deleted within parkedInterval anyway.
+	trims := !state.trimmed && now.Sub(state.since) >= parkedInterval
 	if state.cancel != nil || u.running >= lastUploadsAtOnce || now.Before(state.retryAt) || !uploads && !trims {
 		return
 	}
@@ -175,7 +180,7 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 	}
 	defer release()
 	tier := deleted.Topic.Partitions[id.Partition].Tier
-	if uploads && log.EndOffset() > tier.End { // both the comparison and the upload need the leader epochs
+	if uploads && log.EndOffset() > tier.End { // both the divergence check below and the upload need the leader epochs
 		if err := log.RecallEpochs(ctx, restore.Recall(m.options.Bucket, m.manifests)); err != nil {
 			return fmt.Errorf("read the leader epochs of the remote segments: %w", err)
 		}
@@ -195,9 +200,10 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 	return m.uploader.UploadLast(ctx, last, random)
 }
 
-// turnAfter returns how long a partition's last upload may stall before this broker uploads its own log. It defers to
-// a working broker that comes before it in the list, because only the leader has the records that were acknowledged
-// with acks=1. A broker whose log may lack records defers to all others.
+// turnAfter returns how long the final upload of a deleted partition may make no progress before this broker uploads
+// its own log. It waits for any healthy broker that precedes it in uploaders, because records acknowledged with acks=1
+// may exist only on the leader. If unsure is true, this broker's log may lack records, so it waits for all other
+// uploaders.
 func turnAfter(img *image.Image, deletion uint64, uploaders []kafka.BrokerID, own kafka.BrokerID, unsure bool,
 	deadline time.Duration,
 ) time.Duration {

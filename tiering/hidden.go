@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// led is a tiered partition that this broker leads, as of one image.
+// led is a tiered partition that this broker leads, as of one metadata image.
 type led struct {
 	id    kafka.TopicIDPartition
 	img   *image.Image
@@ -93,8 +93,8 @@ func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, off
 	return true, nil
 }
 
-// mayRemove caps a new log start offset at the one in the newest restore point. Otherwise a stream processing job that
-// is restored to that point would lack input that it has since processed and deleted.
+// mayRemove caps a new log start offset at the log start offset in the newest restore point. Otherwise a stream
+// processing job restored to that point would be missing input that it had not yet processed then.
 func (m *Manager) mayRemove(tp kafka.TopicIDPartition, start int64) int64 {
 	if m.options.Points == nil || breakage.BackupRemovalDoesNotWait {
 		return start
@@ -139,7 +139,8 @@ func (m *Manager) oldestTimestamp(ctx context.Context, p *led, from, to int64) i
 	return oldest
 }
 
-// Expire removes the hidden records of a led partition that are due, unless its topic is under a legal hold.
+// Expire permanently removes the hidden records whose undo period has ended, unless the topic is under a legal hold.
+// This broker must lead the partition.
 func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
 	p, err := m.led(tp)
 	if err != nil {
@@ -191,7 +192,7 @@ func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch k
 	}
 	p, err := d.led(tp)
 	if err != nil || p.epoch != epoch {
-		return nil // the task finds out by itself that it has no log, or no longer leads
+		return nil // the upload task detects a missing log or lost leadership by itself
 	}
 	if err := d.openPaused(ctx, p); err != nil || p.tier.Version == 0 {
 		return err
@@ -212,8 +213,8 @@ func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch k
 	return err
 }
 
-// OpenTier creates the tier state of a led partition unless it exists. It returns false if the nodes share no bucket:
-// then nothing is tiered.
+// OpenTier creates the tier state of a partition that this broker leads, unless it exists, and reports whether the
+// partition now has one. It creates none if the cluster's nodes do not share a bucket.
 func (m *Manager) OpenTier(ctx context.Context, tp kafka.TopicIDPartition) (bool, error) {
 	p, err := m.led(tp)
 	if err == nil {
@@ -235,8 +236,8 @@ func (m *Manager) open(ctx context.Context, p *led) error {
 	return nil
 }
 
-// openPaused creates the tier state of a partition that has had remote.log.copy.disable from the start. Otherwise the
-// first upload does that, and retention does not run without it.
+// openPaused creates the tier state of a tiered partition whose uploads have been paused by remote.log.copy.disable
+// from the start. Normally the first upload creates it, and retention does not run without it.
 func (m *Manager) openPaused(ctx context.Context, p *led) error {
 	if p.tier.Version != 0 {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/tiering/upload"
 )
 
-// Loss is the lost offsets of a partition.
+// Loss lists the offset ranges of a partition whose records have been lost.
 type Loss struct {
 	Partition kafka.TopicPartition
 	Ranges    []segment.Lost // empty if the bucket cannot be read
@@ -59,7 +59,7 @@ func (m *Manager) hasWrongStore() bool {
 	return o.Disowned != nil && o.Disowned() || o.Shared != nil && !o.Shared(o.Metadata.Image())
 }
 
-// claimTimeout ends an ownership check that makes no progress.
+// claimTimeout limits the time for checking that this cluster still owns the bucket.
 const claimTimeout = 30 * time.Second
 
 // verifyRemote returns nil if the cluster owns the bucket now, and the objects of the offsets [from, to) pass all their

@@ -32,10 +32,12 @@ type Manager struct {
 	tracker   *repair.Tracker
 	collector *gc.Collector
 	changed   chan struct{} // capacity 1; signals that wanted has changed
-	// parkedChanged (capacity 1) signals that a parked log may need work. lastRandom jitters the upload retries.
+	// parkedChanged (capacity 1) wakes finishDeleted to check the logs of deleted topics. lastRandom jitters the retries
+	// of their final uploads.
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
-	sweepNow      chan struct{} // capacity 1; signals that an attached cluster may have erased cached records
+	// Capacity 1; triggers a cache sweep, because an attached cluster may have erased cached records.
+	sweepNow chan struct{}
 
 	mu sync.RWMutex // guards the fields below
 	// wanted lists the tasks that should be running. Run starts and stops tasks to match.
@@ -106,10 +108,12 @@ func (m *Manager) Collection() gc.Status { return m.collector.Status() }
 // Collect wakes the garbage collector, which deletes the objects that are due.
 func (m *Manager) Collect() { m.collector.Wake() }
 
-// CollectWithoutCheckpoint is Collect for a full bucket: see gc.Collector.WaiveCheckpoints.
+// CollectWithoutCheckpoint is like Collect, but does not wait for new checkpoints, which cannot be written while the
+// bucket is full. See gc.Collector.WaiveCheckpoints.
 func (m *Manager) CollectWithoutCheckpoint() { m.collector.WaiveCheckpoints() }
 
-// manifestCacheBytes fits the manifests, including sealed parts, of a few thousand partitions.
+// manifestCacheBytes is the maximum size of the manifest cache. It holds the manifests of a few thousand partitions,
+// including their parts from the bucket.
 const manifestCacheBytes = 64 << 20
 
 // SetConcurrency sets the limit on concurrent bucket requests for remote reads; 0 means no limit.
@@ -118,7 +122,8 @@ func (m *Manager) SetConcurrency(reads int) { m.reader.SetConcurrency(reads) }
 // SetUploadLimits changes the upload limits at run time.
 func (m *Manager) SetUploadLimits(limits upload.Limits) { m.uploader.SetLimits(limits) }
 
-// OnCommit sets the function that is called when an object has become part of a log. Call it before Run.
+// OnCommit sets the function that is called when an uploaded segment has been committed to a partition's manifest. Call
+// it before Run.
 func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command.SegmentEntry)) {
 	m.uploader.OnCommit(committed)
 }
@@ -126,10 +131,12 @@ func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command
 // SetReplicas passes the broker's replicas to the uploader. Call it before Run.
 func (m *Manager) SetReplicas(replicas upload.Replicas) { m.uploader.SetReplicas(replicas) }
 
-// SetCommits passes the upload.Commits dependency to the uploader. Call it before Run.
+// SetCommits sets the function that tells the uploader which of a deleted partition's open transactions were committed.
+// Call it before Run.
 func (m *Manager) SetCommits(commits upload.Commits) { m.uploader.SetCommits(commits) }
 
-// SetOutcomes passes the source of transaction outcomes to the uploader. Call it before Run.
+// SetOutcomes sets the function with which the uploader looks up a transaction's outcome in the remote segments. Call
+// it before Run.
 func (m *Manager) SetOutcomes(outcomes upload.Outcomes) { m.uploader.SetOutcomes(outcomes) }
 
 // Run runs uploads, remote reads and garbage collection until ctx ends.
@@ -237,14 +244,16 @@ func (m *Manager) advanceStart(ctx context.Context, tp kafka.TopicIDPartition, o
 			m.collector.Wake()
 			return nil
 		case errors.Is(err, command.ErrTierMoved) && attempt < advanceAttempts:
-			m.manifests.Forget(tp) // the counted segments have been sealed into another part of the manifest
+			// The cached manifest is stale: some of its entries have since moved to a manifest object in the bucket.
+			m.manifests.Forget(tp)
 		default:
 			return fmt.Errorf("advance the log start offset of %s to %d: %w", tp, offset, err)
 		}
 	}
 }
 
-// advanceAttempts bounds retries when the manifest is sealed between counting segments and the commit, which is rare.
+// advanceAttempts limits the attempts of advanceStart. It retries only in the rare case that the manifest changes
+// between counting the segments below the new start offset and committing the command.
 const advanceAttempts = 3
 
 func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, partition *image.Partition, offset int64,
@@ -266,7 +275,7 @@ func (m *Manager) proposeStart(ctx context.Context, tp kafka.TopicIDPartition, p
 	return err
 }
 
-// localLog finds the local log of a partition that is known by its id.
+// localLog returns the local log of a partition, given by topic id.
 func (m *Manager) localLog(tp kafka.TopicIDPartition) (*storage.Log, error) {
 	topic, found := m.options.Metadata.Image().TopicInfoByID(tp.ID)
 	if !found {

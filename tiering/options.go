@@ -42,7 +42,8 @@ type Logs interface {
 	DamagedLogs() (logs []*storage.Log, more <-chan struct{})
 }
 
-// RestorePoints keeps uploads and removals from overtaking the newest restore point; backup.Gate implements it.
+// RestorePoints holds back uploads and record removals until the newest restore point covers them. backup.Gate
+// implements it.
 type RestorePoints interface {
 	upload.RestorePoints
 	// MayRemove returns the offset, at most start, below which records may be removed. If it is less than start,
@@ -57,7 +58,7 @@ type Options struct {
 	BrokerID   kafka.BrokerID
 	ClusterID  kafka.UUID
 	Bucket     objectstore.Bucket
-	Reads      segment.Getter // also reads the objects of attached topics; nil means Bucket
+	Reads      segment.Getter // serves remote reads, including those of attached topics; nil means Bucket
 	Metadata   Metadata
 	Garbage    gc.Source // lists the objects to delete; metastore.Store implements it
 	// Reserved lists the upload ids of a partition that are not committed yet; metastore.Store provides it.
@@ -68,17 +69,18 @@ type Options struct {
 	// Reign confirms that this node is still the controller, like metastore.Store.Reign. It is nil on a single node.
 	Reign  func() (term uint64, err error)
 	Logs   Logs
-	Parked ParkedLogs // nil: no log of a deleted topic is ever kept
-	// Damaged keeps the list of damaged objects through a restart. It may be nil.
+	Parked ParkedLogs // the logs of deleted topics that await their final upload; nil if none are kept
+	// Damaged persists the list of missing and corrupt objects across restarts. It may be nil.
 	Damaged repair.Store
 	// Checkpointed blocks until a checkpoint in the bucket has the topic's current state. No segment of the topic is
 	// committed before then. It is nil if checkpoints are disabled.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	Points       RestorePoints         // nil: there is no backup
-	DiskShort    func(dir string) bool // whether a log directory is about to reject writes; Points requires it
-	Cache        *cache.Cache          // disk cache for remote reads, started by Run; may be nil
-	Heavy        *heavy.Budget         // paces reads; it may be nil
-	Packer       *pack.Packer          // nil uploads objects plain and without a storage class
+	Points       RestorePoints // nil if there is no continuous backup
+	// Reports whether a log directory is about to reject writes for lack of space; required if Points is set.
+	DiskShort func(dir string) bool
+	Cache     *cache.Cache  // disk cache for remote reads, started by Run; may be nil
+	Heavy     *heavy.Budget // throttles reads that count as background work; may be nil
+	Packer    *pack.Packer  // if nil, segments are uploaded unpacked and without a storage class
 	// Layers returns the broker settings that provide the defaults for topic settings.
 	Layers func(*image.Image) settings.BrokerLayers
 	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, nothing is uploaded.
@@ -136,7 +138,7 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Random == nil {
 		var seed [32]byte
-		_, _ = rand.Read(seed[:]) // never fails, as crypto/rand says
+		_, _ = rand.Read(seed[:]) // crypto/rand.Read never fails
 		o.Random = mathrand.New(mathrand.NewChaCha8(seed))
 	}
 	return o

@@ -8,11 +8,11 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// checkTimeout bounds CheckReadable, for which the partition's upload task waits.
+// checkTimeout limits the duration of CheckReadable, which blocks the partition's upload task.
 const checkTimeout = 10 * time.Second
 
-// CheckReadable implements replica.RemoteLog. It reads one byte from the bucket itself, because a cached chunk says
-// nothing about the ones that follow it.
+// CheckReadable implements replica.RemoteLog. It reads one byte of the remote segment directly from the bucket, because
+// a cache hit would not show that the rest of the object is readable.
 func (m *Manager) CheckReadable(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

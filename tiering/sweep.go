@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/cache"
 )
 
-// sweepInterval is how long the caches may keep an object that has left its manifest.
+// sweepInterval is the interval at which cached objects that no manifest lists any more are evicted. It is also the
+// timeout of one sweep.
 const sweepInterval = 30 * time.Second
 
 // sweepCache periodically evicts cached objects that no manifest lists, until ctx ends. It compares state instead of
@@ -31,10 +32,10 @@ func (m *Manager) sweepCache(ctx context.Context) {
 	}
 }
 
-// sweep evicts the cached objects that no manifest lists. It takes and returns the version of the manifest in which
-// each remaining object was last found.
+// sweep evicts the cached objects that no manifest lists. It returns the tier state version at which each remaining
+// object was confirmed. Passing that as before lets the next sweep skip unchanged partitions.
 func (m *Manager) sweep(ctx context.Context, before map[cache.Object]int64) map[cache.Object]int64 {
-	ctx, cancel := context.WithTimeout(ctx, sweepInterval) // sealed parts of manifests are in the bucket
+	ctx, cancel := context.WithTimeout(ctx, sweepInterval) // checking a manifest may require reads from the bucket
 	defer cancel()
 	img := m.options.Metadata.Image()
 	checked, gone := map[cache.Object]int64{}, map[cache.Object]struct{}{}
@@ -63,7 +64,7 @@ func (m *Manager) sweep(ctx context.Context, before map[cache.Object]int64) map[
 	return checked
 }
 
-// lists reports whether the manifest has an object, which compaction or a merge may have replaced.
+// lists reports whether the partition's manifest still lists object. Compaction or a merge may have replaced it.
 func (m *Manager) lists(ctx context.Context, object cache.Object) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -82,7 +83,8 @@ func (m *Manager) lists(ctx context.Context, object cache.Object) (bool, error) 
 func (m *Manager) PurgeCaches(ctx context.Context, topics []kafka.TopicID) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepInterval)
 	defer cancel()
-	objects := m.reader.Objects() // first, because chunks move from memory to the disk
+	// List the memory cache before the disk cache, so that a chunk moving to disk is not missed.
+	objects := m.reader.Objects()
 	files, err := m.options.Cache.Files()
 	if err != nil {
 		return err

@@ -9,10 +9,11 @@ import (
 	"github.com/firnlog/firn/tiering/attach"
 )
 
-// statusTimeout bounds the wait for the controller, without which the attached topics are still served.
+// statusTimeout limits the wait for the controller's status of the attachments. Attached topics are served even while
+// the controller is unreachable.
 const statusTimeout = 2 * time.Second
 
-// Describe returns all attachments. It names only the skipped topics that the caller may see.
+// Describe returns all attachments. Their lists of skipped topics include only the topics for which sees returns true.
 func (a *API) Describe(ctx context.Context, sees func(topic string) bool) []view.Attachment {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

@@ -14,13 +14,13 @@ import (
 type Endpoints struct {
 	// Own are the URLs of the stores in the node's configuration.
 	Own []string
-	// Allowed is firn.attach.allowed.endpoints. If it is empty, every endpoint is allowed for S3, whose signatures their
-	// recipient cannot reuse elsewhere.
+	// Allowed is firn.attach.allowed.endpoints. If it is empty, any S3 endpoint is allowed, because an S3 request
+	// signature, unlike a bearer token, cannot be reused elsewhere by its recipient.
 	Allowed []string
 }
 
-// Unlisted returns the endpoint in a store's URL if the node's configuration does not name it, and otherwise "". A URL
-// without one uses the endpoint of the node's environment.
+// Unlisted returns the endpoint of storeURL if it is in neither Own nor Allowed, and otherwise "". It also returns ""
+// for a URL without an endpoint, which uses the endpoint from the node's environment.
 func (e Endpoints) Unlisted(storeURL string) string {
 	endpoint := endpointOf(storeURL)
 	same := func(other string) bool { return strings.EqualFold(strings.TrimSuffix(other, "/"), endpoint) }

@@ -36,7 +36,7 @@ func (c *collector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(metrics chan<- prometheus.Metric) {
-	seen := map[string]bool{} // all URLs that are not attached yet have an empty id
+	seen := map[string]bool{} // avoid duplicate series: all pending attachments have the same, empty cluster id
 	for _, a := range c.api.Describe(context.Background(), func(string) bool { return true }) {
 		if seen[a.Cluster] {
 			continue

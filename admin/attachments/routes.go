@@ -16,7 +16,7 @@ import (
 type API struct {
 	Client    attach.Client
 	Endpoints Endpoints
-	// Pending returns the URLs of this node's firn.attach that it has failed to attach, with their errors.
+	// Pending returns the URLs in the firn.attach setting that this node has failed to attach, with their errors.
 	Pending func() []attach.Status
 }
 
@@ -50,7 +50,8 @@ func (a *API) attach(r *http.Request, c *call.Caller) (view.Attachment, error) {
 	if err := call.Read(r, &request); err != nil {
 		return view.Attachment{}, err
 	}
-	if endpoint := a.Endpoints.Unlisted(request.URL); endpoint != "" { // a failed attempt sends credentials too
+	// Audit first: even a failed attempt sends credentials to the endpoint.
+	if endpoint := a.Endpoints.Unlisted(request.URL); endpoint != "" {
 		c.Audit("attachment with an unlisted endpoint requested", "endpoint", endpoint)
 	}
 	if err := a.Endpoints.Check(request.URL); err != nil {
@@ -80,7 +81,8 @@ func rejection(err error) error {
 	return call.Reject(call.StatusOf(err), "%s", withoutCode(err.Error()))
 }
 
-// withoutCode removes Kafka's description of an error code, which would blame a client library or a disk.
+// withoutCode removes the standard descriptions of some Kafka error codes from an error message, because they would
+// wrongly blame a client library or a disk.
 func withoutCode(text string) string {
 	for _, code := range []kafka.Errno{kafka.InvalidRequest, kafka.KafkaStorageError, kafka.UnsupportedVersion} {
 		text = strings.ReplaceAll(text, ": "+code.Error(), "")

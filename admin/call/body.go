@@ -13,27 +13,30 @@ import (
 )
 
 const (
-	// maxDocumentBytes and maxDocumentElements have room for the offsets of a group in 25,000 partitions.
+	// maxDocumentBytes and maxDocumentElements are the default limits for a JSON request body. They allow for a group's
+	// offsets in 25,000 partitions.
 	maxDocumentBytes, maxDocumentElements = 4 << 20, 50_000
-	// byteCost and elementCost estimate the memory that a byte and an element of a body take until it is decoded.
+	// byteCost and elementCost estimate the memory needed to read and decode a request body, per byte and per JSON
+	// element.
 	byteCost, elementCost = 4, 256
 	// smallBodyBytes is the largest body that may be decoded before authorization, to find the resource that it names.
 	smallBodyBytes = 16 << 10
-	// maxDepth is deeper than any request of the API.
+	// maxDepth limits the nesting of a JSON request body. No valid request is nested this deeply.
 	maxDepth = 32
 )
 
-// MaxPublicBodyBytes bounds the body of a Public route. It has room for the largest token.
+// MaxPublicBodyBytes limits the request body of a Public route. It allows for the largest bearer token.
 const MaxPublicBodyBytes = 160 << 10
 
-// Meter charges memory to a request until it ends, or rejects it.
+// Meter accounts for the memory of a request. Charge adds bytes, which stay charged until the request ends, or fails if
+// a limit would be exceeded.
 type Meter interface {
 	Charge(bytes int64) error
 }
 
 type meterKey struct{}
 
-// WithMeter returns a context whose requests charge their bodies to a meter.
+// WithMeter returns a copy of ctx that carries meter. Requests with that context charge their memory to the meter.
 func WithMeter(ctx context.Context, meter Meter) context.Context {
 	return context.WithValue(ctx, meterKey{}, meter)
 }
@@ -52,7 +55,7 @@ func Read(r *http.Request, document any) error {
 
 const malformed = "invalid request body (see docs/reference/http-api.md for the JSON format): %w"
 
-// ReadUpTo is Read with other limits.
+// ReadUpTo is like Read, with explicit limits on the body's size and number of JSON elements.
 func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) error {
 	return ReadWith(r, maxBytes, maxElements, func(text []byte) error {
 		decoder := json.NewDecoder(bytes.NewReader(text))
@@ -67,7 +70,8 @@ func ReadUpTo(r *http.Request, document any, maxBytes int64, maxElements int) er
 	})
 }
 
-// ReadWith reads a JSON body within limits, and decodes it under a reservation from the node's budget.
+// ReadWith reads a JSON body within the given limits and passes it to decode. While decode runs, its estimated memory
+// is reserved from the node's budget.
 func ReadWith(r *http.Request, maxBytes int64, maxElements int, decode func(text []byte) error) error {
 	text, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBytes))
 	if IsRejection(err) {
@@ -93,8 +97,9 @@ func ReadWith(r *http.Request, maxBytes int64, maxElements int, decode func(text
 	return decode(text)
 }
 
-// countElements counts the elements of arrays and the members of objects, without the members of objects in arrays:
-// those are fields of a struct, and take no memory of their own. It stops at a string that the decoder will reject.
+// countElements counts the array elements and object members in JSON text, and reports whether the nesting exceeds
+// maxDepth. Members of an object in an array are not counted: they decode to struct fields, which need no extra memory.
+// Counting stops at an invalid string, which the decoder will reject.
 func countElements(text []byte) (elements int, tooDeep bool) {
 	var open [maxDepth + 2]byte // stack of the open brackets, starting at index 2
 	top := 1
@@ -123,9 +128,9 @@ func countElements(text []byte) (elements int, tooDeep bool) {
 	return elements, false
 }
 
-// NeedSome authorizes a request whose body names the resource, before the body is read. It rejects a large body unless
-// the caller has the permission on some resource of the type, or on the cluster for Create. A small body is left to the
-// check of its resource, whose denial names it.
+// NeedSome is a preliminary permission check for a request whose body names the resource. Call it before reading the
+// body. It rejects a large body unless the caller has the permission on some resource of the type, or on the cluster
+// for Create. A small body always passes, so that the handler's own check can name the resource in its error.
 func (c *Caller) NeedSome(r *http.Request, operation access.Operation, kind access.ResourceType) error {
 	if r.ContentLength >= 0 && r.ContentLength <= smallBodyBytes {
 		return nil

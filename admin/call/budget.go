@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// maxResponseCost is the most that a response is charged, so that one of any size can be sent.
+// maxResponseCost caps the memory charged for a response, so that even a response larger than the memory limits can be
+// sent.
 const maxResponseCost = 32 << 20
 
 type callerKey struct{}
@@ -55,7 +56,8 @@ func (b *guardedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// User names the caller's share of the node's memory budget. Callers without a login are told apart by address.
+// User returns the key of the caller's share of the node's memory budget: its principal, or its IP address if it is
+// anonymous.
 func (c *Caller) User() string {
 	switch {
 	case c == nil:
@@ -80,8 +82,8 @@ func (c *Caller) Reserve(ctx context.Context, bytes int64) (release func(), err 
 	return release, nil
 }
 
-// Keep charges memory to the listener until the request ends. The client decides how long that is, so it must not come
-// from the budget for which other requests wait.
+// Keep charges bytes against the listener's memory limit until the request ends. Use it instead of Reserve for memory
+// that a slow client can keep in use, because other requests would have to wait for such a reservation.
 func (*Caller) Keep(ctx context.Context, bytes int64) error { return charge(ctx, int(bytes)) }
 
 // KeepResponse charges the memory of a response, like Keep. It fails only for GET requests, because other requests may
@@ -93,7 +95,7 @@ func KeepResponse(r *http.Request, bytes int) error {
 	return nil
 }
 
-// Busy is the error for a request that gets no memory.
+// Busy returns the 503 error for a request that is rejected for lack of memory.
 func Busy() error {
 	return Reject(http.StatusServiceUnavailable, "too many large requests are in progress: retry later")
 }

@@ -21,7 +21,7 @@ type Kafka interface {
 	Send(ctx context.Context, who audit.Who, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error)
 }
 
-// Rules are the same for all callers of a listener.
+// Rules holds the configuration and dependencies that all callers of a listener share.
 type Rules struct {
 	NodeID     kafka.BrokerID
 	Authorizer *acl.Authorizer // nil allows everything
@@ -42,7 +42,8 @@ type Caller struct {
 	authorized atomic.Bool
 }
 
-// NewCaller returns the caller of a route. holds reports whether its credentials are still valid. Nil means always.
+// NewCaller returns the Caller for a request to route. holds reports whether the caller's credentials are still valid;
+// if it is nil, they never expire.
 func NewCaller(who audit.Who, rules Rules, route string, holds func() bool) *Caller {
 	return &Caller{Who: who, rules: rules, route: route, holds: holds}
 }
@@ -60,10 +61,10 @@ func (c *Caller) May(operation access.Operation, resource access.Resource) bool 
 	return c.rules.Authorizer.Decide(c.Who, operation, resource).Allowed
 }
 
-// SeesTopic reports whether lists show a topic to the caller.
+// SeesTopic reports whether the caller may describe a topic, and so see it in lists.
 func (c *Caller) SeesTopic(name string) bool { return c.May(access.Describe, acl.Topic(name)) }
 
-// SeesGroup reports whether lists show a group to the caller.
+// SeesGroup reports whether the caller may describe a group, and so see it in lists.
 func (c *Caller) SeesGroup(name string) bool { return c.May(access.Describe, acl.Group(name)) }
 
 // Need returns a 403 error, and audits the denial, unless the caller has a permission.
@@ -80,7 +81,7 @@ func (c *Caller) lacks(operation access.Operation, resource access.Resource) str
 		c.Who.Principal, operation, resource)
 }
 
-// Look returns whether the caller may perform a read-only action.
+// Look reports, as a view.Action, whether the caller may perform a read-only action, and if not, why.
 func (c *Caller) Look(operation access.Operation, resource access.Resource) view.Action {
 	if !c.May(operation, resource) {
 		return view.Action{Why: c.lacks(operation, resource)}
@@ -88,7 +89,7 @@ func (c *Caller) Look(operation access.Operation, resource access.Resource) view
 	return view.Action{Allowed: true}
 }
 
-// Change returns whether the caller may perform a modifying action.
+// Change is like Look for a modifying action, which is also denied if the listener is read-only.
 func (c *Caller) Change(operation access.Operation, resource access.Resource) view.Action {
 	if c.rules.ReadOnly != "" {
 		return view.Action{Why: c.rules.ReadOnly}
@@ -104,7 +105,8 @@ func (c *Caller) ChangeSome(operation access.Operation, kind access.ResourceType
 	return c.Change(operation, acl.Cluster())
 }
 
-// Unless returns the action, or a denial with the reason why if the action is allowed but hindered is true.
+// Unless turns an allowed action into a denial with the given reason if hindered is true. Otherwise it returns action
+// unchanged.
 func Unless(action view.Action, hindered bool, why string) view.Action {
 	if action.Allowed && hindered {
 		return view.Action{Why: why}
@@ -146,7 +148,8 @@ func Ask[R kmsg.Response](ctx context.Context, c *Caller, broker kafka.BrokerID,
 // Here returns the id of the node that handles the call.
 func (c *Caller) Here() kafka.BrokerID { return c.rules.NodeID }
 
-// Only returns the single result of a request for one item.
+// Only returns the sole element of answers, the results of a request for one item. Any other number of results is an
+// error.
 func Only[T any](answers []T) (answer T, err error) {
 	if len(answers) != 1 {
 		return answer, fmt.Errorf("the broker returned %d results instead of one: %w", len(answers), kafka.RequestTimedOut)

@@ -36,7 +36,8 @@ func KafkaError(code int16, message *string) error {
 	return fmt.Errorf("%s: %w", *message, kafka.Errno(code))
 }
 
-// StatusOf returns the HTTP status for an error. Errors that are not the caller's fault may be transient, and give 503.
+// StatusOf returns the HTTP status for an error. Errors that are not the caller's fault may be transient, and map to
+// 503.
 func StatusOf(err error) int {
 	if rejected, ok := errors.AsType[*rejection](err); ok {
 		return rejected.status

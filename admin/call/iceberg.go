@@ -9,7 +9,8 @@ import (
 // IcebergPath is the URI of the Iceberg REST catalog on the HTTP listener.
 const IcebergPath = "/iceberg"
 
-// WriteIcebergError responds in the format that Iceberg's clients parse. An empty kind is derived from the status.
+// WriteIcebergError writes an error response in the format of the Iceberg REST catalog. kind is the exception type; if
+// it is empty, it is derived from status.
 func WriteIcebergError(w http.ResponseWriter, status int, kind string, err error) {
 	kind = cmp.Or(kind, map[int]string{
 		http.StatusBadRequest: "BadRequestException", http.StatusUnauthorized: "NotAuthorizedException",
@@ -17,7 +18,7 @@ func WriteIcebergError(w http.ResponseWriter, status int, kind string, err error
 	}[status], "ServiceUnavailableException")
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{ // a client that went away needs no response
+	_ = json.NewEncoder(w).Encode(map[string]any{ // fails only if the client has disconnected
 		"error": map[string]any{"message": err.Error(), "type": kind, "code": status},
 	})
 }

@@ -24,12 +24,12 @@ type Order[T any] struct {
 	descending bool // the default direction, which ?order= overrides
 }
 
-// ByText orders rows by a text, from A to Z.
+// ByText orders rows by a string, ascending by default.
 func ByText[T any](text func(T) string) Order[T] {
 	return Order[T]{compare: func(a, b T) int { return strings.Compare(text(a), text(b)) }}
 }
 
-// ByNumber orders rows by a number, the largest first.
+// ByNumber orders rows by a number, descending by default.
 func ByNumber[T any, N int | int64 | float64](number func(T) N) Order[T] {
 	return Order[T]{compare: func(a, b T) int { return cmp.Compare(number(a), number(b)) }, descending: true}
 }
@@ -43,7 +43,8 @@ func Search(r *http.Request) func(name string) bool {
 	return func(name string) bool { return wanted == "" || strings.Contains(strings.ToLower(name), wanted) }
 }
 
-// List sorts rows stably by the requested column, which defaults to usual, and returns the requested page.
+// List sorts rows stably as the request's ?sort= and ?order= specify, and returns the requested page. The argument
+// usual is the default sort column.
 func List[T any](r *http.Request, rows []T, orders Orders[T], usual string) ([]T, view.Page, error) {
 	query := r.URL.Query()
 	order, known := orders[cmp.Or(query.Get("sort"), usual)]
@@ -76,7 +77,8 @@ func List[T any](r *http.Request, rows []T, orders Orders[T], usual string) ([]T
 	return shown, page, err
 }
 
-// Cut returns the page whose number is in the given query parameter. The slice is never nil.
+// Cut paginates rows. It takes the page number from the named query parameter, and the page size from ?size=. On
+// success, the returned slice is not nil.
 func Cut[T any](r *http.Request, parameter string, rows []T) ([]T, view.Page, error) {
 	number, err := count(r, parameter, 1)
 	if err != nil {

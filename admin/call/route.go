@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 )
 
-// callTimeout is the timeout of a call that returns one document. It equals the controller's timeout for a change.
+// callTimeout limits a request served by a JSON handler, and the wait in Reserve. It equals the controller's timeout
+// for a metadata change.
 const callTimeout = 30 * time.Second
 
 // Route is one method and path of the HTTP API.
@@ -26,12 +27,13 @@ type Route struct {
 	Description string
 }
 
-// Permission is what the listener checks before it calls the handler of a route. All but Public require authentication
-// if the listener has any. A read-only listener allows only GET and HEAD, except for ReadPinned and Public.
+// Permission selects the check that the listener makes before it calls a route's handler. If the listener requires
+// authentication, only Public routes are exempt. A read-only listener allows only GET and HEAD, except on ReadPinned
+// and Public routes.
 type Permission int
 
-// The permissions. With all but CheckedByHandler and Public, the listener writes an audit line for each request for a
-// change, and cancels a request whose credentials expire.
+// The permissions. Except on CheckedByHandler and Public routes, the listener audits each modifying request, and
+// cancels a request whose credentials expire.
 const (
 	CheckedByHandler Permission = iota // the handler authorizes and audits
 	DescribeCluster                    // Describe on the cluster
@@ -41,10 +43,11 @@ const (
 	Public                             // no authentication
 )
 
-// Handler serves a call. It returns an error only while it has written nothing.
+// Handler serves a request. It may return an error only if it has not written to w; the listener then sends the error
+// response.
 type Handler func(w http.ResponseWriter, r *http.Request, c *Caller) error
 
-// JSON returns a Handler that responds with one document within 30 seconds.
+// JSON returns a Handler that calls handle with a timeout of 30 seconds and responds with its result as JSON.
 func JSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
 	return UntimedJSON(func(r *http.Request, c *Caller) (T, error) {
 		ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
@@ -53,7 +56,7 @@ func JSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
 	})
 }
 
-// UntimedJSON is JSON for a handler that sets its own timeouts.
+// UntimedJSON is like JSON but sets no timeout, for handlers that set their own.
 func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
 	return func(w http.ResponseWriter, r *http.Request, c *Caller) error {
 		document, err := handle(r, c)

@@ -17,7 +17,7 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Page is the file that a browser gets for "/".
+// Page is the name of the file served for "/".
 const Page = "index.html"
 
 // policy is the Content-Security-Policy. It forbids external resources, inline code and framing.
@@ -36,7 +36,7 @@ type content struct {
 	etag string
 }
 
-// Handler serves the files by the last part of a request's path.
+// Handler serves the console's files. The last element of the request path selects the file.
 type Handler struct {
 	files map[string]file
 }

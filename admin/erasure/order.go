@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// maxOrders limits concurrent erasure requests. The longest key list takes about 150 MB while it is built.
+	// maxOrders limits concurrent erasure requests, including dry runs. Building the largest key list takes about 150 MB.
 	maxOrders = 2
 	// uploadTimeout limits the time to receive a file of keys, and orderTimeout the time to store the erasure.
 	uploadTimeout, orderTimeout = 10 * time.Minute, 2 * time.Minute
@@ -89,7 +89,8 @@ func withFile(orders *limit.Gate, handler call.Handler) call.Handler {
 	}
 }
 
-// read authorizes an erasure request and hashes the keys in its body. It also returns the salt of the digest.
+// read authorizes an erasure request and hashes the keys in its body. It also returns the salt used for request.Digest,
+// the digest of the uploaded file.
 func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.Request, salt string, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), rpc.MaxTimeout)
 	defer cancel()
@@ -105,7 +106,8 @@ func (a *API) read(r *http.Request, c *call.Caller, resume bool) (request erase.
 	if resume {
 		query.Del("resume")
 	}
-	if query.Del("format"); err != nil || len(query) > 0 { // do not ignore a parameter such as dry_run
+	// Reject unknown parameters: ignoring one such as dry_run would start a real erasure.
+	if query.Del("format"); err != nil || len(query) > 0 {
 		return request, "", call.Reject(http.StatusBadRequest, "this route takes no parameter but format")
 	}
 	var proof keylist.Proof

@@ -72,7 +72,8 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Erasures, error) {
 func (a *API) one(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	id := r.PathValue("id")
 	wanted := func(e *image.Erasure) bool { return strings.EqualFold(e.ID.Hex(), id) && c.SeesTopic(e.Topic) }
-	if !slices.ContainsFunc(a.Metadata.Image().Erasures, wanted) { // another node may just have stored it
+	// This node's metadata may not include a new erasure yet.
+	if !slices.ContainsFunc(a.Metadata.Image().Erasures, wanted) {
 		if err := a.Metadata.CatchUp(r.Context()); err != nil {
 			return view.Erasure{}, err
 		}

@@ -30,7 +30,7 @@ func (o offsets) of(tp kafka.TopicPartition) int64 {
 	return -1
 }
 
-// described is a group as its coordinator shows it to the caller.
+// described is a group's description and committed offsets, fetched from its coordinator with the caller's permissions.
 type described struct {
 	name, state, kind, assignor string
 	coordinator                 kafka.BrokerID
@@ -106,7 +106,7 @@ func (g *described) describeClassic(ctx context.Context, c *call.Caller) error {
 	for _, m := range answer.Members {
 		g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost)
 		var assigned kmsg.ConsumerMemberAssignment
-		// Connect uses another format
+		// other protocol types, such as Kafka Connect's, encode assignments differently
 		if answer.ProtocolType == "consumer" && assigned.ReadFrom(m.MemberAssignment) == nil {
 			for _, topic := range assigned.Topics {
 				if c.SeesTopic(topic.Topic) {

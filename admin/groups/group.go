@@ -83,7 +83,7 @@ func (a *API) remove(r *http.Request, c *call.Caller) (done view.Done, err error
 	return call.Done("Deleted group %s.", name)
 }
 
-// choiceOf reads the partitions that a request names.
+// choiceOf parses the topics and partitions selected by the request's ?topic= parameters.
 func choiceOf(r *http.Request) (records.PartitionChoice, error) {
 	choice, err := records.ParsePartitionChoice(r.URL.Query()["topic"])
 	if err != nil {
@@ -165,7 +165,7 @@ func (o *outcome) note(topic string, partition int32, code int16) {
 	o.failure = cmp.Or(o.failure, fmt.Errorf("%s partition %d: %w", topic, partition, err))
 }
 
-// settle audits the changes, and returns an error if any partition failed.
+// settle writes an audit line if any partition changed. It returns an error if any partition failed or none changed.
 func (o *outcome) settle(c *call.Caller, what, group string) error {
 	if o.changed == 0 {
 		return cmp.Or[error](o.failure, kafka.RequestTimedOut) // a timed-out response lists no partitions

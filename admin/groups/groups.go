@@ -1,6 +1,6 @@
-// Package groups serves the routes about consumer groups: their lag, members and offset resets. The group coordinators
-// describe and change them with the caller's permissions. A node adds the routes to its HTTP listener. It never resets
-// the offsets of a group that has members.
+// Package groups serves the routes for consumer groups: their lag, members and offset resets. It describes and changes
+// a group through Kafka requests to its coordinator, with the caller's permissions, and never resets the offsets of a
+// group that has members. A node adds the routes to its HTTP listener.
 package groups
 
 import (

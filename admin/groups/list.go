@@ -22,7 +22,7 @@ type row struct {
 }
 
 func (a *API) list(r *http.Request, c *call.Caller) (view.Groups, error) {
-	// this permission lists all groups, as in Kafka
+	// as in Kafka, Describe on the cluster allows listing all groups
 	look, all := a.Cluster.Look(), c.May(access.Describe, acl.Cluster())
 	groups := slices.DeleteFunc(look.Groups(r.Context(), ""), func(group survey.Group) bool {
 		return !all && !c.SeesGroup(group.Name)
@@ -50,7 +50,7 @@ func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicGroups, error)
 	return view.TopicGroups{Page: page, Groups: rows, Silent: look.Silent()}, err
 }
 
-// rowsOf measures the lag of groups in the topics that the caller may see.
+// rowsOf returns one row per group, with the group's lag in the topics that the caller may see.
 func rowsOf(c *call.Caller, img *image.Image, groups []survey.Group, logs *survey.Logs) []*row {
 	rows := make([]*row, len(groups))
 	for i, group := range groups {
@@ -100,7 +100,8 @@ func pageOf(r *http.Request, look *survey.Look, rows []*row, usual string) ([]vi
 	return shown, page, err
 }
 
-// addAges asks the leaders for the age of each group's first unconsumed records.
+// addAges fills in LagSeconds, the age of the first unconsumed record, for each row and its partitions. It gets the
+// record timestamps from the partition leaders.
 func addAges(ctx context.Context, look *survey.Look, rows []*row) {
 	placeOf := func(p *view.GroupPartition) survey.Place {
 		return survey.Place{Topic: p.Topic, Partition: p.Partition, Offset: max(p.Committed, p.Start)}

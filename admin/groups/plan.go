@@ -23,7 +23,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// destination is the target of an offset reset: a position, or a shift from this or another group's offsets.
+// destination is the target of an offset reset: a position in the log (to), a shift from the group's committed offsets
+// (shift), or the committed offsets of another group (other).
 type destination struct {
 	to    *records.OffsetRange
 	shift int64
@@ -129,10 +130,11 @@ func existing(c *call.Caller, img *image.Image, choice records.PartitionChoice) 
 	return all, nil
 }
 
-// The timestamps that ListOffsets takes for the ends of a log.
+// The special ListOffsets timestamps that select the end and the start of a log.
 const latest, earliest = -1, -2
 
-// boundsOf asks the leaders of the sorted partitions for the offsets that are needed to resolve a destination.
+// boundsOf asks the leaders for the start and end offset of each partition and, if the target is a timestamp, for the
+// offset at that time. partitions must be sorted.
 func boundsOf(ctx context.Context, c *call.Caller, img *image.Image, partitions []kafka.TopicPartition,
 	to *records.OffsetRange,
 ) (map[kafka.TopicPartition]*records.PartitionBounds, error) {

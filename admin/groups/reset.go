@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// reset commits exactly the offsets of a plan. It validates all of them before it commits any.
+// reset commits the offsets of the reset plan in the request body, without recomputing them. It validates all of them
+// before it commits any.
 func (a *API) reset(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := c.Need(access.Describe, acl.Group(r.PathValue("group"))); err != nil {
 		return done, err

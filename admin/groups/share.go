@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// typeShare is the type of share groups. The routes treat their start offsets as committed offsets.
+// typeShare is the group type of share groups. This package treats a share group's start offsets as its committed
+// offsets.
 const typeShare = "share"
 
 func (g *described) describeShare(ctx context.Context, c *call.Caller) error {
@@ -61,7 +62,8 @@ func (g *described) fetchShareOffsets(ctx context.Context, c *call.Caller) error
 	return cmp.Or(err, call.KafkaError(group.ErrorCode, group.ErrorMessage))
 }
 
-// shareDetails describes the records in progress in some partitions. It returns nil for other types of groups.
+// shareDetails describes a share group's in-flight records in the given partitions. It returns nil if g is not a share
+// group.
 func (g *described) shareDetails(progress survey.Share, partitions []view.GroupPartition) *view.ShareGroup {
 	if g.kind != typeShare {
 		return nil

@@ -78,7 +78,8 @@ func (j *judge) uploads() {
 			"or accept the loss with `firn erase "+s.topics.first("TOPIC")+" --offsets FILE`, which turns them into a gap.")
 }
 
-// Holds reports whether the verification is current: no node has run a later one that is at least as thorough.
+// Holds reports whether this verification of the bucket is still current: none of the reports contains a later,
+// complete verification that is at least as thorough.
 func (v *Verified) Holds(reports []Report) bool {
 	return !slices.ContainsFunc(reports, func(other Report) bool {
 		return other.Verified.Whole && other.Verified.StartedAt > v.StartedAt && other.Verified.Depth >= v.Depth

@@ -20,8 +20,8 @@ func (j *judge) comparisons() (all []command.Comparison) {
 	return all
 }
 
-// supersedes reports whether a metadata comparison replaces earlier results for node id. It does if it compared that
-// node with at least one other, or was made after the node's removal.
+// supersedes reports whether the given metadata comparison replaces earlier results for node id: either it compared
+// that node with at least one other node, or it ran after the node was removed from the cluster.
 func supersedes(made command.Comparison, id kafka.BrokerID) bool {
 	if slices.Contains(made.Compared, id) {
 		return len(made.Compared) > 1

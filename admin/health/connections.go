@@ -14,16 +14,16 @@ import (
 // FetchCause classifies a follower's fetch failure. Nodes exchange the values, so they must not change.
 type FetchCause string
 
-// The causes for which a follower does not replicate.
+// The reasons why a follower fails to replicate.
 const (
 	Unreachable  FetchCause = "unreachable"
 	WrongBroker  FetchCause = "wrong broker"
 	Unauthorized FetchCause = "unauthorized"
-	// PartitionError is an error of single partitions, from the leader or from the follower's own log.
+	// PartitionError is a failure limited to individual partitions, reported by the leader or by the follower's own log.
 	PartitionError FetchCause = "partition"
 )
 
-// FetchFailure is why a follower has not replicated from one leader for StalledAfter.
+// FetchFailure describes why a follower has been unable to replicate from one leader for at least StalledAfter.
 type FetchFailure struct {
 	Leader kafka.BrokerID
 	Cause  FetchCause
@@ -37,7 +37,7 @@ const (
 	checkFetches      = "replication_failing"
 )
 
-// addresses finds brokers that advertise the same address, or lack a listener that others have.
+// addresses reports live brokers that advertise the same address, or that lack a listener which other brokers have.
 func (j *judge) addresses() {
 	type address struct {
 		listener, host string
@@ -83,7 +83,7 @@ func (j *judge) missingListener(listener string, alive []*image.Broker, having [
 		"Add it to `listeners` and `advertised.listeners` on every broker, and restart one broker at a time.")
 }
 
-// failing returns the followers that fail for a cause, and their leaders.
+// failing returns the followers whose fetches fail with the given cause, and the leaders that they fetch from.
 func (j *judge) failing(cause FetchCause) (s *subject, leaders []kafka.BrokerID) {
 	s = &subject{}
 	var from subject

@@ -2,7 +2,7 @@ package health
 
 import "github.com/firnlog/firn/admin/view"
 
-// disabling reports partitions whose remote segments stay although tiered storage is disabled.
+// disabling reports partitions that still need their remote segments although tiered storage is disabled.
 func (j *judge) disabling() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Disabling })
 	topic := s.topics.first("TOPIC")

@@ -13,15 +13,17 @@ import (
 const (
 	// largeBatch is the free space that a disk needs beyond its reserve to accept produce requests.
 	largeBatch = 2 << 20
-	// fillingWithin is how far ahead a full disk is reported, which leaves time to get a larger one.
+	// fillingWithin is the warning horizon: a disk is reported if it is projected to fill within this time, which is long
+	// enough to get a larger disk.
 	fillingWithin = 7 * day
-	// minWatched is the shortest period that distinguishes a trend from a burst. maxWatched covers daily cycles.
+	// minWatched and maxWatched bound the period over which disk growth is measured. The minimum is long enough to tell a
+	// trend from a burst, and the maximum to cover daily cycles.
 	minWatched, maxWatched = 3 * time.Hour, 3 * day
-	// sampleEvery keeps a History at some hundred samples.
+	// sampleEvery is the interval between the samples of a History. It limits a History to a few hundred samples.
 	sampleEvery = 10 * time.Minute
 )
 
-// History has samples of a disk's free space, oldest first.
+// History holds samples of a disk's free space, oldest first.
 type History []Sample
 
 // Sample is the maximum free space in the period of sampleEvery that starts at At.
@@ -30,7 +32,7 @@ type Sample struct {
 	Free int64
 }
 
-// With returns the history with a new measurement.
+// With adds a measurement of free space and returns the updated history. Like append, it may modify h.
 func (h History) With(at time.Time, free int64) History {
 	if last := len(h) - 1; last >= 0 && at.Sub(h[last].At) < sampleEvery {
 		h[last].Free = max(h[last].Free, free)

@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 )
 
-// erasureLate is the age from which an erasure is a warning even if nothing is known to block it.
+// erasureLate is the age at which a running erasure is reported as a warning instead of a notice, even if it is not
+// blocked.
 const erasureLate = 24 * time.Hour
 
 func (j *judge) erasures() {

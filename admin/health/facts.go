@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Facts are what one node has found out about its cluster.
+// Facts is the input of Judge: the state of the cluster, as collected by one node.
 type Facts struct {
 	Now    time.Time
 	Node   kafka.BrokerID // the node that collected the facts
 	Image  *image.Image
 	Quorum image.Quorum
-	// Reports are from the nodes that responded. Older lists the brokers that lack the RPC. Silent has the error of
-	// every other unfenced broker.
+	// Reports holds the reports of the nodes that responded. Older lists the brokers whose release is too old to send a
+	// report. Silent maps each remaining unfenced broker to the error from requesting its report.
 	Reports []Report
 	Older   []kafka.BrokerID
 	Silent  map[kafka.BrokerID]string
@@ -28,11 +28,11 @@ type Facts struct {
 	BrokerListener string
 	// OwnLevel is the highest feature level that Node supports.
 	OwnLevel int16
-	// Cordoned brokers are being emptied.
+	// Cordoned lists the brokers that are being drained of their replicas.
 	Cordoned []kafka.BrokerID
 	// Attachments is the state of the attached clusters, as reported by the controller.
 	Attachments []view.Attachment
-	// EndpointsUnrestricted says that this node has an authorizer, and no firn.attach.allowed.endpoints.
+	// EndpointsUnrestricted is true if this node has an authorizer but does not set firn.attach.allowed.endpoints.
 	EndpointsUnrestricted bool
 	// UnlistedEndpoint reports whether a store URL would send the nodes' credentials to an endpoint that is not in the
 	// node's configuration. It may be nil.
@@ -55,33 +55,34 @@ type Report struct {
 	Bytes        int64 // total size of the node's logs
 	Bucket       Bucket
 
-	// IgnoredSettings are the settings in the node's configuration that are unknown, or that configure a check which firn
-	// does not make.
+	// IgnoredSettings lists the settings in the node's configuration that firn does not recognize or does not enforce.
 	IgnoredSettings []string `json:",omitempty"`
-	// Occupants are the ids of clusters that had records in the object store when this node created its cluster, and
-	// that nobody has restored or acknowledged.
+	// Occupants lists the ids of other clusters whose records were already in the object store when this node created its
+	// cluster. It omits clusters that have since been restored, or acknowledged by the operator.
 	Occupants []string `json:",omitempty"`
-	// Delivery has the problems of share groups.
+	// Delivery lists the problems of share groups.
 	Delivery Delivery `json:",omitzero"`
 	// Registry is nil if the node has no schema registry listener.
 	Registry *Registry `json:",omitempty"`
 
-	// Problems of the node's logs.
+	// Problems of the node's logs. Respectively: logs that are offline or corrupt, logs that the cleaner has marked as
+	// uncleanable, overdue uploads, and new replicas of a reassignment that make no progress.
 
 	Offline, SetAside, Uploads, StuckMoves []Trouble
 	// Lost lists the node's directories that preserve committed records which a new leader lacked. Each Reason is a path.
 	Lost []Trouble `json:",omitempty"`
-	// Unkept lists the partitions whose new leader lacked committed records of which the node has no complete copy.
+	// Unkept is like Lost, but lists the partitions for which the node has no complete copy of the lost records.
 	Unkept []Trouble `json:",omitempty"`
 	// Corrupt lists the partitions that the node leads and whose records were already corrupt before their upload.
 	Corrupt []Trouble `json:",omitempty"`
 	// Disabling lists the partitions that the node leads and that still have remote segments although tiered storage is
 	// disabled.
 	Disabling []Trouble `json:",omitempty"`
-	// Outrun lists the tiered partitions that the node leads and that have assigned offsets which a cluster restored from
-	// the bucket would assign again.
+	// Outrun lists the tiered partitions, among those that the node leads, that have grown beyond the offset margin of the
+	// last checkpoint. A cluster restored from the bucket would reuse some of their offsets.
 	Outrun []Trouble `json:",omitempty"`
-	// Search is nil if the node has not looked for records of partitions without a leader.
+	// Search is the result of searching the node's log directories for records of leaderless partitions, or nil if the
+	// node has not searched.
 	Search *Search `json:",omitempty"`
 	// Verified is the result of the node's last verification of the bucket.
 	Verified Verified
@@ -89,13 +90,14 @@ type Report struct {
 	Objects []DamagedObjects `json:",omitempty"`
 	// The groups that the node coordinates and that have stopped consuming, or are stuck in a rebalance.
 	StuckGroups, Rebalancing []Trouble
-	// StreamsNotReady are the streams groups whose topics do not fit their topology.
+	// StreamsNotReady lists the streams groups that cannot run tasks, because topics are missing or have the wrong number
+	// of partitions.
 	StreamsNotReady []Trouble `json:",omitempty"`
 
 	// MetadataAge is the time since the node last heard from the controller, or 0 while they are in contact.
 	MetadataAge time.Duration
-	// Followers lists the lagging followers of the partitions that the node leads. FetchFailures are its own failures
-	// as a follower.
+	// Followers lists the lagging followers of the partitions that the node leads. FetchFailures lists the node's own
+	// failures as a follower.
 	Followers     []Follower
 	FetchFailures []FetchFailure
 	// Partitions that the node leads and that have blocked clients for a while. Respectively, they reject writes, are not
@@ -110,11 +112,12 @@ type Disk struct {
 	Path   string
 	Failed bool
 	Reason string // the operating system's error, if any
-	// Sizes of the volume. Total is 0 if they are unknown. Appends stop when only Reserve is free.
+	// The volume's total, free and reserved space, in bytes. Total is 0 if the sizes are unknown. Appends are rejected
+	// once Free drops to Reserve.
 	Total, Free, Reserve int64
 	// Evictable is the size of the uploaded segments that are deleted when the space is needed.
 	Evictable int64
-	// Growth is the sustained growth of usage during Watched, in bytes per second.
+	// Growth is the sustained growth of disk usage in bytes per second, measured over the period Watched.
 	Growth  float64
 	Watched time.Duration
 }
@@ -137,34 +140,34 @@ type Bucket struct {
 	CheckpointsLate time.Duration
 }
 
-// Verified is the outcome of a verification.
+// Verified is the result of a verification of the bucket, as run by `firn tier verify`.
 type Verified struct {
-	StartedAt int64 // Unix milliseconds; 0 is never
-	// Whole says that the verification has finished and covered all topics. Depth is 0 for a listing, and higher for
-	// more thorough checks.
+	StartedAt int64 // Unix milliseconds; 0 if no verification has run
+	// Whole is true if the verification finished and covered all topics. Depth is 0 if it only listed the objects, and
+	// higher for more thorough checks.
 	Whole bool
 	Depth int
 	Bad   []Trouble // objects that are missing or damaged
 	Stray int       // unreferenced objects
 	// Metadata is the last comparison of the nodes' metadata, or nil.
 	Metadata *command.Comparison `json:",omitempty"`
-	// Earlier holds the older comparisons that are still the most recent one for some node.
+	// Earlier holds comparisons older than Metadata, each of which is still the latest result for some node.
 	Earlier []command.Comparison `json:",omitempty"`
 }
 
-// Trouble is what is wrong with one topic or group on a node.
+// Trouble describes a problem with one topic or group on a node.
 type Trouble struct {
 	Name   string
 	Count  int           // number of affected partitions or objects
 	Amount int64         `json:",omitempty"` // size of the backlog, in bytes or records
-	For    time.Duration `json:",omitempty"` // the longest duration
-	Reason string        `json:",omitempty"` // one example
+	For    time.Duration `json:",omitempty"` // how long the problem has lasted, in the longest case
+	Reason string        `json:",omitempty"` // the cause or detail of one example case
 	// Topic is set for a stuck group, and names one topic in which it is stuck.
 	Topic string `json:",omitempty"`
 }
 
-// Sight says which names a caller may see. Hidden topics and groups are still counted, so that the health status does
-// not depend on the caller.
+// Sight reports which topic and group names a caller may see. Findings omit the remaining names but still count them,
+// so that the health status does not depend on the caller.
 type Sight struct {
 	Topic, Group func(name string) bool
 }

@@ -12,7 +12,8 @@ import (
 // lastUploadLate is how long after a topic's deletion an unfinished upload of its last records is reported.
 const lastUploadLate = 5 * time.Minute
 
-// disksAtRisk reports whether the checks so far have found that disk space is short or uploads are stuck.
+// disksAtRisk reports whether the findings so far suggest that the disks may fill up, for example because uploads are
+// stuck.
 func (j *judge) disksAtRisk() bool {
 	return slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
 		return f.Check == "bucket_silent" || f.Check == "uploads_behind" || f.Check == "nodes_disk_full" ||
@@ -20,7 +21,8 @@ func (j *judge) disksAtRisk() bool {
 	})
 }
 
-// hiddenOnDisk reports deleted records that still take disk space, while the disks are at risk.
+// hiddenOnDisk reports hidden records that stay on disk because they are not uploaded yet. It does so only if
+// disksAtRisk is true.
 func (j *judge) hiddenOnDisk() {
 	if !j.disksAtRisk() {
 		return

@@ -76,10 +76,10 @@ func (j *judge) summary(health *view.Health) string {
 	return fmt.Sprintf("The cluster is healthy (%s).", size)
 }
 
-// maxListed bounds the lists of a finding, and maxSpoken the names in a sentence.
+// maxListed limits the length of each list in a finding, and maxSpoken the number of names spelled out in a sentence.
 const maxListed, maxSpoken = 10, 3
 
-// subject is what a finding is about.
+// subject collects the brokers, topics and groups that a finding is about.
 type subject struct {
 	count   int
 	brokers []kafka.BrokerID
@@ -91,7 +91,7 @@ type subject struct {
 	example Trouble
 }
 
-// names has the first topic or group names that the caller may see, and the set of all names.
+// names is a set of topic or group names. shown lists the first maxListed names that the caller may see.
 type names struct {
 	shown []string
 	all   map[string]struct{}
@@ -161,7 +161,8 @@ func (j *judge) sum(s *subject, into *names, sees func(string) bool, of func(*Re
 	}
 }
 
-// find adds a finding, unless its subject is empty. In the texts, {it|they} selects singular or plural by the count.
+// find adds a finding, unless s.count is 0. In what and advice, a pattern such as {it|they} expands to the singular or
+// plural form according to s.count.
 func (j *judge) find(check, severity string, s *subject, what, advice string) {
 	if s.count == 0 {
 		return
@@ -176,7 +177,8 @@ func (j *judge) find(check, severity string, s *subject, what, advice string) {
 	j.findings = append(j.findings, finding)
 }
 
-// first returns the first name for use in a command line, or the placeholder if it is hidden or needs quoting.
+// first returns the first visible name, for use in a suggested command. It returns placeholder if no name is visible or
+// the name would need shell quoting.
 func (n *names) first(placeholder string) string {
 	if len(n.shown) == 0 || !isPlain(n.shown[0]) {
 		return placeholder

@@ -12,8 +12,8 @@ import (
 )
 
 // featureLevel reports a cluster whose brokers support a higher feature level than it uses, and names each safety fix
-// that is therefore off. A single-node cluster does not register its supported levels, so OwnLevel is used; only the
-// fixes from level 3 on apply to it.
+// that is therefore disabled. A single-node cluster does not register its supported levels, so OwnLevel is used
+// instead, and only the fixes at feature.SingleNodeFixes or above are named.
 func (j *judge) featureLevel() {
 	level, highest := j.Image.FeatureLevel(command.Feature), int16(0)
 	for _, broker := range j.Image.Brokers {

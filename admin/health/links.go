@@ -87,7 +87,8 @@ func (j *judge) linkLag(link *view.Link, status string) {
 		status+" shows each topic.")
 }
 
-// RetentionUsed returns a linked topic's lag as a share of its retention at the source, or 0 if that does not apply.
+// RetentionUsed returns a linked topic's lag as a fraction of its retention time at the source. It returns 0 if the
+// topic is open for writes or has no positive retention time.
 func RetentionUsed(topic *view.LinkTopic) float64 {
 	if topic.State == view.LinkOpen || topic.SourceRetentionMs <= 0 {
 		return 0

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// voterTimeout is how long a voter may be silent. It exceeds a broker session, during which a voter reports many
-	// times.
+	// voterTimeout is how long a voter may be silent or lagging before it is reported. It exceeds a broker session, within
+	// which a healthy voter contacts the leader many times.
 	voterTimeout = 10 * time.Second
-	// The remaining validity at which a certificate gets each severity. It should be renewed at least a week ahead.
+	// A certificate that expires within these times is reported as a notice, a warning or a critical finding. Certificates
+	// should be renewed at least a week before they expire.
 	certificateNotice, certificateWarning, certificateCritical = 30 * day, 7 * day, day
 )
 

@@ -22,7 +22,8 @@ type DamagedObjects struct {
 // maxDamagedPartitions is how many partitions a finding names with their offsets.
 const maxDamagedPartitions = 8
 
-// objects reports each damaged object once, although a verification and all its replicas may know of it.
+// objects reports missing or corrupt objects in the bucket. It counts each object once, even if both a verification and
+// several replicas have found it.
 func (j *judge) objects() {
 	s := j.topicsWith(func(r *Report) []Trouble {
 		if len(r.Verified.Bad) == 0 || !r.Verified.Holds(j.Reports) {

@@ -12,8 +12,8 @@ type Search struct {
 	Found []Trouble
 }
 
-// offlineAdvice is the next step for partitions without a leader. It names an unclean election, which discards
-// records, only after every broker with a replica has searched all its log directories in vain.
+// offlineAdvice returns the advice for partitions without a leader. It suggests an unclean election, which discards
+// records, only after every broker with a replica has searched all its log directories and found no records.
 func (j *judge) offlineAdvice(offline *subject) string {
 	const lost = "see \"When a disk is lost\" in docs/guides/troubleshooting.md."
 	found := j.topicsWith(func(r *Report) []Trouble {

@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	// Load is uneven if two brokers differ by half the average and by at least these amounts.
+	// Load is uneven if the difference between two brokers is at least half the per-broker average, and at least the
+	// minimum given here.
 	minUnevenPartitions = 5
 	minUnevenBytes      = 10 << 30
 )
 
-// survey is the result of one pass over all partitions.
+// survey holds the counts and problems found in one pass over all partitions in the metadata.
 type survey struct {
 	topics, partitions int // counts only the topics that the caller may describe
 	leaders, replicas  map[kafka.BrokerID]int64
@@ -213,7 +214,8 @@ func (j *judge) load() {
 	}
 }
 
-// extremes finds the brokers that have least and most of something, and reports whether they are too far apart.
+// extremes returns the brokers with the lowest and the highest value in the map. uneven is true if their difference
+// reaches both half the average and the threshold least.
 func extremes(brokers []kafka.BrokerID, of map[kafka.BrokerID]int64, least int64) (
 	low, high kafka.BrokerID, uneven bool,
 ) {

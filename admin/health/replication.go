@@ -10,16 +10,17 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// StalledAfter is how long a follower may fail or stand still before it is reported: longer than a failover takes.
+// StalledAfter is how long a follower may fail or make no progress before it is reported. It is longer than a failover
+// takes.
 const StalledAfter = 10 * time.Second
 
-// Follower is what a leader reports of one broker that replicates from it.
+// Follower is a leader's report on one broker that replicates from it.
 type Follower struct {
 	Broker kafka.BrokerID
 	// Stalled lists the follower's in-sync replicas that are behind and have fetched nothing for StalledAfter.
 	Stalled []Trouble `json:",omitempty"`
-	// Behind counts the follower's replicas that lag too much for the ISR. Idle is the time since any of them advanced.
-	// It is not tracked for each replica, because they catch up in turns.
+	// Behind counts the follower's replicas that lag too much to be in the ISR. Idle is the time since any of them last
+	// made progress. It is not tracked per replica, because replicas take turns catching up.
 	Behind int           `json:",omitempty"`
 	Idle   time.Duration `json:",omitempty"`
 	// Waiting counts the follower's replicas that have caught up but are not in the ISR yet.
@@ -80,8 +81,8 @@ func (j *judge) eachFollower(visit func(*Follower)) {
 	}
 }
 
-// catchUpAdvice says what to do about replicas on running brokers that are not in sync. It advises waiting only if
-// their leaders see progress.
+// catchUpAdvice returns the advice for out-of-sync replicas on running brokers. It advises waiting only if their
+// leaders see progress.
 func (j *judge) catchUpAdvice(s *subject) string {
 	lag := "`firn topic describe " + s.topics.first("TOPIC") + "` shows their lag"
 	if cause := j.replicationBlocker(s.brokers); cause != "" {

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// backupLate is the delay after which the backup is reported as late. It equals the time that uploads wait for a
-// restore point.
+// backupLate is how long the continuous backup may go without a complete restore point before it is reported. It equals
+// the time that segment uploads wait for a restore point.
 const backupLate = time.Minute
 
 // Risk describes the records of the whole cluster that a restore from the bucket would lose.
@@ -30,7 +30,7 @@ type Risk struct {
 	Setup    BackupSetup
 }
 
-// BackupSetup is what a node's settings say about the backup.
+// BackupSetup summarizes a node's settings for the continuous backup.
 type BackupSetup struct {
 	HasStore bool // firn.object.store is set
 	Wanted   bool // firn.backup.interval.ms is above 0
@@ -140,7 +140,7 @@ func (j *judge) backup() {
 	}
 }
 
-// unlessHidden drops a text that names a partition of a topic which the caller may not see.
+// unlessHidden returns text, or "" if text names a partition of a topic that the caller may not see.
 func (j *judge) unlessHidden(text string) string {
 	for topic := range j.Image.Topics() {
 		if strings.Contains(text, topic.Name+"-") && !j.sight.Topic(topic.Name) {

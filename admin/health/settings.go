@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// settingsDiffer names each cluster-wide setting on which the nodes disagree. It is a notice, because they do so during
-// every rolling restart that changes one.
+// settingsDiffer reports each cluster-wide setting on which the nodes disagree. The finding is only a notice, because
+// nodes disagree temporarily whenever a rolling restart changes a setting.
 func (j *judge) settingsDiffer() {
 	for _, d := range j.Image.Settings().Disagreements() {
 		s := &subject{count: 1}

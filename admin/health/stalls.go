@@ -2,7 +2,8 @@ package health
 
 import "github.com/firnlog/firn/admin/view"
 
-// stalls finds what keeps clients waiting although their partitions have leaders and enough in-sync replicas.
+// stalls reports problems that block clients even though their partitions have leaders: leaders that reject writes,
+// coordinators that have not loaded, and long-running transactions.
 func (j *judge) stalls() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Unavailable })
 	j.find("partitions_unavailable", view.Critical, s,

@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// tableFailures is the number of consecutive export failures at which a table is reported. A leader change causes
-	// fewer.
+	// tableFailures is the number of consecutive export failures at which a table is reported. It is high enough to ignore
+	// the failures caused by a leader change.
 	tableFailures = 3
-	// tableLate is how far past its interval a table is reported, regardless of retention.
+	// tableLate is how far a table's lag may exceed its export interval before the table is reported, whatever the topic's
+	// retention.
 	tableLate = time.Hour
 )
 
@@ -23,7 +24,7 @@ type Table struct {
 	Failures      int   // number of consecutive failed exports
 	Waiting       bool  // the export is waiting because it has reached hidden records
 	Reason        string
-	Lacks         int64 // dead letters, and offsets that were deleted before they were exported
+	Lacks         int64 // number of records missing from the table: dead letters, and offsets deleted before their export
 	Misfits       int64 // number of misfits; 0 if the user has accepted them
 	InheritsSSEC  bool  // the table inherits SSE-C encryption from the object store
 }
@@ -34,12 +35,13 @@ func (t Table) behind() bool {
 	return t.RetentionMs >= 0 && t.Lag.Milliseconds() > t.RetentionMs/2 || t.Lag > t.Interval+tableLate
 }
 
-// Troubled reports whether the table causes a finding, apart from its encryption.
+// Troubled reports whether the table causes a health finding other than the one for InheritsSSEC.
 func (t Table) Troubled() bool {
 	return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 || t.Misfits > 0
 }
 
-// tablesWith returns the tables that have a problem, and the start of a sentence about them.
+// tablesWith returns the tables that satisfy has, and a phrase that names them, such as "The {table|tables} of topic
+// a".
 func (j *judge) tablesWith(has func(Table) bool) (s *subject, the string) {
 	s = j.topicsWith(func(r *Report) (troubles []Trouble) {
 		for _, t := range r.Tables {

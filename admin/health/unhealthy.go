@@ -11,15 +11,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Self is what a node's self-check has found.
+// Self is the result of a node's check of its own disks and connectivity.
 type Self struct {
 	Sickness image.Sickness `json:",omitempty"` // the problem with the node's disks, if any
 	Detail   string         `json:",omitempty"`
 	Isolated bool           `json:",omitempty"`
 }
 
-// unhealthyNodes reports the nodes that run but cannot serve. It also uses the metadata, since such a node may not
-// respond.
+// unhealthyNodes reports the nodes that are running but cannot serve. It consults the metadata as well as the nodes'
+// reports, because such a node may not send a report.
 func (j *judge) unhealthyNodes() {
 	sick, details := map[image.Sickness]*subject{}, map[image.Sickness]string{}
 	for _, sickness := range []image.Sickness{image.SlowDisk, image.FullDisk, image.Unreachable} {
@@ -60,12 +60,13 @@ func (j *judge) unhealthyNodes() {
 		"Check the network there, and whether the other nodes are running. Query one of them for the health of the cluster.")
 }
 
-// handedOverFullDisk reports whether a node with a full disk leads nothing, so that it rejects no producer.
+// handedOverFullDisk reports whether the node has a full disk but leads no partitions, in which case it has no produce
+// requests to reject.
 func (j *judge) handedOverFullDisk(report *Report) bool {
 	return report.Self.Sickness == image.FullDisk && j.ledBy(report.Node) == 0
 }
 
-// ledBy counts the partitions that some nodes lead.
+// ledBy counts the partitions led by any of the given nodes.
 func (j *judge) ledBy(nodes ...kafka.BrokerID) (led int) {
 	if len(nodes) == 0 {
 		return 0
@@ -80,7 +81,8 @@ func (j *judge) ledBy(nodes ...kafka.BrokerID) (led int) {
 	return led
 }
 
-// unhealthyEffect describes whether other brokers have taken over from unhealthy nodes.
+// unhealthyEffect returns the severity of a finding about unhealthy nodes, and a sentence on whether they still lead
+// partitions. The finding is critical if they do.
 func (j *judge) unhealthyEffect(nodes []kafka.BrokerID) (severity, effect string) {
 	led := j.ledBy(nodes...)
 	switch {

@@ -31,10 +31,11 @@ func sentence(text string, count int) string {
 	return strings.ToUpper(done.String()[:1]) + done.String()[1:]
 }
 
-// maxQuoted bounds a name or a reason within a sentence.
+// maxQuoted is the maximum length in bytes of a name or reason quoted in a finding.
 const maxQuoted = 300
 
-// sanitized sanitizes untrusted text for a finding: one line, without control characters, braces or backticks.
+// sanitized makes untrusted text safe to include in a finding. It truncates the text to maxQuoted, and replaces
+// unprintable characters, braces and backticks.
 func sanitized(text string) string {
 	if len(text) > maxQuoted {
 		text = strings.ToValidUTF8(text[:maxQuoted], "") + "…"
@@ -80,7 +81,7 @@ func listed(items []string, total int) string {
 	return strings.Join(items[:len(items)-1], ", ") + " and " + items[len(items)-1]
 }
 
-// named is "topic a" or "topics a, b and 7 more".
+// named formats a noun followed by a list, such as "topic a" or "topics a, b, c and 7 more".
 func named(noun string, items []string, total int) string {
 	return human.Plural(total, noun) + " " + listed(items, total)
 }
@@ -98,7 +99,7 @@ func (n *names) text(noun string) string {
 	return named(noun, texts, len(n.all))
 }
 
-// ids is "broker 1" or "brokers 1 and 2".
+// ids formats a noun followed by sorted node ids, such as "broker 1" or "brokers 1 and 2".
 func ids(noun string, list []kafka.BrokerID) string {
 	texts := make([]string, len(list))
 	for i, id := range slices.Sorted(slices.Values(list)) {
@@ -122,7 +123,7 @@ func (s *subject) id() string {
 
 const day = 24 * time.Hour
 
-// span formats a duration in the largest unit that gives at least 2.
+// span formats a duration in the largest unit in which its value is at least 2, such as "90 minutes" or "3 days".
 func span(d time.Duration) string {
 	switch {
 	case d >= 2*day:

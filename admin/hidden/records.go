@@ -20,11 +20,11 @@ import (
 var (
 	// ErrNothingHidden means that a topic has no hidden records whose undo period is still running.
 	ErrNothingHidden = errors.New("no hidden records can be brought back")
-	// ErrRetention says that the settings of a topic would hide the records again at once.
+	// ErrRetention means that the topic's settings would immediately hide the restored records again.
 	ErrRetention = errors.New("the records would be hidden again")
 )
 
-// Metadata is the part of the metadata that Records uses (metastore.Store).
+// Metadata is the subset of metastore.Store that Records uses.
 type Metadata interface {
 	Image() *image.Image
 	ElapsedMs() int64
@@ -32,14 +32,14 @@ type Metadata interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
-// Records acts on the hidden records of a cluster.
+// Records measures, brings back and drops the hidden records of a cluster.
 type Records struct {
 	Metadata  Metadata
 	Layers    func(*image.Image) settings.BrokerLayers
 	Brokers   rpc.Brokers
 	Manifests *manifest.Manifests
-	// RetainedFrom returns the offset below which retention with these limits would remove the records of a partition
-	// that this broker leads, hidden ones included.
+	// RetainedFrom returns the first offset that retention would keep with the given retention.ms and retention.bytes,
+	// counting hidden records too. This broker must lead the partition.
 	RetainedFrom func(ctx context.Context, tp kafka.TopicPartition, ms, bytes int64) (int64, error)
 }
 
@@ -49,7 +49,7 @@ type Range struct {
 	TopicID   kafka.TopicID
 	Partition int32
 	From, To  int64
-	LeftMs    int64 // time until the records are removed for good; 0 if that is due
+	LeftMs    int64 // time until the records are permanently removed; 0 if the undo period has ended
 	Held      bool  // a legal hold keeps the records even after LeftMs
 }
 
@@ -82,8 +82,8 @@ func Of(topic *image.Topic, elapsedMs int64) (ranges []Range) {
 	return ranges
 }
 
-// Sizes returns the size of the objects that are deleted with each range. It is −1 if the manifest cannot be read
-// before ctx ends. Records that are not uploaded yet do not count.
+// Sizes returns, for each range, the total size of the objects that would be deleted with it, or −1 if the manifest
+// cannot be read before ctx ends. Records that are not uploaded yet do not count.
 func (r *Records) Sizes(ctx context.Context, ranges []Range) []int64 {
 	sizes := make([]int64, len(ranges))
 	for i, hidden := range ranges {
@@ -126,18 +126,20 @@ func objectBytes(items []command.Item) (bytes int64) {
 	return bytes
 }
 
-// Shown is the outcome of Records.Show. Its ranges are joined: a partition has at most one in each list.
+// Shown is the result of Records.Show. Ranges and HiddenAgain each contain at most one range per partition.
 type Shown struct {
 	Ranges []Range
-	// HiddenAgain are the parts of Ranges that the topic's retention covers. Its next run hides them again.
+	// HiddenAgain lists the parts of Ranges that exceed the topic's retention limits. The next retention check hides them
+	// again.
 	HiddenAgain []Range
 	Skipped     []Skip
-	// GroupsUnknown says that a coordinator did not respond, so Skipped may be incomplete.
+	// GroupsUnknown is true if a group coordinator did not respond, so Skipped may be incomplete.
 	GroupsUnknown bool
 }
 
-// Skip is a range that a group does not read unless its offset is reset, because it has committed an offset above it.
-// The group may have read the records before they were hidden: only its latest commit is known.
+// Skip is a range of restored records that a group will not read unless its offset is reset, because its committed
+// offset is past the range. The group may have read the records before they were hidden: only its latest commit is
+// known.
 type Skip struct {
 	Group     string
 	Partition int32
@@ -190,7 +192,8 @@ func (r *Records) Drop(ctx context.Context, topic *image.Topic) ([]Range, error)
 	return ranges, nil
 }
 
-// newest returns a topic with every change that was acknowledged before the call, such as a new retention.ms.
+// newest catches up with the metadata and returns the latest image and version of the topic, so that recent changes
+// such as a new retention.ms apply. It fails if the topic was deleted or the feature level does not support undo.
 func (r *Records) newest(ctx context.Context, topic *image.Topic) (*image.Image, *image.Topic, error) {
 	if err := r.Metadata.CatchUp(ctx); err != nil {
 		return nil, nil, fmt.Errorf("read the latest metadata: %w", err)

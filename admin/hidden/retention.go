@@ -15,7 +15,8 @@ import (
 // retainedRPC returns, by partition, the offset below which retention would remove records.
 const retainedRPC = rpc.Method[retainedRequest, map[int32]int64](rpc.RetainedFrom)
 
-// retainedRequest carries the limits, because the leader may not have applied a recent change of them yet.
+// retainedRequest is the request of retainedRPC. It carries the retention limits, because the leader may not have
+// applied a recent config change yet.
 type retainedRequest struct {
 	Topic      string
 	Partitions []int32
@@ -36,9 +37,9 @@ func (r *Records) Serve() {
 	})
 }
 
-// checkRetention returns the parts of the ranges that retention would hide again, or ErrRetention if that is all of
-// them. If a leader gives no result, its records are assumed to be retained, so that the undo is not delayed past its
-// deadline.
+// checkRetention returns the parts of ranges that retention would hide again, or ErrRetention if all the records would
+// be hidden again. If a leader does not respond, its records are assumed to be retained, so that the undo is not
+// delayed past the end of the undo period.
 func (r *Records) checkRetention(ctx context.Context, img *image.Image, topic *image.Topic, ranges []Range) (
 	again []Range, err error,
 ) {

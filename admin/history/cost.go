@@ -31,7 +31,8 @@ const (
 	dayMs         = 24 * 60 * 60 * 1000
 )
 
-// cost returns the monthly cost, or −1 without prices.
+// cost returns the monthly cost of the given stored bytes and monthly request counts, or −1 if no prices are
+// configured.
 func (a *API) cost(bytes int64, writes, reads float64) float64 {
 	if a.Prices == nil {
 		return -1
@@ -41,7 +42,8 @@ func (a *API) cost(bytes int64, writes, reads float64) float64 {
 
 func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, err error) {
 	ctx, look := r.Context(), a.Cluster.Look()
-	topic, err := c.Topic(look.Image, r.PathValue("topic"), access.Read) // listing its objects needs Read too
+	// The same permission as for listing the topic's objects.
+	topic, err := c.Topic(look.Image, r.PathValue("topic"), access.Read)
 	if err != nil {
 		return shown, err
 	}
@@ -53,7 +55,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 	if err != nil {
 		return shown, err
 	}
-	if !config.CleanupDelete { // nothing expires
+	if !config.CleanupDelete { // without cleanup.policy=delete, a shorter retention saves nothing
 		savings = nil
 	}
 	awaitRisk := a.Tier.gatherRisk(ctx, topic.ID)
@@ -84,7 +86,8 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 	return shown, nil
 }
 
-// retentions returns the common retention times below the topic's own, plus any requested one, longest first.
+// retentions returns the retention times for which to estimate savings, longest first: common values below present, the
+// topic's current retention.ms, and the value of ?retention.ms= if given.
 func retentions(r *http.Request, present int64) ([]int64, error) {
 	all := slices.DeleteFunc([]int64{dayMs, 7 * dayMs, 30 * dayMs, 90 * dayMs, 365 * dayMs},
 		func(ms int64) bool { return present != retention.Unlimited && ms >= present })

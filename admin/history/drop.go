@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Drop serves the route of `firn tier drop`. It deletes the remote records that keep a topic from completing the
-// disabling of tiered storage.
+// Drop serves the route for `firn tier drop`. After tiered storage is disabled for a topic, it deletes the remote
+// records that keep the change from completing.
 type Drop struct {
 	Image    func() *image.Image
 	CatchUp  func(context.Context) error
@@ -37,7 +37,8 @@ type dropRequest struct {
 	DryRun     bool
 }
 
-// dropTimeout covers a commit of the metadata and a read of a manifest for each of a thousand partitions.
+// dropTimeout is the timeout of dropRPC. It allows for a metadata commit and a manifest read for each of a thousand
+// partitions.
 const dropTimeout = 2 * time.Minute
 
 // Routes returns the drop route.
@@ -69,7 +70,8 @@ func (d *Drop) Serve() {
 	})
 }
 
-// disabledTopic returns the topic of a request, if its tiered storage is disabled.
+// disabledTopic returns the topic named in the request path. It fails unless the topic's tiered storage is disabled and
+// its remote records may be dropped.
 func (d *Drop) disabledTopic(r *http.Request) (*image.Topic, error) {
 	if err := d.CatchUp(r.Context()); err != nil {
 		return nil, err
@@ -109,7 +111,8 @@ func (d *Drop) drop(r *http.Request, c *call.Caller) (view.TierDrop, error) {
 	return view.TierDrop{Topic: topic.Name, DryRun: dryRun, Partitions: d.ask(r.Context(), topic, dryRun)}, nil
 }
 
-// ask calls the leaders of the partitions that have remote segments.
+// ask sends dropRPC to the leaders of the topic's partitions that have remote segments, and returns the results sorted
+// by partition.
 func (d *Drop) ask(ctx context.Context, topic *image.Topic, dryRun bool) []view.TierDropPartition {
 	all, requests := []view.TierDropPartition{}, map[kafka.BrokerID]dropRequest{}
 	for i, p := range topic.Partitions {

@@ -14,13 +14,14 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// garbageVersion is the first byte of an rpc.Garbage request, and the second is 0 or one of the actions below. The
-// response is a view.Garbage in JSON. The request goes to the controller, which alone deletes objects.
+// garbageVersion is the first byte of an rpc.Garbage request. The second byte is collectNow, collectWithoutCheckpoint,
+// or 0 to get only the status. The response is a view.Garbage in JSON. The request goes to the controller, which runs
+// the garbage collection.
 const garbageVersion = 1
 
 const (
 	collectNow               = 1
-	collectWithoutCheckpoint = 2 // release 0.5 treats it as 0
+	collectWithoutCheckpoint = 2 // a controller of release 0.5 ignores this action and only returns the status
 )
 
 // A collectWithoutCheckpoint request waits up to roundTimeout for the garbage collection to finish, so that the
@@ -33,7 +34,8 @@ const (
 // controllerTimeout limits the wait for the controller.
 const controllerTimeout = 15 * time.Second
 
-// garbage returns what awaits deletion from the bucket. A POST starts a collection first.
+// garbage returns a summary of the objects that await deletion from the bucket. A POST request starts a garbage
+// collection first.
 func (t *Tier) garbage(r *http.Request, _ *call.Caller) (shown view.Garbage, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), controllerTimeout)
 	defer cancel()

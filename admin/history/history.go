@@ -26,7 +26,7 @@ type API struct {
 	Cluster   survey.Cluster
 	CatchUp   func(context.Context) error
 	Manifests *manifest.Manifests
-	// Layers are the broker's settings, from which topics inherit.
+	// Layers returns the broker settings from which topics inherit their defaults.
 	Layers func(*image.Image) settings.BrokerLayers
 	Prices *settings.Prices // nil if no prices are configured
 	Tier   *Tier
@@ -149,7 +149,8 @@ func add(sum *view.HistoryUse, use view.HistoryUse) {
 	sum.Uploads += use.Uploads
 }
 
-// complete fills in the fields that only displayed rows need, and returns when all topics were last verified.
+// complete fills in the pins, verification results and record timestamps of the rows on the displayed page. It returns
+// the end time of the last verification if that succeeded and covered all topics, and otherwise 0.
 func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (verifiedAt int64, err error) {
 	pins, err := a.Pins.list()
 	if err != nil {
@@ -187,8 +188,8 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	return verifiedAt, nil
 }
 
-// hadObjects reports whether a topic has remote records that were appended by a time. If not, a verification at that
-// time did not cover it.
+// hadObjects reports whether the topic has remote records that were appended at or before the given Unix time in
+// milliseconds. If not, a verification started at that time cannot have covered the topic.
 func (a *API) hadObjects(topic *image.Topic, at int64) bool {
 	for i := range topic.Partitions {
 		overview, _ := a.Manifests.Overview(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
@@ -214,7 +215,8 @@ func (a *API) seal(r *http.Request, c *call.Caller) (done view.Done, err error) 
 	if err := c.Need(access.Alter, acl.Cluster()); err != nil {
 		return done, err
 	}
-	if err := a.CatchUp(r.Context()); err != nil { // a former leader would report that it has nothing to seal
+	// Stale metadata could send the request to a former leader, which would seal nothing.
+	if err := a.CatchUp(r.Context()); err != nil {
 		return done, err
 	}
 	look := a.Cluster.Look()

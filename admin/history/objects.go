@@ -19,16 +19,16 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// pageTimeout is how long a client may take to receive one page of a stream.
+// pageTimeout is how long a client may take to receive each page of a streamed list of objects.
 const pageTimeout = time.Minute
 
 // objectsQuery selects remote segments of a topic.
 type objectsQuery struct {
 	partitions map[int32]bool // empty selects all
-	// The list starts with the segment that has fromOffset.
+	// The list starts in fromPartition, with the segment that contains fromOffset.
 	fromPartition int32
 	fromOffset    int64
-	limit         int // 0 streams all
+	limit         int // maximum number of segments; 0 streams all of them
 }
 
 func parseObjectsQuery(values url.Values) (q objectsQuery, err error) {
@@ -57,7 +57,8 @@ func parseObjectsQuery(values url.Values) (q objectsQuery, err error) {
 	return q, nil
 }
 
-// objects lists the remote segments of one topic. It holds one page in memory, also when it returns all.
+// objects lists the remote segments of one topic. It keeps at most one page in memory, even when it streams the whole
+// list.
 func (t *Tier) objects(w http.ResponseWriter, r *http.Request, _ *call.Caller) error {
 	topic, err := call.FindTopic(t.Image(), r.PathValue("topic"))
 	if err != nil {
@@ -85,7 +86,8 @@ func (t *Tier) objects(w http.ResponseWriter, r *http.Request, _ *call.Caller) e
 	return out.fail(out.writeRest())
 }
 
-// entries yields the segments that are part of a topic's logs, by partition and offset. An error ends it.
+// entries yields the topic's remote segments that query selects, ordered by partition and offset. It skips segments
+// below the log start offset, and stops after yielding an error.
 func (t *Tier) entries(ctx context.Context, topic *image.Topic, query objectsQuery) iter.Seq2[view.TierEntry, error] {
 	return func(yield func(view.TierEntry, error) bool) {
 		fail := func(partition int32, err error) {
@@ -119,11 +121,11 @@ func (t *Tier) entries(ctx context.Context, topic *image.Topic, query objectsQue
 	}
 }
 
-// objectsWriter writes one view.TierObjects in parts.
+// objectsWriter streams one view.TierObjects document as JSON, a batch of entries at a time.
 type objectsWriter struct {
 	w       http.ResponseWriter
 	r       *http.Request
-	page    view.TierObjects // with the entries that are not written yet
+	page    view.TierObjects // page.Entries buffers the entries that are not written yet
 	started bool
 }
 
@@ -132,7 +134,8 @@ func (o *objectsWriter) writePart() error { return o.write("]}", ",") }
 
 func (o *objectsWriter) writeRest() error { return o.write("", "\n") }
 
-// write encodes and sends the buffered entries, replacing the suffix end of the JSON with replacement.
+// write encodes and sends the buffered entries. It first trims the given suffix (end) from the JSON text and appends
+// replacement.
 func (o *objectsWriter) write(end, replacement string) error {
 	var document any = o.page
 	if o.started {
@@ -157,8 +160,8 @@ func (o *objectsWriter) write(end, replacement string) error {
 	return err
 }
 
-// fail returns err if nothing has been written yet. Otherwise it aborts the connection, so that a partial list does not
-// look complete.
+// fail returns err if it is nil or nothing has been written yet. Otherwise it aborts the connection, so that a partial
+// list does not look complete.
 func (o *objectsWriter) fail(err error) error {
 	if err != nil && o.started {
 		panic(http.ErrAbortHandler)

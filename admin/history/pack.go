@@ -21,7 +21,7 @@ import (
 	"github.com/firnlog/firn/tiering/repack"
 )
 
-// Pack serves view.PathPack.
+// Pack serves view.PathPack: the routes that pack (compress) a topic's existing remote segments.
 type Pack struct {
 	Image    func() *image.Image
 	Layers   func(*image.Image) settings.BrokerLayers
@@ -38,7 +38,7 @@ type packRequest struct {
 	BytesPerSecond int64
 }
 
-// packTimeout bounds packRPC, which only accesses memory.
+// packTimeout is the timeout of packRPC. It is short, because the handler does no I/O.
 const packTimeout = 5 * time.Second
 
 // Routes returns the packing routes.
@@ -179,7 +179,8 @@ func (p *Pack) checkIdle(ctx context.Context, topic *image.Topic) error {
 	return nil
 }
 
-// ask sends a request to the brokers that have a replica of a topic: any of them may have led a partition.
+// ask sends request to every broker with a replica of the topic, not just the current leaders: a former leader may have
+// packed some partitions.
 func (p *Pack) ask(ctx context.Context, topic *image.Topic, request packRequest,
 ) map[kafka.BrokerID]rpc.Result[repack.Progress] {
 	request.Topic = topic.ID

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// formats are the optional formats that the client of a pin reads, such as view.FormatPacked.
+// formats lists the optional data formats, such as view.FormatPacked, that the client requesting a pin can read.
 type formats []string
 
 // formatsOf parses the query parameter `formats`. Unknown formats are accepted, because a newer client may send them.

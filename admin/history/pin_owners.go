@@ -18,14 +18,14 @@ import (
 const (
 	// maxUserPins limits the pins of one user. Each running export or bulk read takes one pin.
 	maxUserPins = command.MaxPins / 4
-	// reservedPins are left for users with Alter on the cluster.
+	// reservedPins is the number of pins, out of command.MaxPins, that only users with Alter on the cluster may create.
 	reservedPins = command.MaxPins / 8
-	// ownedMark starts the id of a pin that has an owner. Older releases use random ids.
+	// ownedMark is the prefix of the id of every pin that has an owner. Older releases create pins with fully random ids.
 	ownedMark = "own"
 )
 
-// ownerPrefix returns the prefix of the ids of a principal's pins, which leaves 56 random bits. The owner is encoded in
-// the id so that older releases, whose pins have no owner, preserve it.
+// ownerPrefix returns the id prefix of the pins that principal owns. The remaining 56 bits of an id are random.
+// Encoding the owner in the id preserves it on nodes of older releases, which store no owner for a pin.
 func ownerPrefix(principal string) []byte {
 	digest := sha256.Sum256([]byte(principal))
 	return append([]byte(ownedMark), digest[:6]...)
@@ -37,12 +37,13 @@ func newPinID(principal string) kafka.UUID {
 	return id
 }
 
-// belongsToAnother reports whether a pin has an owner other than a principal.
+// belongsToAnother reports whether the pin with this id has an owner, and that owner is not principal.
 func belongsToAnother(id kafka.UUID, principal string) bool {
 	return bytes.HasPrefix(id[:], []byte(ownedMark)) && !bytes.HasPrefix(id[:], ownerPrefix(principal))
 }
 
-// checkPinShare returns an error if creating added more pins would exceed the caller's limit or use the reserved pins.
+// checkPinShare returns an error if the given number of additional pins would exceed the caller's limit or use reserved
+// pins. Callers with Alter on the cluster are exempt.
 func (p *Pins) checkPinShare(c *call.Caller, added int) error {
 	if c.May(access.Alter, acl.Cluster()) {
 		return nil

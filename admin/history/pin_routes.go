@@ -22,11 +22,12 @@ import (
 )
 
 const (
-	// defaultLease is long enough for a few terabytes.
+	// defaultLease is a pin's lease if the request specifies none. It is long enough to read a few terabytes.
 	defaultLease = 6 * time.Hour
-	// maxLease limits how long a forgotten pin keeps deleted objects, which cost money.
+	// maxLease is the longest lease of a pin. It limits how long a forgotten pin keeps obsolete objects, whose storage is
+	// still billed.
 	maxLease = 7 * 24 * time.Hour
-	// maxPinRequestBytes has room for the ranges of command.MaxPinRanges partitions.
+	// maxPinRequestBytes limits the body of a pin request. It allows for command.MaxPinRanges ranges.
 	maxPinRequestBytes = 16 << 20
 	// pinTimeout limits the wait for a pin change to be committed to the metadata log.
 	pinTimeout = 15 * time.Second
@@ -169,7 +170,7 @@ func (p *Pins) pins(_ *http.Request, c *call.Caller) (view.Pins, error) {
 	return view.Pins{Pins: slices.DeleteFunc(pins, hidden)}, err
 }
 
-// listPins lists the pins by id.
+// listPins returns all pins, sorted by id, with their topic names. The name is empty if the topic was deleted.
 func (p *Pins) listPins() ([]view.PinStatus, error) {
 	pins, err := p.list()
 	if err != nil {
@@ -189,7 +190,7 @@ func (p *Pins) listPins() ([]view.PinStatus, error) {
 	return append([]view.PinStatus{}, pins...), nil // encode [] instead of null
 }
 
-// extendPin gives a pin another lease.
+// extendPin renews a pin's lease for ?lease.ms= from now, or for defaultLease.
 func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error) {
 	return p.changePin(r, c, func(ctx context.Context, id kafka.UUID) (shown view.PinStatus, err error) {
 		text := r.URL.Query().Get("lease.ms")
@@ -208,7 +209,7 @@ func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error
 	})
 }
 
-// endPin ends a pin.
+// endPin removes a pin and returns its last status.
 func (p *Pins) endPin(r *http.Request, c *call.Caller) (view.PinStatus, error) {
 	return p.changePin(r, c, func(ctx context.Context, id kafka.UUID) (view.PinStatus, error) {
 		shown, err := p.findPin(id)
@@ -219,7 +220,7 @@ func (p *Pins) endPin(r *http.Request, c *call.Caller) (view.PinStatus, error) {
 	})
 }
 
-// changePin applies a change to the pin that a request names.
+// changePin authorizes the caller for the pin named in the request path, and calls change with the pin's id.
 func (p *Pins) changePin(r *http.Request, c *call.Caller,
 	change func(ctx context.Context, id kafka.UUID) (view.PinStatus, error),
 ) (shown view.PinStatus, err error) {
@@ -242,8 +243,8 @@ func (p *Pins) changePin(r *http.Request, c *call.Caller,
 	return shown, nil
 }
 
-// authorizePin requires that the caller owns the pin and has Read on its topic, or has Alter on the cluster. For a
-// deleted topic only Alter counts, because there is no name for an ACL to match.
+// authorizePin checks that the caller may change a pin. That requires Alter on the cluster, or Read on the pin's topic
+// if no other user owns the pin. For a deleted topic only Alter counts, because there is no name for an ACL to match.
 func (p *Pins) authorizePin(c *call.Caller, id kafka.UUID) error {
 	if c.May(access.Alter, acl.Cluster()) {
 		return nil

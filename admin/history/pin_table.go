@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// tableLease is the lease of a table's pin, long enough for a low-priority backfill. If objects are deleted after it
-// expires, the export reads their records through the brokers.
+// tableLease is the lease of the pin that a table export takes. It is long enough for a low-priority backfill. If
+// objects are deleted after the lease expires, the export reads their records through the brokers.
 const tableLease = 24 * time.Hour
 
 // tablePinID derives the id of a table's pin from the topic id, so that crashes and failovers leave at most one pin for
@@ -26,8 +26,9 @@ func tablePinID(topic kafka.TopicID) (id kafka.UUID) {
 	return id
 }
 
-// PinForTable replaces the pin of a topic's table with one that starts at the offsets in from, and returns it as an
-// encoded view.Pin. If the bucket has none of these offsets, it only removes the old pin and returns nil.
+// PinForTable replaces the pin of a topic's table export. The new pin covers each partition in from, starting at the
+// given offset, and is returned as a view.Pin in JSON. If none of these offsets is uploaded yet, PinForTable only
+// removes the old pin and returns nil.
 func (p *Pins) PinForTable(ctx context.Context, topicID kafka.TopicID, from map[int32]int64) (json.RawMessage, error) {
 	id := tablePinID(topicID)
 	pins, err := p.Metadata.Pins()

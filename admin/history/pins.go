@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// PinStore is the part of the metadata that pins use (metastore.Store).
+// PinStore is the subset of metastore.Store that Pins uses.
 type PinStore interface {
 	ElapsedMs() int64
 	Propose(ctx context.Context, cmd command.Command) (any, error)
@@ -28,16 +28,16 @@ type Pins struct {
 	Metadata PinStore
 	Collect  func() // starts garbage collection
 	Leaders  *survey.Leaders
-	Store    string // URL of the object store; empty if it has none that a client could use
+	Store    string // URL of the object store; empty if there is no URL that a client could use
 }
 
 // unpinTimeout limits how long create tries to remove a pin after a failure.
 const unpinTimeout = 5 * time.Second
 
-// create pins ranges of a topic, or the whole topic if there are none, and returns their manifest items.
+// create pins the ranges in spec, or the whole topic if there are none, and returns the pin with its manifest items.
 //
-// It reads the items only after the pin is committed. Listed objects then cannot be collected, and objects that were
-// removed earlier are not listed. Records uploaded meanwhile are above the pinned range, and are left out.
+// The returned items are read after the pin is committed, so none of their objects can have been garbage collected.
+// Records uploaded in the meantime are above the pinned range, and are left out.
 func (p *Pins) create(ctx context.Context, id kafka.UUID, spec pinSpec) (view.Pin, error) {
 	meta, topic, ranges, lease := p.Metadata, spec.topic, spec.ranges, spec.lease
 	if len(ranges) == 0 {
@@ -97,7 +97,8 @@ func wholeTopic(topic *image.Topic) []command.PartitionRange {
 	return ranges
 }
 
-// partition describes the remote segments in a range of a partition. There are none before tiering has started.
+// partition returns a partition's log offsets and the manifest items that overlap the wanted range. It fails if the
+// items need a format that is not in reads. A partition that is not tiered yet has no items.
 func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, reads formats) (view.PinPartition, error) {
 	tier, items, err := p.Metadata.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: wanted.Partition})
 	if err != nil {

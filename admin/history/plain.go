@@ -20,9 +20,9 @@ func (t *Tier) plainBytes(tp kafka.TopicIDPartition, tier *image.TierState) int6
 	return sumPlain(overview.Tier.Bytes, overview.Ranges)
 }
 
-// sumPlain returns the unpacked size of manifest items, excluding data below the log start offset. stored is their size
-// in the bucket from that offset on. The excluded data is in the first item, and is assumed to have that item's
-// compression ratio.
+// sumPlain returns the unpacked size of manifest items, excluding data below the log start offset. stored is the size
+// that the remaining data takes in the bucket. All excluded data is in the first item, and is assumed to have that
+// item's compression ratio.
 func sumPlain(stored int64, items []command.Summary) int64 {
 	if len(items) == 0 {
 		return 0

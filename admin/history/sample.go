@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// maxTopLevelItems limits the manifest items that one response reads from the state database. Each allocates 160
-	// bytes.
+	// maxTopLevelItems limits the manifest items read from the state database to serve one request. Each item takes 160
+	// bytes of memory.
 	maxTopLevelItems = 125_000
 	// samplePartitions is the number of partitions that are sampled if a topic exceeds maxTopLevelItems. Together they
 	// have at most 50,000 items in the state database.
 	samplePartitions = 128
 )
 
-// sampling is the partitions whose manifests are read for the sums of a topic.
+// sampling lists the partitions whose manifests are read to compute a topic's totals.
 type sampling struct {
 	partitions     []int32
 	partial        bool  // partitions is only a sample
 	objects, bytes int64 // totals of the whole topic
 }
 
-// sample chooses the partitions that have remote segments. If their manifests have too many items, it takes a
-// deterministic sample that is spread evenly from the smallest partition to the largest.
+// sample selects all partitions that have remote segments. If their manifests have more than about maxTopLevelItems
+// items, it selects a deterministic sample instead, spread evenly from the smallest partition to the largest.
 func sample(partitions []*image.Partition) (s sampling) {
 	shape, items := manifest.DefaultShape(), int64(0)
 	for i, p := range partitions {
@@ -43,13 +43,13 @@ func sample(partitions []*image.Partition) (s sampling) {
 		return cmp.Compare(partitions[a].Tier.Bytes, partitions[b].Tier.Bytes)
 	})
 	s.partitions = make([]int32, samplePartitions)
-	for i := range s.partitions { // the middle of each group of partitions of a similar size
+	for i := range s.partitions { // split the sorted partitions into equal groups, and take the median of each
 		s.partitions[i] = all[(2*i+1)*len(all)/(2*samplePartitions)]
 	}
 	return s
 }
 
-// scale turns the sums of a sample into those of a topic, whose totals are known.
+// scale extrapolates a tally of sampled partitions to the whole topic, given the topic's total objects and bytes.
 func (t *tally) scale(objects, bytes int64) {
 	t.estimated = true
 	var allObjects, allBytes, doneObjects, doneBytes int64

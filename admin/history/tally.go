@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxItems is how many items of manifests one response loads. That is about 1,500 requests and 35 MB, and is enough
-	// for 80 partition-years of hourly segments.
+	// maxItems limits the manifest items loaded to serve one request. Loading that many takes about 1,500 object store
+	// requests and 35 MB, and is enough for 80 partition-years of hourly segments.
 	maxItems = 100_000
 	// parallelReads limits concurrent manifest reads. It matches the object store's limit on concurrent requests.
 	parallelReads = 64
@@ -26,10 +26,10 @@ const (
 
 var errTooManyItems = errors.New("the manifests have too many items")
 
-// month counts months in UTC, from January of the year 0.
+// month is a calendar month in UTC, as the number of months since January of the year 0.
 type month int
 
-// lastMonthMs is in December 9999. Clients may send any timestamp.
+// lastMonthMs is a time in December 9999. Record timestamps are capped at it, because producers may send any value.
 const lastMonthMs = 253_402_000_000_000
 
 func monthOf(ms int64) month {
@@ -71,7 +71,8 @@ func (l limits) mustOpen(start int64, s *command.Summary) bool {
 	return s.Level > 0 && s.EndOffset > start && (s.BaseOffset < start || !l.alike(s))
 }
 
-// itemsToOpen predicts how many items expand loads, so that an attempt that cannot succeed costs no requests.
+// itemsToOpen estimates how many manifest items expand would load, so that the caller can avoid reading the bucket if
+// they would exceed maxItems.
 func (l limits) itemsToOpen(start int64, items []command.Summary) (count int64) {
 	leaf := int64(manifest.DefaultShape().Leaf)
 	for i := range items {
@@ -79,7 +80,8 @@ func (l limits) itemsToOpen(start int64, items []command.Summary) (count int64) 
 		case !l.mustOpen(start, s):
 		case s.Level == command.LevelLeaf:
 			count += s.Segments
-		default: // the list of leaves, plus one leaf for each month boundary (by append time, which has no outliers)
+		default:
+			// An inner node: count its list of leaves, plus one leaf per month boundary (by append time, which has no outliers).
 			count += 1 + s.Segments/leaf
 			if s.FirstAppendedAt >= 0 && s.LastAppendedAt >= s.FirstAppendedAt {
 				count += min(s.Segments, leaf*int64(monthOf(s.LastAppendedAt)-monthOf(s.FirstAppendedAt)))
@@ -95,7 +97,8 @@ type opener interface {
 }
 
 // expand returns the manifest items from the log start offset on, and recursively replaces each item for which mustOpen
-// is true with its children. It counts the items in loaded, and fails if they exceed maxItems.
+// is true with its children. It adds the number of items to the counter loaded, and returns errTooManyItems if opening
+// an item would exceed maxItems.
 func (l limits) expand(ctx context.Context, tree opener, start int64, items []command.Item, loaded *atomic.Int64) (
 	[]command.Item, error,
 ) {
@@ -133,7 +136,7 @@ func (l limits) expand(ctx context.Context, tree opener, start int64, items []co
 	return items, nil
 }
 
-// tally adds up the objects of a topic by month, and by what retentions would remove.
+// tally totals a topic's remote segments by month, and computes how much each candidate retention time would delete.
 type tally struct {
 	limits
 	months    map[month]view.HistoryMonth
@@ -188,7 +191,8 @@ func (t *tally) addTopLevel(tier *image.TierState, items []command.Summary) {
 }
 
 // spread estimates the counts for a manifest summary by assuming that its objects have equal sizes and are evenly
-// spaced in time. expired is the number of preceding objects in its time range that are below the log start offset.
+// spaced in time. expired is the number of objects at the start of the summary's time range that are below the log
+// start offset and not included in s.Segments.
 func (t *tally) spread(s command.Summary, expired int64) {
 	t.estimated = true
 	first, last := s.MinTimestamp, s.MaxTimestamp

@@ -78,7 +78,7 @@ func (t *Tier) Serve() {
 	verifyRPC.Serve(t.Nodes, t.handleVerifyRPC)
 }
 
-// showLog completes a partition with the state of its log.
+// showLog copies the offsets and sizes of log into p.
 func showLog(p *view.TierPartition, log replica.LogState) {
 	p.LogStart, p.LocalStart, p.HighWatermark = log.LogStartOffset, log.LocalLogStartOffset, log.HighWatermark
 	p.LogEnd, p.LocalBytes, p.UploadLagBytes = log.LogEndOffset, log.Bytes, log.UploadLagBytes
@@ -111,8 +111,9 @@ func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) 
 	return status, nil
 }
 
-// gatherRisk queries the nodes in the background, so that the waits for an unresponsive broker overlap. The caller must
-// call the returned function, which waits for the responses.
+// gatherRisk starts asking the nodes which records a restore would lose. It runs in the background, so that a wait for
+// an unresponsive broker overlaps with the caller's own requests. The caller must call the returned function, which
+// waits for the result.
 func (t *Tier) gatherRisk(ctx context.Context, topic kafka.TopicID) func() *survey.Risk {
 	var risk *survey.Risk
 	var asking sync.WaitGroup
@@ -137,7 +138,8 @@ func (t *Tier) askLeaders(ctx context.Context, partitions []view.TierPartition) 
 	}
 }
 
-// tierPartition describes one partition. Without a local log, the local fields are −1 but the remote ones are set.
+// tierPartition describes one tiered partition. The fields about its local log are −1 if this broker has no usable log
+// for it or is only a follower.
 func (t *Tier) tierPartition(topic *image.Topic, partition int32) view.TierPartition {
 	spec := topic.Partitions[partition]
 	answer := view.TierPartition{

@@ -14,10 +14,12 @@ import (
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// verifyRPC returns a node's verification. The request is whether to stop it first.
+// verifyRPC returns the status of a node's running or last verification of the bucket. If the request is true, the node
+// stops the verification first.
 const verifyRPC = rpc.Method[bool, view.Verification](rpc.Verification)
 
-// getVerification returns the verification of ?broker=, or else that of the cluster.
+// getVerification returns the verification status of the broker given by ?broker=, or by default the cluster's running
+// or most recent verification.
 func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
 	of := kafka.NoBroker
 	if text := r.URL.Query().Get("broker"); text != "" {
@@ -30,7 +32,8 @@ func (t *Tier) getVerification(r *http.Request, c *call.Caller) (view.Verificati
 	return t.visibleVerification(r.Context(), c, of)
 }
 
-// startVerification starts a verification on this node, unless a requested one is running on any node.
+// startVerification starts a verification on this node. It fails if a user-requested verification, as opposed to a
+// background scrub, is running on any node.
 func (t *Tier) startVerification(r *http.Request, c *call.Caller) (view.Verification, error) {
 	err, query := verify.ErrBusy, r.URL.Query()
 	request := verify.Request{Topics: query["topic"], Depth: verify.Depth(query.Get("depth"))}
@@ -77,7 +80,7 @@ func (t *Tier) stopVerification(r *http.Request, c *call.Caller) (view.Verificat
 	return t.getVerification(r, c)
 }
 
-// visibleVerification is verification without the topics that the caller may not describe.
+// visibleVerification is like Tier.verification, but omits the topics that the caller may not describe.
 func (t *Tier) visibleVerification(ctx context.Context, c *call.Caller, of kafka.BrokerID) (view.Verification, error) {
 	shown, err := t.verification(ctx, of)
 	if err != nil {
@@ -88,7 +91,8 @@ func (t *Tier) visibleVerification(ctx context.Context, c *call.Caller, of kafka
 	return shown, nil
 }
 
-// verification returns one node's verification or, for kafka.NoBroker, the running or most recent one.
+// verification returns the verification status of the given node. For kafka.NoBroker, it asks all nodes and returns the
+// running or most recent verification.
 func (t *Tier) verification(ctx context.Context, of kafka.BrokerID) (view.Verification, error) {
 	if of != kafka.NoBroker {
 		shown, err := verifyRPC.Call(ctx, t.Nodes.Brokers, of, false)
@@ -110,8 +114,8 @@ func (t *Tier) verification(ctx context.Context, of kafka.BrokerID) (view.Verifi
 	return shown, nil
 }
 
-// urgency ranks a running user-requested verification first. A scrub that is marked running may be left over from a
-// former controller, so scrubs are ranked by start time.
+// urgency ranks verifications for display: 1 for a running, user-requested one, and otherwise 0. A running background
+// scrub gets no priority, because its status may be left over from a former controller.
 func urgency(v *view.Verification) int {
 	if v.Running && !v.Scrub {
 		return 1
@@ -119,7 +123,6 @@ func urgency(v *view.Verification) int {
 	return 0
 }
 
-// handleVerifyRPC handles verifyRPC.
 func (t *Tier) handleVerifyRPC(_ context.Context, stop bool) (view.Verification, error) {
 	if stop {
 		t.Verifier.Stop()

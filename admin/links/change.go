@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// maxPromoteTimeout is the longest timeout of a promotion. promoteGrace is the extra time for its last attempt.
+	// maxPromoteTimeout is the longest timeout that a request may set for a promotion. promoteGrace is added to that
+	// timeout, so that the promotion's last attempt can finish.
 	maxPromoteTimeout, promoteGrace = 30 * time.Minute, 2 * time.Minute
-	// maxNamed bounds the topics in a sentence or an audit line.
+	// maxNamed is the maximum number of topics named in a response message or an audit line.
 	maxNamed = 10
 )
 

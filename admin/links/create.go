@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// sourceTimeout has room for a source with thousands of topics.
+// sourceTimeout limits a request that contacts a link's source cluster. It allows for a source with thousands of
+// topics.
 const sourceTimeout = 3 * time.Minute
 
 func newLink(name string, o view.LinkOptions) *image.Link {

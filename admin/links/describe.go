@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// statusTimeout and monitorTimeout outlast the controller's wait for a broker that does not respond. The second is
-	// below Prometheus' default timeout for a scrape.
+	// The timeouts for getting the links' status from the controller: statusTimeout for API requests, and monitorTimeout
+	// for health checks and metrics. Both exceed the controller's own wait for an unresponsive broker, and monitorTimeout
+	// is below Prometheus's default scrape timeout.
 	statusTimeout, monitorTimeout = 15 * time.Second, 5 * time.Second
 )
 
@@ -43,8 +44,8 @@ func (a *API) describeAll(ctx context.Context, timeout time.Duration, sees healt
 	return all
 }
 
-// withDeleted adds the deleted links whose topics are still read-only. Health and metrics leave them out, because
-// nothing has failed.
+// withDeleted appends an entry for each deleted link whose topics are still read-only. Health checks and metrics omit
+// such links, because a deleted link is not a failure.
 func withDeleted(all []view.Link, img *image.Image, sees health.Sight) []view.Link {
 	deleted := map[string]*link.Status{}
 	for topic := range img.TopicInfos() {
@@ -83,7 +84,8 @@ func unknownProgress() link.Progress {
 	return link.Progress{RecordsBehind: -1, SecondsBehind: -1, BytesPerSecond: -1, SecondsLeft: -1}
 }
 
-// withoutController returns what this node's metadata says about the links.
+// withoutController builds the links' statuses from this node's metadata when the controller is unreachable. Their
+// state and progress are unknown.
 func withoutController(img *image.Image, cause error) (all []link.Status) {
 	unknown := unknownProgress()
 	for _, stored := range img.Links() {
@@ -168,7 +170,7 @@ func describeTransaction(t link.Transaction) view.LinkTransaction {
 	}
 }
 
-// advice says what to do about a stopped topic.
+// advice returns the suggested next step for a topic that the link has stopped copying, or "" for any other topic.
 func advice(img *image.Image, t *link.TopicStatus) string {
 	topic, _ := img.TopicInfo(t.Topic)
 	if t.State != link.Stopped || topic.Link == nil {

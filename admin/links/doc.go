@@ -1,3 +1,3 @@
-// Package links serves the routes of cluster links, and describes the links for health and metrics. It copies nothing
-// and decides nothing: the controller and the partition leaders do, in cluster/link.
+// Package links serves the routes for cluster links, and describes the links for health checks and metrics. The links
+// themselves are run by the controller and the partition leaders, in package cluster/link.
 package links

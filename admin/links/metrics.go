@@ -16,7 +16,7 @@ type collector struct {
 	state, groups, records, seconds, left, contact, retention, written, skipped *prometheus.Desc
 }
 
-// NewCollector returns the metrics of the links that a function describes.
+// NewCollector returns a collector of link metrics, which calls links on each scrape.
 func NewCollector(links func(context.Context) []view.Link) prometheus.Collector {
 	gauge := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, append([]string{"link"}, labels...), nil)
@@ -45,7 +45,7 @@ func (c *collector) Describe(descriptions chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. It leaves out what is unknown.
+// Collect implements prometheus.Collector. It omits metrics whose values are unknown.
 func (c *collector) Collect(metrics chan<- prometheus.Metric) {
 	for _, link := range c.links(context.Background()) {
 		gauge := func(description *prometheus.Desc, value float64, labels ...string) {

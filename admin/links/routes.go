@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is the metastore.
+// Metadata is the subset of the metastore that the link routes use.
 type Metadata interface {
 	link.Controller
 	CatchUp(ctx context.Context) error
@@ -28,7 +28,7 @@ type Metadata interface {
 // API serves view.PathLinks.
 type API struct {
 	Metadata Metadata
-	// Check examines the source of a link, which need not exist yet.
+	// Check connects to a link's source cluster and reports any problems. The link need not exist yet.
 	Check func(context.Context, *image.Link) check.Report
 }
 
@@ -81,7 +81,7 @@ func (a *API) status(r *http.Request, c *call.Caller) []view.Link {
 
 func (a *API) get(r *http.Request, c *call.Caller) (view.Link, error) {
 	name := r.PathValue("name")
-	if _, found := a.Metadata.Image().Link(name); !found { // another node may just have created it
+	if _, found := a.Metadata.Image().Link(name); !found { // this node's metadata may not include a new link yet
 		if _, err := a.stored(r); err != nil && len(a.Metadata.Image().LinkTopics(name)) == 0 {
 			return view.Link{}, err
 		}
@@ -112,7 +112,8 @@ func rejection(err error) error {
 	return call.Reject(call.StatusOf(err), "%s", withoutCode(err.Error()))
 }
 
-// withoutCode removes Kafka's descriptions of the codes that only classify an error.
+// withoutCode removes the standard descriptions of some generic Kafka error codes from an error message, because they
+// add no information.
 func withoutCode(text string) string {
 	for _, code := range []kafka.Errno{
 		kafka.InvalidRequest, kafka.ResourceNotFound, kafka.PolicyViolation, kafka.UnsupportedVersion,

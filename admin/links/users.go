@@ -15,15 +15,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// credentialsPerCommand keeps a command of the metadata log small.
+// credentialsPerCommand limits the credentials in one AlterCredentials command, to keep metadata log entries small.
 const credentialsPerCommand = 500
 
 func mechanisms() []access.Mechanism {
 	return []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
 }
 
-// users imports SCRAM credentials from a link's source. It writes them to the metadata directly, because
-// AlterUserScramCredentials needs the salted password, which no cluster stores.
+// users imports the SCRAM credentials in the request body, which come from a link's source cluster. It writes them to
+// the metadata directly, because AlterUserScramCredentials needs the salted password, which no cluster stores.
 func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults, err error) {
 	var request view.LinkUsers
 	if err := call.Read(r, &request); err != nil {
@@ -56,9 +56,9 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.LinkUserResults
 	return shown, nil
 }
 
-// planUsers returns the credentials to store and to delete. A local user whose password differs from the source's may
-// be a different person, so it gets none of the source's credentials, even for another mechanism. If the request
-// replaces such a user, none of its local credentials remain.
+// planUsers returns the credentials to store and to delete, and the result for each. A local user whose credentials
+// differ from the source's may be a different person, so none of the source's credentials are imported for that user,
+// even for another mechanism. With request.Replace, the user gets exactly the source's credentials instead.
 func planUsers(img *image.Image, request view.LinkUsers) (plan command.AlterCredentials, shown view.LinkUserResults,
 	err error,
 ) {

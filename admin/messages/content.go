@@ -18,11 +18,13 @@ import (
 )
 
 const (
-	// rowBytes limits the key, the value and the headers of a search result, each separately.
+	// rowBytes limits the bytes displayed for a record in a search result. It applies separately to the key, the value and
+	// the headers.
 	rowBytes = 2 << 10
 	// wholeBytes replaces rowBytes when a single message is shown. A browser takes seconds to render more.
 	wholeBytes = 1 << 20
-	// headerBytes is added to the size of each header, to limit their number too.
+	// headerBytes is the overhead that each header counts against the display limit, so that the number of headers is
+	// limited too.
 	headerBytes = 64
 )
 
@@ -31,9 +33,9 @@ type viewer struct {
 	registry *schema.Registry
 	budget   schema.Budget
 	schemas  bool   // whether keys and values may have a schema
-	format   string // the requested format; "" detects it
+	format   string // the requested display format; "" auto-detects it
 	limit    int    // rowBytes or wholeBytes; the latter also indents JSON
-	// mayRead reports whether the caller may read a subject; nil if the caller may see all schemas.
+	// mayRead reports whether the caller may read a schema registry subject. It is nil if the caller may see all schemas.
 	mayRead func(subject string) bool
 }
 
@@ -52,7 +54,7 @@ func (v viewer) message(ctx context.Context, from *kgo.Record, gap int64) view.M
 	message.Key = v.framed(ctx, from.Key, schema.Header(from, schema.KeyHeader))
 	message.Value = v.framed(ctx, from.Value, schema.Header(from, schema.ValueHeader))
 	if message.Key.Format == view.FormatText && v.format == view.FormatJSON {
-		message.Key.Note = "" // few keys are JSON
+		message.Key.Note = "" // plain text keys are normal, so drop the "Not valid JSON" note
 	}
 	rest := viewer{limit: v.limit}
 	for _, header := range from.Headers {
@@ -109,7 +111,7 @@ func (v viewer) framed(ctx context.Context, data, header []byte) view.Content {
 	return content
 }
 
-// decode decodes a frame. On failure, note explains the reason to the user.
+// decode decodes a schema-encoded key or value. On failure, note explains the reason to the user.
 func (v viewer) decode(ctx context.Context, frame *schema.Frame) (decoded schema.Decoded, note string) {
 	if v.registry == nil {
 		return decoded, fmt.Sprintf("If this was written with schema %s of a schema registry, set "+
@@ -146,7 +148,7 @@ func cut(text []byte, limit int) (shown string, isCut bool) {
 func (v viewer) json(valid []byte) (shown string, isCut bool) {
 	if v.limit == wholeBytes {
 		if laidOut := jsonscan.Indent(valid, v.limit); len(laidOut) <= v.limit || len(valid) > v.limit {
-			valid = laidOut // otherwise prefer complete JSON to indented but truncated JSON
+			valid = laidOut // use the indented form, unless indenting alone would cause truncation
 		}
 	}
 	return cut(valid, v.limit)

@@ -89,7 +89,7 @@ func (s *service) message(r *http.Request, c *call.Caller) (view.Message, error)
 	return shown.message(r.Context(), found, 0), nil
 }
 
-// field sends the bytes of a key or a value.
+// field responds with the raw bytes of a record's key or value, as a file download.
 func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
 	field := r.PathValue("field")
 	if field != "key" && field != "value" {

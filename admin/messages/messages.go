@@ -22,17 +22,20 @@ import (
 type Options struct {
 	Image    func() *image.Image
 	Heavy    *heavy.Budget
-	Registry *schema.Registry // an external one, or nil
-	// OwnRegistry, if set, returns the built-in schema registry for a topic, or nil, and a function that reports whether
-	// the caller may read a subject. It is used if Registry is nil, and for topics that are attached with their schemas.
+	Registry *schema.Registry // an external schema registry, or nil
+	// OwnRegistry returns the built-in schema registry for a topic (nil if there is none), and a function that reports
+	// whether the caller may read a subject. It is used if Registry is nil, and for attached topics that come with their
+	// source's schemas. The field may be nil.
 	OwnRegistry func(c *call.Caller, topic string) (_ *schema.Registry, sees func(subject string) bool)
-	// BytesPerSecond is what all searches of one user may read together; 0 is no limit.
+	// BytesPerSecond limits the combined read rate of one user's searches. 0 means no limit.
 	BytesPerSecond int64
-	// Withheld rejects all calls, because Kafka clients must authenticate but remote HTTP callers need not.
+	// Withheld makes all routes reject their requests. It is set if Kafka clients must authenticate but remote HTTP
+	// callers need not, since the routes would then bypass authentication.
 	Withheld bool
 }
 
-// requestTimeout allows for a timestamp lookup in the bucket, and for the replication of a record.
+// requestTimeout limits each Kafka request that the routes send. It allows for a timestamp lookup in the bucket, and
+// for replicating a produced record.
 const requestTimeout = 30 * time.Second
 
 type service struct {
@@ -85,7 +88,8 @@ func Routes(options Options) []call.Route {
 	}
 }
 
-// open authorizes the caller and finds a topic. An unauthorized caller cannot learn whether it exists.
+// open authorizes the operation on the named topic, and returns a client for the topic's partition leaders. An
+// unauthorized caller cannot learn whether the topic exists.
 func (s *service) open(c *call.Caller, operation access.Operation, name string) (*search.Leaders, error) {
 	if s.Withheld {
 		return nil, call.Reject(http.StatusForbidden, "this listener does not show records, because it has no "+

@@ -59,7 +59,8 @@ func recordOf(message *view.NewMessage, partitions int) (record *kgo.Record, err
 	return record, nil
 }
 
-// bytesOf decodes text, and distinguishes null from empty. It ignores white space in hex and base64.
+// bytesOf decodes text from the given encoding, ignoring white space in hex and base64. It returns nil for a nil text,
+// and an empty slice for an empty one.
 func bytesOf(text *string, encoding string) ([]byte, error) {
 	if text == nil {
 		return nil, nil

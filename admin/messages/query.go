@@ -17,13 +17,14 @@ import (
 
 const (
 	usualLimit, maxLimit = 50, 500
-	// maxPatternBytes and maxHeaderFilters limit the time to match one record.
+	// maxPatternBytes and maxHeaderFilters limit the length of a filter pattern and the number of header filters, which
+	// bounds the time to match one record.
 	maxPatternBytes, maxHeaderFilters = 1024, 16
-	// maxPartitions keeps a cursor within the listener's URL size limit.
+	// maxPartitions limits the partitions of one search, so that its cursor fits the listener's URL size limit.
 	maxPartitions = 20_000
 )
 
-// Where a search starts.
+// The values of ?start=, which selects where a search starts.
 const (
 	startNewest = "newest"
 	startOldest = "oldest"
@@ -41,7 +42,7 @@ type query struct {
 	committed  bool
 	markers    bool
 	limit      int
-	format     string // "" chooses one for each key and value
+	format     string // the display format; "" auto-detects it for each key and value
 	cursor     string
 }
 
@@ -64,7 +65,8 @@ func (p *parameters) fail(name, format string, args ...any) {
 	p.err = cmp.Or(p.err, fmt.Errorf(name+": "+format, args...))
 }
 
-// all returns a parameter's non-empty values. Forms also send empty fields.
+// all returns a parameter's values and marks the parameter as known. It drops empty values, which HTML forms send for
+// blank fields.
 func (p *parameters) all(name string) []string {
 	p.known = append(p.known, name)
 	return slices.DeleteFunc(p.values[name], func(value string) bool { return value == "" })
@@ -171,7 +173,7 @@ func (p *parameters) window(now time.Time) records.Window {
 	return window
 }
 
-// moment reads a time as `firn consume` does.
+// moment parses the time in a parameter's text, in the formats that `firn consume` accepts.
 func (p *parameters) moment(name, text string, now time.Time) records.Bound {
 	parsed, err := records.ParseOffsetRange("@"+strings.TrimSpace(text), now)
 	switch {
@@ -208,7 +210,8 @@ func (p *parameters) filter() (filter records.Filter) {
 	return filter
 }
 
-// compile compiles a search text. It returns nil for "".
+// compile compiles a filter's text to a regular expression. The text is matched literally unless regex is true. It
+// returns nil for "".
 func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 	switch {
 	case text == "":

@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// maxCalls bounds the memory of searches, of which each may keep some 20 MB.
+	// maxCalls limits the concurrent requests that read records on a node. Each may hold about 20 MB of memory.
 	maxCalls = 16
-	// maxUserCalls limits the calls of one user. Once the node runs this many in total, the remaining slots are for users
-	// without a running call. Without authentication, all callers count as one user.
+	// maxUserCalls limits the concurrent read requests of one user. Once the node runs this many in total, the remaining
+	// slots are kept for administrators and for users with no request running. Without authentication, all callers count
+	// as one user.
 	maxUserCalls = 12
-	// reservedCalls can run in addition, for users with Alter on the cluster.
+	// reservedCalls is the number of slots beyond maxCalls that only users with Alter on the cluster may use.
 	reservedCalls = 4
 )
 
-// readers tracks the users that have running calls or a rate limit debt. The zero value is ready to use.
+// readers limits concurrent read requests and each user's read rate. It tracks a user while the user has a request
+// running or is still being throttled. The zero value is ready to use.
 type readers struct {
 	mu    sync.Mutex // guards the fields below, and reader.calls; a leaf lock
 	calls int
@@ -33,7 +35,8 @@ type reader struct {
 	bytes *limit.Bytes
 }
 
-// callLimit is the number of running calls on the node at which a user gets no further one.
+// callLimit returns the node-wide number of running requests at which a user's next request is rejected. userCalls is
+// the number of that user's running requests.
 func callLimit(userCalls int, administrator bool) int {
 	switch {
 	case administrator:
@@ -44,12 +47,13 @@ func callLimit(userCalls int, administrator bool) int {
 	return maxUserCalls
 }
 
-// enter admits a call that reads records.
+// enter takes a slot for a request that reads records. See readers.enter.
 func (s *service) enter(c *call.Caller) (bytes *limit.Bytes, leave func(), err error) {
 	return s.readers.enter(c.Who.Principal, c.May(access.Alter, acl.Cluster()), s.BytesPerSecond)
 }
 
-// enter admits a call, and returns its user's rate limiter. The caller must call leave.
+// enter takes a slot for a read request and returns the user's rate limiter, or fails with 429 if no slot is available.
+// Call leave to release the slot.
 func (r *readers) enter(principal string, administrator bool, bytesPerSecond int64) (
 	bytes *limit.Bytes, leave func(), err error,
 ) {

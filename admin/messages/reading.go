@@ -20,15 +20,16 @@ import (
 )
 
 const (
-	// lineEvery limits the rate of progress lines.
+	// lineEvery is the minimum interval between progress lines in a streamed response.
 	lineEvery = 250 * time.Millisecond
-	// writeTimeout ends a call whose client has stopped reading.
+	// writeTimeout limits the writes of a streamed response, so that the request ends if its client stops reading.
 	writeTimeout = time.Minute
-	// maxCursorSpans is the most partitions for which every line includes a cursor.
+	// maxCursorSpans is the largest number of partitions for which every line of a streamed response includes a cursor.
+	// Above it, only the last line does.
 	maxCursorSpans = 256
 )
 
-// reading is one call that scans a topic.
+// reading is the state of one request that scans a topic: a search, a download or a replay.
 type reading struct {
 	query
 	topic  *image.Topic
@@ -36,7 +37,7 @@ type reading struct {
 	search *search.Search
 	viewer viewer
 	leave  func() // releases the call's slot
-	// between is called between two reads, and its error ends the search.
+	// between is called between reads of the log. If it returns an error, the search ends.
 	between func(ctx context.Context) error
 
 	w        http.ResponseWriter
@@ -46,7 +47,8 @@ type reading struct {
 	notes    []string
 }
 
-// begin admits a call, and reads its query.
+// begin authorizes a request that scans a topic, parses its query, takes a reader slot, and writes the message audited
+// to the audit log. Call the result's leave function to release the slot.
 func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, audited string) (*reading, error) {
 	log, err := s.open(c, access.Read, r.PathValue("topic"))
 	if err != nil {
@@ -62,7 +64,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	}
 	c.Audit(audited, "topic", log.Topic.Name, "start", q.start, "filtered", q.filters())
 	if r.Method == http.MethodPost && cmp.Or(r.URL.Query()["isolation"]...) == "" {
-		q.committed = true // a replay would turn aborted records into committed ones
+		q.committed = true // a replay defaults to read_committed, or it would copy aborted records as valid ones
 	}
 	log.Committed = q.committed
 	read := &reading{
@@ -99,7 +101,8 @@ func (s *service) viewer(c *call.Caller, topic *image.Topic, format string, limi
 	return v
 }
 
-// matcher returns the record filter. It matches keys and values in decoded form if they have a schema.
+// matcher returns the record filter, or nil if the query has no filters. Keys and values that have a schema are matched
+// in decoded form.
 func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 	if !r.filters() {
 		return nil
@@ -128,7 +131,7 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 	}
 	var seen kgo.Record
 	return func(record *kgo.Record) bool {
-		if !r.filter.Window.Contains(record.Timestamp.UnixMilli()) { // before the cost of decoding
+		if !r.filter.Window.Contains(record.Timestamp.UnixMilli()) { // check the time first, because decoding is expensive
 			return false
 		}
 		seen.Key = readable(record.Key, schema.Header(record, schema.KeyHeader), r.filter.Key != nil)
@@ -172,7 +175,8 @@ func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
 	return r.spans(ctx)
 }
 
-// cursorOf encodes spans as a cursor. With more than maxCursorSpans, only the last line gets one.
+// cursorOf encodes spans as the cursor for a line of the response. It returns "" if there are no spans, or if there are
+// more than maxCursorSpans and this is not the last line.
 func (r *reading) cursorOf(spans []search.Span, last bool) string {
 	if len(spans) == 0 || !last && len(spans) > maxCursorSpans {
 		return ""

@@ -16,15 +16,16 @@ import (
 )
 
 const (
-	// flushBytes and flushRecords keep a batch below Kafka's default max.message.bytes.
+	// flushBytes and flushRecords limit what a replay buffers before it produces, which keeps a batch below Kafka's
+	// default max.message.bytes.
 	flushBytes, flushRecords = 512 << 10, 10_000
 	// flushHeaders limits the number of buffered headers, which take memory even if they are empty.
 	flushHeaders = 100_000
-	// flushesPerSecond smooths a rate-limited replay.
+	// flushesPerSecond is the number of batches per second that a rate-limited replay aims for, to avoid bursts.
 	flushesPerSecond = 4
 )
 
-// replay copies the matches of a search, or counts them.
+// replay copies the matches of a search to another topic. In a preview, it only counts them.
 type replay struct {
 	*reading
 	view.Replay
@@ -33,7 +34,7 @@ type replay struct {
 	rate     *limit.Bytes // counts records, not bytes
 	done     view.ReplayUpdate
 	left     []search.Span // source ranges that the destination has not acknowledged yet
-	added    search.Span   // ends after the last record added to the producer
+	added    search.Span   // partition and next offset, in the source, of the last record added to the producer
 }
 
 func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
@@ -126,7 +127,9 @@ func (p *replay) add(ctx context.Context, hit search.Hit) error {
 		if err := p.flush(ctx); err != nil {
 			return err
 		}
-		if err := p.search.Pause(ctx, 0); err != nil { // for each record: at a low rate, one chunk can take hours
+		// Check for shutdown and expired credentials after each flush: at a low rate, replaying one fetched chunk can take
+		// hours.
+		if err := p.search.Pause(ctx, 0); err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// recordCheck is one of the checks that `firn replay` applies to each record. Here a failure is only a warning, for
-// compatibility with releases whose route had no checks.
+// recordCheck is one of the checks that `firn replay` applies to each record. In the HTTP replay route a failure is
+// only a warning, because older releases of the route made no checks.
 type recordCheck func(*kgo.Record) error
 
 func (s *service) replayChecks(ctx context.Context, c *call.Caller, p *replay, target *image.Topic) []recordCheck {
@@ -64,7 +64,7 @@ func describeConfigs(ctx context.Context, c *call.Caller, topic string) (configs
 	return configs, len(configs) > 0
 }
 
-// check warns of the first record that fails each check.
+// check runs the replay's checks on a record. A check that fails adds a warning and is then disabled.
 func (p *replay) check(record *kgo.Record) {
 	for i, check := range p.checks {
 		if err := check(record); err != nil {

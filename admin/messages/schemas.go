@@ -22,8 +22,8 @@ func (v viewer) decodeFrame(ctx context.Context, frame *schema.Frame) (schema.De
 	return decoded, err
 }
 
-// decodePermitted decodes data by its schema, if the caller may see that schema. A producer can put any id into a
-// record, and the node's account at the registry can read them all.
+// decodePermitted decodes a frame with its schema, if the caller may see that schema. The check is needed because a
+// producer can put any schema id into a record, and the node's own registry account can read every schema.
 func (v viewer) decodePermitted(ctx context.Context, frame schema.Frame) (schema.Decoded, error) {
 	if id := frame.ID; v.mayRead != nil {
 		subjects, err := v.registry.Subjects(ctx, id)
@@ -38,5 +38,6 @@ func (v viewer) decodePermitted(ctx context.Context, frame schema.Frame) (schema
 	return v.registry.Decode(ctx, frame)
 }
 
-// topicOf returns the topic of a subject. A subject without a topic stands for a topic of its own name.
+// topicOf returns the topic whose ACLs govern a subject: the topic in the subject's name or, if it names none, the
+// subject name itself.
 func topicOf(subject string) string { return cmp.Or(subjectname.Topic(subject), subject) }

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxCallBytes and maxCallTime end an abandoned search. Its cursor can resume it.
+	// maxCallBytes and maxCallTime limit the bytes scanned and the duration of one search request, so that an abandoned
+	// search ends. The client can continue from the returned cursor.
 	maxCallBytes = 64 << 30
 	maxCallTime  = 10 * time.Minute
 	// quietEvery is how often an idle live search sends a line, so that proxies keep the connection open.
@@ -29,7 +30,7 @@ type results struct {
 	*reading
 	rest    func() []search.Span
 	waiting []view.Message
-	told    int64 // offsets scanned as of the last line
+	told    int64 // number of offsets that had been scanned when the last line was sent
 	sent    int64 // number of messages sent
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// Groups are the groups that this broker coordinates, and the offsets that they have committed.
+// Groups lists the groups that this broker coordinates, and their committed offsets.
 type Groups interface {
 	EachGroup(visit func(group string, members int)) error
 	EachOffset(visit func(group.Committed)) error
@@ -24,12 +24,12 @@ type Groups interface {
 
 var _ Groups = (*group.Coordinator)(nil)
 
-// Partitions are the partitions of this broker.
+// Partitions provides offsets and timestamps from this broker's replicas.
 type Partitions interface {
 	// Bounds returns the log start offset and the high watermark.
 	Bounds(tp kafka.TopicPartition) (start, highWatermark int64, ok bool)
-	// TimestampAt returns the timestamp of the batch that holds an offset, in Unix milliseconds. If that batch lies in the
-	// bucket only, it returns the timestamp of the first batch on disk.
+	// TimestampAt returns the timestamp of the batch that contains offset, in Unix milliseconds. If that batch is no
+	// longer on local disk, it returns the timestamp of the first local batch.
 	TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool)
 }
 
@@ -37,7 +37,7 @@ type Partitions interface {
 type Leaders interface {
 	// Elsewhere reports whether a partition exists, and this broker does not lead it.
 	Elsewhere(tp kafka.TopicPartition) bool
-	// Bounds asks the leaders of partitions. It omits partitions whose leader does not respond in time.
+	// Bounds gets the partitions' bounds from their leaders. It omits partitions whose leader does not respond in time.
 	Bounds(partitions []kafka.TopicPartition) map[kafka.TopicPartition]Bounds
 }
 
@@ -54,7 +54,7 @@ type Bounds struct{ Start, HighWatermark int64 }
 // Each kind has at most firn.metrics.partitions.max series; sums come first. Groups whose names differ only in
 // bytes that are not text appear as one, with the lowest of their offsets.
 type Collector struct {
-	// Logger, if it is set, warns once that series are left out.
+	// Logger, if set, receives a one-time warning when series are omitted because of the series limit.
 	Logger                       *slog.Logger
 	warnedOfLag, warnedOfMembers sync.Once
 
@@ -68,7 +68,7 @@ type Collector struct {
 	mu sync.Mutex // guards the fields below
 	// unread caches the timestamp of each group's first unconsumed record, so that an idle group causes no reads.
 	unread map[groupPartition]unreadSince
-	// known has the bounds of the last scrape, which are used during a leader change.
+	// known holds the partition bounds from the previous scrape, as a fallback for leaders that do not respond.
 	known map[kafka.TopicPartition]Bounds
 }
 
@@ -83,10 +83,10 @@ type position struct {
 	share  *sharestate.State
 }
 
-// unreadSince is the timestamp at an offset.
+// unreadSince is the offset and timestamp of a group's first unconsumed record in a partition.
 type unreadSince struct{ offset, timestamp int64 }
 
-// NewCollector makes a Collector. Each kind of metric has at most maxSeries series.
+// NewCollector returns a Collector for consumer groups. Each metric has at most maxSeries series.
 func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
 	description := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_consumergroup_"+name, help, append([]string{"consumergroup"}, labels...), nil)
@@ -105,7 +105,7 @@ func NewCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeri
 	}
 }
 
-// NewShareCollector makes a Collector of the kafka_sharegroup_* metrics.
+// NewShareCollector is like NewCollector for share groups, whose metrics are named kafka_sharegroup_*.
 func NewShareCollector(groups Groups, partitions Partitions, leaders Leaders, maxSeries int) *Collector {
 	description := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_sharegroup_"+name, help, append([]string{"sharegroup"}, labels...), nil)
@@ -164,8 +164,8 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 // allTopics is the topic label of a sum over a group's topics. It is not a valid topic name.
 const allTopics = "*"
 
-// sum returns the lag of each group in each topic. If those are too many, it returns one sum for each group, or for the
-// groups with the largest lag.
+// sum totals the lag by group and topic. If that would exceed maxSeries, it returns one total per group instead, for at
+// most the maxSeries groups with the largest lag.
 func (c *Collector) sum(lags map[groupPartition]topicLag) map[groupTopic]topicLag {
 	byTopic, byGroup := map[groupTopic]topicLag{}, map[groupTopic]topicLag{}
 	for at, lag := range lags {
@@ -274,7 +274,8 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	return lags
 }
 
-// ask finds the bounds of partitions as their leaders have them, and lists those that this broker does not lead.
+// ask gets the bounds of the partitions in committed from their leaders, which may be this broker. elsewhere lists the
+// partitions that this broker does not lead.
 func (c *Collector) ask(committed map[groupPartition]position) (
 	bounds map[kafka.TopicPartition]Bounds, elsewhere []kafka.TopicPartition,
 ) {
@@ -309,7 +310,8 @@ func (c *Collector) complete(bounds map[kafka.TopicPartition]Bounds, elsewhere [
 	c.known = bounds
 }
 
-// unreadSince finds the timestamp at an offset. c.mu is held.
+// unreadSince returns the timestamp at offset, the group's first unconsumed offset, from the cache if possible. The
+// caller holds c.mu.
 func (c *Collector) unreadSince(at groupPartition, offset int64) (since unreadSince, ok bool) {
 	if known, ok := c.unread[at]; ok && known.offset == offset {
 		return known, true

@@ -26,7 +26,7 @@ type TopicCollector struct {
 	brokers, partitionCount, current, oldest *prometheus.Desc
 }
 
-// NewTopicCollector makes a TopicCollector of a broker.
+// NewTopicCollector returns a TopicCollector for the given broker.
 func NewTopicCollector(
 	node kafka.BrokerID, img func() *image.Image, replicas *replica.Manager, maxSeries int,
 ) *TopicCollector {

@@ -22,7 +22,7 @@ import (
 type Health struct {
 	Nodes    *survey.Nodes
 	Cordoned func(*image.Image) []kafka.BrokerID
-	// Risks may be nil.
+	// Risks determines which records a restore from the bucket would lose. It may be nil.
 	Risks *survey.Risks
 	// Erasures returns the running erasures. It may be nil.
 	Erasures func(context.Context) []view.Erasure

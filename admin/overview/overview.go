@@ -76,7 +76,7 @@ func brokerRow(broker *image.Broker, nodes []survey.Node) view.OverviewBroker {
 	return row
 }
 
-// addUp adds the samples of all nodes since a time.
+// addUp sums the nodes' traffic samples by time, and returns the sums after since (Unix milliseconds), oldest first.
 func addUp(nodes []survey.Node, since int64) []view.TrafficSample {
 	sums := map[int64]view.TrafficSample{}
 	for _, node := range nodes {

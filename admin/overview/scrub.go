@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// Scrub starts and reports the check of the brokers' sealed segments.
+// Scrub serves the routes that start a scrub and report its progress. A scrub checks the brokers' sealed segments for
+// corruption.
 type Scrub struct{ Cluster survey.Cluster }
 
 // Routes returns the routes of view.PathScrub.

@@ -17,10 +17,10 @@ import (
 
 const contentType = "application/vnd.schemaregistry.v1+json"
 
-// handler returns the document of a response.
+// handler serves a request and returns the value to encode as the response body.
 type handler func(*request) (any, error)
 
-// rawText is a response that is sent as it is.
+// rawText is a response body that is sent without JSON encoding.
 type rawText string
 
 type route struct {
@@ -30,15 +30,15 @@ type route struct {
 	handle handler
 }
 
-// API is the REST API.
+// API serves the REST API of Confluent's schema registry.
 type API struct {
 	store   Store
-	stores  *Stores // replaces store if it is set
+	stores  *Stores // if set, each request's registry is chosen from stores, and store is ignored
 	metrics *Metrics
 	routes  []route
 }
 
-// New returns the API of a store. metrics may be nil.
+// New returns an API that serves the schemas in store. metrics may be nil.
 func New(store Store, metrics *Metrics) *API {
 	a := &API{store: store, metrics: metrics}
 	add := a.add
@@ -125,7 +125,7 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, caller *call.Caller)
 	a.respond(w, http.StatusOK, mediaType, document)
 }
 
-// Fail responds with an error. The status applies unless the error has a code of the registry.
+// Fail writes an error response. A *registry.Error determines its own HTTP status; any other error is sent with status.
 func (a *API) Fail(w http.ResponseWriter, status int, err error) {
 	failure, ok := errors.AsType[*registry.Error](err)
 	if !ok {
@@ -148,7 +148,7 @@ func (a *API) respond(w http.ResponseWriter, status int, mediaType string, docum
 func (a *API) dispatch(r *request) (any, error) {
 	path := strings.Split(strings.Trim(r.http.URL.EscapedPath(), "/"), "/")
 	for i := range path {
-		path[i], _ = url.PathUnescape(path[i]) // EscapedPath is valid
+		path[i], _ = url.PathUnescape(path[i]) // cannot fail: EscapedPath returns a valid encoding
 	}
 	path, err := a.scope(r, path)
 	if err != nil {
@@ -156,7 +156,8 @@ func (a *API) dispatch(r *request) (any, error) {
 	}
 	if len(path) > 2 && path[0] == "contexts" {
 		r.context, path = subjectname.ContextPrefix(path[1]), path[2:]
-		if r.subject, err = registry.ParseSubject(r.context); err != nil { // for /config and /mode
+		// /config and /mode without a subject apply to the context itself.
+		if r.subject, err = registry.ParseSubject(r.context); err != nil {
 			return nil, err
 		}
 	}

@@ -12,13 +12,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Stores are the registries of a cluster: its own under the zero id, and one for each attached cluster.
+// Stores provides a cluster's schema registries. Of takes the id of an attached cluster, or the zero id for the
+// cluster's own registry.
 type Stores struct {
 	Image func() *image.Image
 	Of    func(source kafka.UUID) Store
 }
 
-// Source returns the schemas of one registry for the records of a topic, with all permissions.
+// Source returns a schema.Source that decodes a topic's records with the registry that id selects (see Stores). It
+// makes no permission checks.
 func (s *Stores) Source(id kafka.UUID, topic string) schema.Source {
 	reader := s.reader(id, nil)
 	reader.setTopic(topic)
@@ -55,7 +57,8 @@ func (s *Stores) choose(r *http.Request, cluster string, c *call.Caller) (*Reade
 	return nil, registry.Errorf(http.StatusNotFound, "The cluster %.40q is not attached: see `firn tier status`.", cluster)
 }
 
-// WithAttached makes the API choose a registry for each request, and returns it. It must be called before Serve.
+// WithAttached makes the API also serve the registries of attached clusters, and returns a. It must be called before
+// Serve.
 func (a *API) WithAttached(stores *Stores) *API {
 	a.stores = stores
 	return a
@@ -98,9 +101,9 @@ func (r *Reader) mode(state *registry.State, subject string) string {
 	return state.EffectiveMode(subject)
 }
 
-// checkUploaded returns a retriable error if an attached cluster may have assigned the schema id number but not
-// uploaded the schema yet. Records can reach the bucket before their schema, and clients treat "not found" as final. If
-// number is 0, it checks for any such id.
+// checkUploaded returns a retriable error if an attached cluster may have assigned the given schema id but not uploaded
+// the schema yet. Records can reach the bucket before their schema, and clients treat "not found" as final. If number
+// is 0, it fails if any reserved id is not uploaded yet.
 func (r *Reader) checkUploaded(state *registry.State, number int32) error {
 	if r.source.IsZero() {
 		return nil

@@ -20,13 +20,14 @@ func getConfig(r *request) (any, error) {
 func setConfig(r *request) (any, error) {
 	var body struct {
 		registry.Config
-		// The compatibility level, which has this field name only in this request.
+		// Compatibility is Config.Level, under the JSON name that PUT /config uses for it.
 		Compatibility string `json:"compatibility,omitempty"`
 	}
 	if err := r.decode(&body); err != nil {
 		return nil, err
 	}
-	if body.Alias != nil && *body.Alias != "" { // an alias redirects other callers' writes and deletions
+	// Authorize the target too: an alias redirects other callers' writes and deletions to it.
+	if body.Alias != nil && *body.Alias != "" {
 		target, err := registry.ParseSubject(*body.Alias)
 		if err == nil {
 			err = r.need(access.AlterConfigs, target)

@@ -14,10 +14,11 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// Console serves the Schemas screen on the HTTP listener.
+// Console serves the JSON API behind the console's Schemas screen, on the node's HTTP listener.
 type Console struct {
 	*Stores
-	// Withheld rejects all calls: the registry requires authentication, and this listener does not.
+	// Withheld makes all routes reject their requests. It is set if the registry requires authentication but the HTTP
+	// listener does not.
 	Withheld bool
 }
 
@@ -124,7 +125,8 @@ func (s *Console) subject(r *http.Request, reader *Reader) (subject view.Subject
 	return subject, err
 }
 
-// requestedIndex finds the version that a query parameter names.
+// requestedIndex returns the index in versions of the version that a query parameter names, or fallback if the
+// parameter is absent.
 func requestedIndex(r *http.Request, parameter string, versions []*registry.Version, fallback int) (int, error) {
 	text := r.URL.Query().Get(parameter)
 	if text == "" {

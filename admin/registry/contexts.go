@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// allContexts starts a subjectPrefix that applies in every context.
+// allContexts, at the start of ?subjectPrefix=, matches subjects in every schema context.
 const allContexts = ":*:"
 
 func listContexts(r *request) (any, error) {
@@ -24,7 +24,8 @@ func listContexts(r *request) (any, error) {
 	})
 }
 
-// subjects returns the readable subjects that match the parameter subjectPrefix, or else a default prefix.
+// subjects returns the subjects that match ?subjectPrefix= and that the caller may read. prefix is the default if the
+// request has neither that parameter nor a context in its path.
 func (r *request) subjects(state *registry.State, prefix string, deleted bool) ([]string, error) {
 	if r.parameters.Has("subjectPrefix") || r.context != "" {
 		prefix = r.parameters.Get("subjectPrefix")
@@ -54,8 +55,9 @@ func inAnyContext(handle handler) handler {
 	}
 }
 
-// locate qualifies a subject with the schema context that contains it (see State.Locate). If the Reader decodes a
-// topic, only that topic's subjects are searched for, so that a missing reference is not taken from another context.
+// locate qualifies a subject with the schema context that contains it (see State.Locate). If the Reader is set up to
+// decode a topic's records, subjects of other topics are returned unchanged, so that a missing reference is not
+// resolved in another context.
 func (r *Reader) locate(ctx context.Context, subject string, number int32, deleted bool) (string, error) {
 	if r.topic != "" && subjectname.Topic(subject) != r.topic || r.hides(subject) {
 		return subject, nil

@@ -1,5 +1,7 @@
-// Package registry serves the schema registry: API is the REST API of Confluent's registry, and Reader gives other
-// parts of the node the same data, such as Console. They apply the ACLs of topics to subjects.
+// Package registry serves the schema registry. API implements the REST API of Confluent's registry, and Reader provides
+// the same data to other parts of the node, such as Console. Both authorize access to a subject with the ACLs of its
+// topic.
 //
-// Package admin authenticates callers, broker/registry makes the decisions, and cluster/schemas stores them.
+// Package admin authenticates callers, broker/registry implements the registry's logic, and cluster/schemas stores its
+// state.
 package registry

@@ -64,7 +64,7 @@ func (r *request) versionResponse(v *registry.Version) (*schemaDocument, error) 
 	return document, err
 }
 
-// textOf reduces the schemaDocument of a handler to its text.
+// textOf wraps a handler that returns a *schemaDocument, so that the response is just the schema text.
 func textOf(handle handler) handler {
 	return func(r *request) (any, error) {
 		document, err := handle(r)
@@ -75,8 +75,8 @@ func textOf(handle handler) handler {
 	}
 }
 
-// registration reads a schema from the body. The caller must be able to read its references, since a reference makes a
-// version readable.
+// registration parses the schema in the request body into a Register change. The caller must already be allowed to read
+// each referenced version, because a reference would otherwise grant access to it.
 func (r *request) registration() (change registry.Change, err error) {
 	var body schemaDocument
 	if err := r.decode(&body); err != nil {

@@ -25,8 +25,9 @@ func (r *Reader) byID(ctx context.Context, l registry.Lookup) (*registry.Version
 // cached is like resolve, but uses only this node's cached state. It returns nil unless the result is certain.
 func (r *Reader) cached(l registry.Lookup) []*registry.Version { return r.loaded(l, r.linked()) }
 
-// loaded implements cached. copying is true if a link may still copy further schema contexts, in which case a
-// provisional match is not returned.
+// loaded looks up l in this node's cached state, and returns nil unless the result is final and the caller may read it.
+// copying is true while a link may still copy more schema contexts; a provisional match, which those could override, is
+// then not returned.
 func (r *Reader) loaded(l registry.Lookup, copying bool) []*registry.Version {
 	state := r.store.Cached()
 	if state == nil {
@@ -48,8 +49,9 @@ func (r *Reader) readableFirst(state *registry.State, versions []*registry.Versi
 	return versions
 }
 
-// resolve returns the versions that have an id or a GUID. The caller may read the first. A link can copy a record
-// before its schema, and clients treat "not found" as final, so resolve first waits for the link to copy the schemas.
+// resolve returns the versions with the id or GUID in l, starting with one that the caller may read. If a link copies
+// the schemas and the cache has no match, resolve first waits for the link to catch up: a link can copy a record before
+// its schema, and clients treat "not found" as final.
 func (r *Reader) resolve(ctx context.Context, l registry.Lookup) ([]*registry.Version, error) {
 	var incomplete error
 	if r.linked() && r.cached(l) == nil {
@@ -80,7 +82,8 @@ func (r *Reader) resolve(ctx context.Context, l registry.Lookup) ([]*registry.Ve
 		if versions := r.readableFirst(state, match.Versions); versions != nil {
 			return versions, nil
 		}
-		_ = r.need(access.Describe, match.Versions[0].Subject) // only audits: the error would reveal the subject
+		// Called only to audit the denial: its error would reveal the subject.
+		_ = r.need(access.Describe, match.Versions[0].Subject)
 		return nil, registry.Errorf(registry.Forbidden, "%s is not authorized to read schema %s: grant Describe on a "+
 			"topic that uses it with `firn acl add`", r.caller.Who.Principal, l)
 	})

@@ -11,7 +11,8 @@ import (
 // Metrics holds the metrics of a registry listener.
 type Metrics struct{ requests *prometheus.CounterVec }
 
-// NewMetrics registers the metrics. status returns the node's counts, and why it cannot read the topic.
+// NewMetrics creates and registers the metrics. status returns the registry's statistics on this node, and an error if
+// the node cannot read _schemas.
 func NewMetrics(registerer prometheus.Registerer, status func() (registry.Stats, error)) *Metrics {
 	m := &Metrics{prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "firn_registry_requests_total", Help: "Requests to the schema registry, by HTTP status.",

@@ -9,21 +9,22 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// permission is checked before the handler of a route runs. Every route has one.
+// permission authorizes a request before the route's handler runs. Every route has one.
 type permission func(*request) error
 
-// onSettings requires an operation on the subject's topic. The empty subject stands for the global settings.
+// onSettings returns the permission check for a subject's config or mode, which requires operation on the subject's
+// topic. For the global settings (the empty subject), see Reader.need.
 func onSettings(operation access.Operation) permission {
 	return func(r *request) error { return r.need(operation, r.subject) }
 }
 
-// onSubject requires an operation on the subject's topic.
+// onSubject returns a permission check that requires operation on the topic of the request's subject.
 func onSubject(operation access.Operation) permission {
 	return func(r *request) error { return r.needSubject(operation, r.subject) }
 }
 
-// onResults checks nothing. It is the permission of routes that read no body, and whose handlers return only the
-// schemas and subjects that the caller may read.
+// onResults is a permission check that always passes. It is for routes that read no body, and whose handlers return
+// only the schemas and subjects that the caller may read.
 func onResults(*request) error { return nil }
 
 // serve authorizes a request and calls the handler. For an alias it checks the permissions on the target subject, but a
@@ -56,7 +57,7 @@ func (route *route) serve(r *request) (document any, err error) {
 		"permission on the target's topic with `firn acl add`", r.caller.Who.Principal, named)
 }
 
-// followAlias replaces the subject by the target of its alias, if it has one.
+// followAlias replaces r.subject with its target if the subject is an alias.
 func (r *request) followAlias() error {
 	alias, err := query(r.ctx, &r.Reader, func(state *registry.State) (*string, error) {
 		return state.EffectiveConfig(r.subject).Alias, nil

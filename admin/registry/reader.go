@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Store is the registry of a cluster (schemas.Service).
+// Store is the schema registry of one cluster. schemas.Service implements it.
 type Store interface {
 	Cached() *registry.State
 	Read(ctx context.Context, query func(*registry.State) error) error
@@ -26,9 +26,10 @@ type Store interface {
 type Reader struct {
 	store  Store
 	caller *call.Caller
-	topic  string // the topic being decoded, as named in its subjects; may be empty
+	topic  string // the topic whose records are being decoded, without topicPrefix; may be empty
 
-	// The fields below are set for the registry of an attached cluster.
+	// For the registry of an attached cluster, source is that cluster's id, and topicPrefix the prefix of its topics'
+	// local names. image is nil unless the Reader was created by Stores.
 
 	source      kafka.UUID
 	topicPrefix string
@@ -52,8 +53,8 @@ func (r *Reader) topicOf(subject string) access.Resource {
 	return acl.Topic(strings.TrimSuffix(subject, "-value"))
 }
 
-// need checks a permission on a subject. Everybody can read the global settings, and changing them requires Alter on
-// the cluster.
+// need checks that the caller may perform operation on a subject's topic. An empty subject name stands for the global
+// settings: anyone may describe them, and other operations require Alter on the cluster.
 func (r *Reader) need(operation access.Operation, subject string) error {
 	resource := r.topicOf(subject)
 	switch _, name := subjectname.Split(subject); {
@@ -77,7 +78,7 @@ func (r *Reader) needSubject(operation access.Operation, subject string) error {
 	return r.need(operation, subject)
 }
 
-// parsing calls use while it holds enough memory from the node's budget to parse v.
+// parsing reserves enough memory from the node's budget to parse v, and calls use with the registry state.
 func (r *Reader) parsing(ctx context.Context, v *registry.Version, use func(*registry.State) error) error {
 	return r.withState(ctx, func(state *registry.State) error {
 		release, err := r.caller.Reserve(ctx, state.VersionMemory(v))
@@ -93,7 +94,8 @@ func (r *Reader) hides(subject string) bool {
 	return r.caller != nil && !r.caller.May(access.Describe, r.topicOf(subject))
 }
 
-// readable returns the first version that is in a readable subject, or that such a subject refers to, or nil.
+// readable returns a version from versions that the caller may read, or nil. A version is readable if the caller may
+// describe its subject or, failing that, the subject of a version that references it directly or indirectly.
 func (r *Reader) readable(state *registry.State, versions ...*registry.Version) *registry.Version {
 	if i := slices.IndexFunc(versions, func(v *registry.Version) bool { return !r.hides(v.Subject) }); i >= 0 {
 		return versions[i]
@@ -112,7 +114,7 @@ func (r *Reader) readable(state *registry.State, versions ...*registry.Version) 
 	return nil
 }
 
-// query returns the result of a function of the current state.
+// query calls the given function with the registry's up-to-date state, and returns its result.
 func query[T any](ctx context.Context, r *Reader, of func(*registry.State) (T, error)) (result T, err error) {
 	err = r.store.Read(ctx, func(state *registry.State) (err error) {
 		result, err = of(state)

@@ -18,10 +18,11 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// maxBodyBytes has room for a schema of 1 MiB as a JSON string, and fits into an RPC.
+// maxBodyBytes limits a request body. It allows for a 1 MiB schema escaped as a JSON string, and is small enough to
+// forward in an RPC.
 const maxBodyBytes = 3 << 20
 
-// maxBodyElements has room for the largest metadata.
+// maxBodyElements limits the JSON elements in a request body. It allows for the largest schema metadata.
 const maxBodyElements = 50_000
 
 // request is a registry request, with its parsed path and query parameters.
@@ -32,8 +33,8 @@ type request struct {
 	parameters    url.Values
 	subject, guid string
 	id, number    int32
-	context       string // the prefix for /contexts/NAME in the path
-	qualified     bool   // the path names the context of the subject
+	context       string // subject prefix of the schema context named by /contexts/NAME in the path, if any
+	qualified     bool   // true if the path explicitly names the subject's schema context
 }
 
 func (r *request) bind(pattern, path []string) (err error) {
@@ -74,7 +75,7 @@ func parseVersion(text string) (int32, error) {
 
 func (r *request) flag(name string) bool { return strings.EqualFold(r.parameters.Get(name), "true") }
 
-// page applies the parameters offset and limit. It never returns nil, which would be encoded as null.
+// page returns the part of list that ?offset= and ?limit= select. It never returns nil, which would be encoded as null.
 func page[T any](r *request, list []T) []T {
 	if offset, err := strconv.Atoi(r.parameters.Get("offset")); err == nil && offset > 0 {
 		list = list[min(offset, len(list)):]

@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// responseMemory estimates what encode holds while the client receives a document.
+// responseMemory estimates the memory that stays in use while encode sends document to the client.
 func responseMemory(document any) (size int) {
 	const copies, documentMemory, elementMemory = 2, 192, 32
 	switch document := document.(type) {
@@ -34,7 +34,8 @@ func responseMemory(document any) (size int) {
 	return size
 }
 
-// encode writes a response. A list of schemas can be as large as the registry, so it is written one at a time.
+// encode writes a response body. A list of schemas can be as large as the whole registry, so its elements are encoded
+// one at a time.
 func encode(w io.Writer, document any) error {
 	if text, raw := document.(rawText); raw {
 		_, err := io.WriteString(w, string(text))

@@ -23,7 +23,7 @@ func getByID(r *request) (any, error) {
 		return nil, err
 	}
 	document, err := r.schemaResponse(v)
-	if v.Context() != "" { // clients look for its references in the context of this subject
+	if v.Context() != "" { // clients need the subject to resolve the schema's references in the right context
 		document.Subject, document.Version = v.Subject, v.Number
 	}
 	if err == nil && r.flag("fetchMaxId") {
@@ -39,7 +39,8 @@ type subjectVersion struct {
 	Version int32  `json:"version"`
 }
 
-// usesOfID returns the sorted versions of readable subjects that have the request's id.
+// usesOfID returns the subject versions that have the request's schema id, sorted. It omits subjects that the caller
+// may not read and, without ?deleted=true, soft-deleted versions.
 func (r *request) usesOfID() (uses []subjectVersion, err error) {
 	versions, err := r.resolve(r.ctx, r.lookup())
 	for _, v := range versions {
@@ -67,7 +68,8 @@ func listSubjectsOfID(r *request) (any, error) {
 	return page(r, slices.Compact(subjects)), err
 }
 
-// listIDsOfGUID returns one id for each context, starting with the one that the GUID resolves to.
+// listIDsOfGUID lists the schema's id in each context where the caller may read it, starting with the context that the
+// GUID resolves to.
 func listIDsOfGUID(r *request) (any, error) {
 	first, err := r.byID(r.ctx, r.lookup())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// source reads the cluster's schemas within a node.
+// source implements schema.Source by reading the built-in registry directly, without HTTP.
 type source struct{ reader *Reader }
 
 // refreshTimeout is how long the lookup of a cached id waits for the leader of _schemas before it uses the cache.
@@ -94,7 +94,8 @@ func (s source) Version(ctx context.Context, subject string, number int) (schema
 	return found, sourceError(err)
 }
 
-// IDs returns the number and the GUIDs of every version, so that an export need not look up ids that do not exist.
+// IDs returns the numeric id and the GUIDs of every version, so that an export can avoid looking up ids that do not
+// exist.
 func (s source) IDs(ctx context.Context) ([]schema.ID, error) {
 	if s.reader.linked() {
 		if err := s.reader.store.AwaitSource(ctx); err != nil {
@@ -131,7 +132,8 @@ func storedOf(v *registry.Version, err error) (schema.Stored, error) {
 	return found, nil
 }
 
-// sourceError returns the error that a client of the REST API would get.
+// sourceError converts a registry error to the error that a client of the REST API would get. Any other error is
+// wrapped in schema.ErrUnavailable.
 func sourceError(err error) error {
 	if err == nil {
 		return nil

@@ -75,7 +75,7 @@ func findVersion(r *request) (any, error) {
 	})
 }
 
-// search responds with the version that a function finds.
+// search calls find, with memory reserved for parsing schema, and returns the response for the version found.
 func (r *request) search(schema registry.Schema, find func(*registry.State) (*registry.Version, error)) (any, error) {
 	v, err := compare(r, schema, find)
 	if err != nil {
@@ -84,7 +84,7 @@ func (r *request) search(schema registry.Schema, find func(*registry.State) (*re
 	return r.versionResponse(v)
 }
 
-// findByMetadata returns the latest version that has all the given properties.
+// findByMetadata returns the subject's latest version whose metadata properties match all ?key= and ?value= pairs.
 func findByMetadata(r *request) (any, error) {
 	keys, values := r.parameters["key"], r.parameters["value"]
 	if len(keys) != len(values) {
@@ -110,7 +110,8 @@ func register(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if change.ID > 0 { // ids are shared by all subjects, and a high one could use them up
+	// Choosing an id needs Alter on the cluster: all subjects share the id space, and a high id could exhaust it.
+	if change.ID > 0 {
 		if err := r.need(access.Alter, ""); err != nil {
 			return nil, err
 		}

@@ -14,13 +14,14 @@ import (
 	planning "github.com/firnlog/firn/tiering/restore"
 )
 
-// row is a topic with the first offsets that it would lose.
+// row is a topic in the restore preview. losses holds the first lost offset of each partition that would lose records.
 type row struct {
 	view.RestoreTopic
 	losses []survey.Place
 }
 
-// compareTopics compares a plan's topics with the current ones, largest loss first.
+// compareTopics compares a restore plan with the cluster's current topics. It returns rows for the topics accepted by
+// the filter counts, largest loss first.
 func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, counts func(string) bool) (rows []*row) {
 	planned, converted := map[kafka.TopicID]*planning.Topic{}, convertedBytes(plan)
 	for i := range plan.Topics {
@@ -62,7 +63,7 @@ func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, cou
 	return rows
 }
 
-// convertedBytes returns how much of each topic is only in backup objects.
+// convertedBytes returns, by topic, the bytes that exist only in backup objects, which a restore converts to segments.
 func convertedBytes(plan *planning.Plan) map[kafka.TopicID]int64 {
 	converted := map[kafka.TopicID]int64{}
 	if plan.Backup != nil {
@@ -83,7 +84,8 @@ func comingBack(topic *planning.Topic, fate string, converted map[kafka.TopicID]
 	return one
 }
 
-// withTimes asks the leaders for the timestamps of the first records that would be lost.
+// withTimes converts rows for the response. It sets each topic's LostFrom to the timestamp of its first lost record,
+// which it gets from the partition leaders.
 func withTimes(ctx context.Context, look *survey.Look, rows []*row) []view.RestoreTopic {
 	var places []survey.Place
 	for _, one := range rows {

@@ -12,8 +12,9 @@ import (
 	planning "github.com/firnlog/firn/tiering/restore"
 )
 
-// maxQuickPartitions is the most tiered partitions for which a quick preview makes a real plan instead of an estimate.
-// Each partition costs two bucket requests, and enlarges the checkpoint, which is read whole even for one topic.
+// maxQuickPartitions is the largest number of tiered partitions for which a preview with ?quick=true computes a real
+// plan instead of an estimate. Each partition costs two bucket requests and enlarges the checkpoint, which is read in
+// full even for one topic.
 const maxQuickPartitions = 200
 
 // A quick preview falls back to an estimate if replaying the backup's committed offsets would read more objects or
@@ -58,7 +59,7 @@ func (a *API) readOrEstimate(ctx context.Context, img *image.Image, topics []str
 	case err != nil:
 		return nil, call.Reject(http.StatusServiceUnavailable, "read the bucket: %w", err)
 	case newest == "":
-		return a.read(ctx, img, topics, risk) // read explains why a restore is impossible
+		return a.read(ctx, img, topics, risk) // a.read reports why a restore is impossible
 	}
 	return &reading{plan: plan, estimated: true}, nil
 }

@@ -23,7 +23,8 @@ import (
 	planning "github.com/firnlog/firn/tiering/restore"
 )
 
-// keptFor is how long a plan is cached, so that paging does not list every partition again.
+// keptFor is how long a restore plan is cached, so that paging through a preview does not list each partition's objects
+// again.
 const keptFor = time.Minute
 
 // maxInexact limits the length of view.RestorePoint.Inexact, which could otherwise list every partition.
@@ -36,10 +37,11 @@ type Options struct {
 	Risks   *survey.Risks
 	Bucket  objectstore.Bucket
 	Replay  planning.NewReplay
-	// Store is the URL of the bucket, which never has credentials; empty if it is not to be shown.
+	// Store is the URL of the bucket, without credentials, for the suggested restore command. If it is empty, the command
+	// omits --store.
 	Store   string
 	DataDir string
-	// Directory says that the bucket is a directory of the node's file system.
+	// Directory is true if the bucket is a directory in the node's file system.
 	Directory bool
 }
 
@@ -63,7 +65,7 @@ type reading struct {
 	estimated   bool // the plan was estimated from the metadata, not read from the bucket
 }
 
-// New makes an API.
+// New returns an API with the given options.
 func New(options Options) *API { return &API{options: options, reading: limit.NewGate(1)} }
 
 // Routes returns the restore preview route.
@@ -175,7 +177,8 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string, risk 
 	return read, nil
 }
 
-// forget drops a cached reading, which holds the manifests of all partitions.
+// forget drops the cached plan if it still matches index and pointAt. This frees the manifests of all partitions, which
+// the plan holds.
 func (a *API) forget(index uint64, pointAt int64) {
 	if a.reading.Enter(context.Background()) != nil {
 		return
@@ -215,7 +218,7 @@ func checkpointsOf(read *reading) []view.RestoreCheckpoint {
 	return shown
 }
 
-// command returns the `firn restore` command for this node's machine.
+// command returns the `firn restore` command line that would restore the topics into this node's data directory.
 func (a *API) command(img *image.Image, topics []string) string {
 	words := []string{"firn", "restore"}
 	if a.options.Store != "" {

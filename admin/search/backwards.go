@@ -13,22 +13,23 @@ import (
 // where the previous one began.
 
 const (
-	// windowGrowth is the factor by which windows grow. It crosses a gap of a billion offsets in ten reads.
+	// windowGrowth is the factor by which successive windows of a backward scan grow. At this rate, ten reads cross a gap
+	// of a billion offsets.
 	windowGrowth = 8
-	// maxWindowBytes limits the read of a window that has grown in an offset gap and reaches far into the earlier
-	// records.
+	// maxWindowBytes is the number of bytes read after which a backward scan abandons a window for a smaller one. A window
+	// that grew while crossing an offset gap can cover far too many of the records before the gap.
 	maxWindowBytes = 4 * mostBytes
 )
 
-// window is the result of scanning one range of offsets.
+// window is the result of scanning one range of offsets for a newest-first page.
 type window struct {
 	span      Span
 	matches   []match // the window's last matches, in offset order
-	dropped   bool    // earlier matches were dropped
+	dropped   bool    // true if earlier matches were discarded to stay within Pager.most
 	bytes     int64
 	records   int64
 	oldest    match // the first record, whether it matches or not
-	gapIsOpen bool  // the last match is the last record so far
+	gapIsOpen bool  // true if no record has followed the last match yet, so its gap is not known
 }
 
 func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
@@ -69,11 +70,12 @@ func (p *Pager) fillBackwards(ctx context.Context, l *lane) error {
 	return nil
 }
 
-// readWindow reads one chunk of a window.
+// readWindow fetches one chunk from the start of unread, adds its matches to w, and advances unread.
 func (p *Pager) readWindow(ctx context.Context, l *lane, w *window, unread *Span) error {
 	bytes := int64(l.bytes)
 	if offsets := unread.End - unread.Start; l.offsetBytes > 0 && offsets < bytes {
-		bytes = min(mostBytes, offsets*l.offsetBytes*9/8) // the offsets after the window were read already
+		// Fetch little more than the window: the offsets after it were already scanned.
+		bytes = min(mostBytes, offsets*l.offsetBytes*9/8)
 	}
 	asked := unread.Start
 	chunk, err := p.read(ctx, l, unread, int(bytes))

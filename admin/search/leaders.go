@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The versions of the requests; every release of firn serves them.
+// The Kafka API versions that this package sends. Every release of firn supports them.
 const (
 	listOffsetsVersion = 7
 	fetchVersion       = 13 // identifies topics by id
@@ -63,8 +63,9 @@ func (l *Leaders) leader(partition int32) (kafka.BrokerID, error) {
 // places maps each requested partition to its index in the results.
 type places map[int32]int
 
-// atLeaders groups partitions by leader and calls ask for each leader, concurrently. ask must delete each partition
-// that got a result from the map that it receives. fail is called with the index of every other partition.
+// atLeaders groups partitions by leader and calls ask for each leader, concurrently. ask must remove each partition for
+// which it got a result from its places argument. fail is called with the index of each partition that has no leader or
+// no result.
 func (l *Leaders) atLeaders(partitions []int32, ask func(kafka.BrokerID, places) error, fail func(int, error)) {
 	byLeader := map[kafka.BrokerID]places{}
 	for i, partition := range partitions {
@@ -156,7 +157,8 @@ func (l *Leaders) Fetch(ctx context.Context, spans []Span, maxBytes int, wait ti
 	}
 	l.atLeaders(partitions, func(leader kafka.BrokerID, asked places) error {
 		topic := kmsg.FetchRequestTopic{TopicID: l.Topic.ID}
-		for number, i := range asked { // in any order, so that no partition always comes last
+		// In random map order, so that the response size limit does not always starve the same partition.
+		for number, i := range asked {
 			partition := kmsg.NewFetchRequestTopicPartition()
 			partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = number, spans[i].Start, int32(maxBytes)
 			topic.Partitions = append(topic.Partitions, partition)

@@ -17,7 +17,7 @@ import (
 // Order is the sort direction of a page.
 type Order int64
 
-// The orders; their values are the signs by which timestamps are compared.
+// The sort orders. Timestamps are multiplied by the Order's value before they are compared.
 const (
 	OldestFirst Order = 1
 	NewestFirst Order = -1
@@ -27,14 +27,17 @@ const (
 	// maxKeptBytes limits the memory of buffered matches. Records that do not fit are read again when they are
 	// returned.
 	maxKeptBytes = 16 << 20
-	// maxWaiting limits the buffered matches of all partitions, but each partition may have minWaiting.
+	// maxWaiting limits the number of buffered matches over all partitions, but each partition's share is at least
+	// minWaiting.
 	maxWaiting, minWaiting = 50_000, 4
-	// firstReads is the concurrency of a page's initial reads, which hides the latency of other brokers and the bucket.
+	// firstReads is the number of partitions that a Pager reads concurrently at the start, to hide the latency of other
+	// brokers and the bucket.
 	firstReads = 8
 )
 
-// Pager merges the matches of several partitions by timestamp, keeping offset order within each. It always reads the
-// partition that is furthest behind, so that one without matches does not block the others.
+// Pager merges the matches of several partitions by timestamp, keeping offset order within each. It always advances the
+// partition whose scan is furthest behind in time, so a partition without matches need not be scanned to its end before
+// results are returned.
 type Pager struct {
 	search *Search
 	order  Order
@@ -48,13 +51,15 @@ type Pager struct {
 type lane struct {
 	left    Span    // the offsets that are not scanned yet
 	waiting []match // buffered matches, in page order
-	at      int64   // timestamp of the last record read, multiplied by the Order
-	bound   int64   // the edge of the records read so far, from which the next gap is measured
-	bytes   int     // size of the next fetch
-	// window is the number of offsets in the next backward read. offsetBytes is the recent size per offset.
+	// Merge key: timestamp of the next buffered match, or else of the last record read, multiplied by the Order.
+	at    int64
+	bound int64 // offset at which the records read so far end, in scan direction; the next Hit.Gap is measured from it
+	bytes int   // size of the next fetch
+	// window is the number of offsets that the next backward read covers. offsetBytes estimates the bytes per offset, from
+	// the last fetch.
 	window, offsetBytes int64
-	crowded             int64  // an offset preceded by too many records for one window, or 0
-	first               *Chunk // prefetched by begin
+	crowded             int64  // offset at which a backward window last exceeded maxWindowBytes, or 0
+	first               *Chunk // the first chunk, prefetched by Pager.begin; nil once consumed
 }
 
 // match is a buffered matching record.
@@ -63,7 +68,8 @@ type match struct {
 	record                 *kgo.Record // nil if keeping it would have exceeded maxKeptBytes
 }
 
-// Page begins a page of at most limit matches.
+// Page returns a Pager over the matches in spans. limit is the page size, which bounds how many matches it buffers per
+// partition.
 func (s *Search) Page(spans []Span, order Order, limit int) *Pager {
 	p := &Pager{search: s, order: order, most: min(limit, max(minWaiting, maxWaiting/max(len(spans), 1)))}
 	for _, span := range spans {
@@ -79,7 +85,8 @@ func (s *Search) Page(spans []Span, order Order, limit int) *Pager {
 	return p
 }
 
-// Next returns the next match. found is false at the end. After an error, Rest says where to resume.
+// Next returns the next match. found is false when there are no more. After an error, Rest returns the spans from which
+// to resume.
 func (p *Pager) Next(ctx context.Context) (hit Hit, found bool, err error) {
 	if p.queue == nil {
 		if err := p.begin(ctx); err != nil {
@@ -145,7 +152,7 @@ func (p *Pager) begin(ctx context.Context) error {
 	return nil
 }
 
-// next is the span that a lane reads next.
+// next returns the span that the lane reads next.
 func (p *Pager) next(l *lane) Span {
 	span := l.left
 	if p.order == NewestFirst {
@@ -229,7 +236,8 @@ func weight(record *kgo.Record) int64 {
 	return records.Size(record) + recordBytes + headerBytes*int64(len(record.Headers))
 }
 
-// take returns the first match of a lane, unless the record has been deleted since.
+// take removes and returns the lane's first buffered match, reading the record again if it was not kept in memory.
+// found is false if that record has since been deleted.
 func (p *Pager) take(ctx context.Context, l *lane) (hit Hit, found bool, err error) {
 	first := l.waiting[0]
 	hit = Hit{Record: first.record, Gap: first.gap}
@@ -253,7 +261,7 @@ func (p *Pager) take(ctx context.Context, l *lane) (hit Hit, found bool, err err
 	return hit, true, nil
 }
 
-// queue is a heap of lanes: the one that is furthest behind first.
+// queue is a min-heap of lanes, ordered by the timestamp that each has reached (lane.at).
 type queue []*lane
 
 func (q queue) Len() int      { return len(q) }

@@ -19,21 +19,22 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// produceTimeout equals the default request.timeout.ms of Kafka's Java client.
+// produceTimeout is the timeout sent in Produce requests. It equals the default request.timeout.ms of Kafka's Java
+// client.
 const produceTimeout = 30 * time.Second
 
-// Producer writes records to a topic, with acks=all. It is not idempotent, so it sends nothing again that a broker may
-// have stored. It is for one goroutine.
+// Producer writes records to a topic, with acks=all. It is not idempotent, so it never retries a batch that a broker
+// may have stored. It is not safe for concurrent use.
 type Producer struct {
 	leaders     *Leaders
 	partitioner kgo.TopicPartitioner
 	builders    map[record.Codec]*record.Builder
 	waiting     map[int32][]*kgo.Record
 	most        int // maximum records per batch; lowered when a batch is rejected as too large
-	// Records, Bytes and Headers count what waits for Flush.
+	// Records, Bytes and Headers are the totals buffered since the last Flush.
 	Records, Bytes, Headers int64
-	// Throttled, if set, makes Flush retry while the user is over its quota. It is called before each retry, and its
-	// error ends Flush.
+	// Throttled, if set, makes Flush retry while the user is over its quota. It is called before each such retry; if it
+	// returns an error, so does Flush.
 	Throttled func() error
 }
 
@@ -121,14 +122,14 @@ func (p *Producer) send(ctx context.Context, offsets map[int32]int64) (stuck boo
 	return err != nil, err
 }
 
-// notStored reports whether an error is transient and guarantees that nothing was appended. NOT_LEADER_OR_FOLLOWER can
-// follow an append.
+// notStored reports whether an error is transient and guarantees that nothing was appended. NOT_LEADER_OR_FOLLOWER does
+// not qualify, because a broker can return it after appending.
 func notStored(err error) bool {
 	return err == ErrNoLeader || errors.Is(err, kafka.NotEnoughReplicas) || errors.Is(err, kafka.ThrottlingQuotaExceeded)
 }
 
-// build builds a batch with the codec of its first record, so that records that fit in the source topic also fit in the
-// destination.
+// build encodes records as a batch, compressed with the original codec of the first one. Otherwise, records that met
+// the source topic's size limit could exceed the destination's.
 func (p *Producer) build(waiting []*kgo.Record) record.Batch {
 	codec := record.Codec(waiting[0].Attrs.CompressionType())
 	builder := p.builders[codec]

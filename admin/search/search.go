@@ -18,9 +18,10 @@ import (
 // Log reads a topic with one caller's permissions. It is safe for concurrent use, and returns one result per partition
 // in request order.
 type Log interface {
-	// Offsets finds the first offsets at or after a timestamp, or the Earliest or Latest ones.
+	// Offsets returns each partition's first offset at or after timestamp, which may also be Earliest or Latest.
 	Offsets(ctx context.Context, partitions []int32, timestamp int64) []Listed
-	// Fetch reads from the start of each span. It waits up to wait for records that are not in memory.
+	// Fetch reads batches from the start of each span. maxBytes is the limit per partition, and wait is the maximum time
+	// to wait for data.
 	Fetch(ctx context.Context, spans []Span, maxBytes int, wait time.Duration) []Chunk
 }
 
@@ -30,7 +31,8 @@ const (
 	Earliest = -2
 )
 
-// Listed is the result of an offset lookup. Offset is −1 if no record is at or after the timestamp.
+// Listed is one partition's result of an offset lookup or a Produce request. After a lookup, Offset is −1 if no record
+// is at or after the timestamp.
 type Listed struct {
 	Offset int64
 	Err    error
@@ -41,7 +43,7 @@ type Listed struct {
 type Chunk struct {
 	Batches []byte
 	Aborted []Aborted // aborted transactions; set only with read_committed
-	// Start and End are the range of offsets that the caller can read.
+	// Start is the log start offset. End is the high watermark or, with read_committed, the last stable offset.
 	Start, End int64
 	Err        error
 }
@@ -54,13 +56,13 @@ func (c *Chunk) hasBatch() bool {
 // ErrNoLeader is wrapped by the transient errors of a Log.
 var ErrNoLeader = errors.New("the partition's leader is not available")
 
-// Aborted is a transaction whose records are left out.
+// Aborted identifies an aborted transaction, whose records a read_committed search skips.
 type Aborted = record.AbortedTransaction
 
 // Search holds the filter and progress of one search. It is not safe for concurrent use.
 type Search struct {
 	Log Log
-	// Match selects records; nil takes all. The record is valid during the call only.
+	// Match reports whether a record is wanted; nil matches all records. The record is valid only during the call.
 	Match func(*kgo.Record) bool
 	// MatchErr can be set by Match if it fails to evaluate a record. The search then ends at that record.
 	MatchErr error
@@ -69,19 +71,20 @@ type Search struct {
 	// Whole makes the search fail if a partition is unavailable at the start.
 	Whole bool
 	Heavy *heavy.Budget
-	// Pause is called before each read, with the bytes of the one before. It may wait, and its error ends the search.
+	// Pause, if set, is called before each read with the number of bytes read since its previous call. It may block to
+	// throttle the search. If it returns an error, the search ends.
 	Pause func(ctx context.Context, bytes int) error
 
-	skips    map[int32]skip.List // by partition
+	skips    map[int32]skip.List // offset ranges outside the time window, by partition; set by Narrow
 	progress Progress
 	unpaid   int
 	notes    []string
 	noted    map[string]int // number of notes for each format string
 	walker   walker
-	scratch  heavy.Scratch // holds the chunk that read returned last
+	scratch  heavy.Scratch // reusable buffer for the chunk last returned by Search.read
 }
 
-// Progress is what a search has done.
+// Progress counts the work that a search has done so far.
 type Progress struct {
 	Offsets, Bytes int64 // offsets scanned and bytes read
 	Found          int64 // matches, including those that a Tail has dropped
@@ -91,7 +94,8 @@ type Progress struct {
 	sampleBytes, sampleOffsets int64
 }
 
-// EstimateBytes estimates the size of a number of offsets; −1 if no batch has been looked at.
+// EstimateBytes extrapolates the size in bytes of the given number of offsets from the batches scanned so far. It
+// returns −1 before the first batch.
 func (p Progress) EstimateBytes(offsets int64) int64 {
 	if p.sampleBytes == 0 || p.sampleOffsets <= 0 {
 		return -1
@@ -103,27 +107,30 @@ func (p Progress) EstimateBytes(offsets int64) int64 {
 // returns is a copy, which the caller owns.
 type Hit struct {
 	*kgo.Record
-	// Gap is how many offsets have no record between this one and the one that was read before.
+	// Gap is the number of offsets without a record, as left by compaction, between this record and the one scanned before
+	// it. Only a Pager sets it.
 	Gap int64
 }
 
 const (
 	// maxNotes limits the notes of each kind, since thousands of partitions may have the same problem.
 	maxNotes = 8
-	// firstBytes and mostBytes are the initial and maximum fetch sizes. A page needs little from each partition.
+	// firstBytes and mostBytes are the initial and maximum fetch sizes. Fetches start small, because a page usually needs
+	// few records from each partition.
 	firstBytes, mostBytes = 32 << 10, 1 << 20
 	// fetchWait is the maximum wait of a fetch, and so bounds the delay of progress reports while the bucket is slow.
 	fetchWait = 250 * time.Millisecond
-	// stallTimeout is the timeout for a partition that has records but returns none.
+	// stallTimeout is how long a read retries a partition that has records but whose fetches return none.
 	stallTimeout = time.Minute
-	// electionTime exceeds the time to detect a failed broker and elect new leaders.
+	// electionTime is how long a request is retried while a partition's leader is unavailable. It exceeds the time to
+	// detect a failed broker and elect new leaders.
 	electionTime = 15 * time.Second
 )
 
-// Progress tells how far the search is.
+// Progress returns the search's progress so far.
 func (s *Search) Progress() Progress { return s.progress }
 
-// TakeNotes returns and clears the pending notes.
+// TakeNotes returns and clears the pending notes for the user, such as which partitions were skipped.
 func (s *Search) TakeNotes() []string {
 	notes := s.notes
 	s.notes = nil
@@ -189,7 +196,8 @@ func (s *Search) read(ctx context.Context, span *Span, maxBytes int) (Chunk, err
 	return Chunk{}, nil
 }
 
-// fit shrinks a span whose start is out of range.
+// fit adjusts a span after an OFFSET_OUT_OF_RANGE error. If its first records were deleted, fit advances it to the log
+// start offset. Otherwise the span is beyond the end of the log, and fit empties it.
 func (s *Search) fit(ctx context.Context, span *Span) error {
 	start := s.Log.Offsets(ctx, []int32{span.Partition}, Earliest)[0]
 	switch {

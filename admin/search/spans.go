@@ -20,7 +20,7 @@ type Span struct {
 	Start, End int64
 }
 
-// Offsets counts the offsets of spans.
+// Offsets returns the total number of offsets in spans.
 func Offsets(spans []Span) (count int64) {
 	for _, span := range spans {
 		count += min(span.End-span.Start, math.MaxInt64-count)

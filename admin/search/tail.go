@@ -25,7 +25,8 @@ type Tail struct {
 	silent  map[int32]bool // partitions whose outage has been noted
 }
 
-// Tail follows partitions from the start of each span. It delivers only the last matches of each read, up to most.
+// Tail returns a Tail that follows each span's partition from the span's start. The argument most limits the matches
+// delivered per partition and fetch; the newest are kept.
 func (s *Search) Tail(spans []Span, most int) *Tail {
 	t := &Tail{search: s, most: most, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
 	for i := range t.next {
@@ -37,7 +38,8 @@ func (s *Search) Tail(spans []Span, most int) *Tail {
 // Rest returns the positions at which the tail would resume.
 func (t *Tail) Rest() []Span { return slices.Clone(t.next) }
 
-// Poll reads the available records for up to about within. It does not wait for new ones.
+// Poll delivers the matches among the available records. It returns once it has caught up or the duration within has
+// passed, and does not wait for new records.
 func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit)) error {
 	for began := time.Now(); ; {
 		if err := t.search.pause(ctx); err != nil {
@@ -53,7 +55,8 @@ func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit)
 	}
 }
 
-// round reads once from all partitions.
+// round fetches once from all partitions. If jump is true, it then skips to the end of each. behind reports whether any
+// partition has more records, and moved whether any position changed.
 func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit)) (behind, moved bool, err error) {
 	s := t.search
 	var left int64

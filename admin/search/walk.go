@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// yieldBytes is how many bytes a scan processes before it offers to yield to live traffic. The slowest pattern scans
-	// about that much in one time slice of background work.
+	// yieldBytes is how many bytes a scan processes before it offers to yield to live traffic. The slowest filter pattern
+	// scans about that much in one time slice of background work.
 	yieldBytes = 2 << 10
 	// maxDecompressed limits the decompressed size of a batch. It exceeds Kafka's default maximum request size.
 	maxDecompressed = 128 << 20
-	// maxHeaders exceeds the number that fits in a batch of Kafka's default size. A decoded header takes twenty times
-	// its encoded size.
+	// maxHeaders limits the headers of one record, because a decoded header can take twenty times its encoded size. A
+	// batch of Kafka's default maximum size cannot hold this many.
 	maxHeaders = 1 << 20
 )
 
@@ -31,11 +31,12 @@ type walker struct {
 	unyielded int
 }
 
-// visitor sees each record, and says whether to go on. The record is overwritten by the next.
+// visitor is called for each scanned record, and returns false to stop the scan. The record is valid only during the
+// call.
 type visitor func(record *kgo.Record, matches bool) bool
 
-// walk visits the records of a chunk that are in span. It returns the offset at which to resume: the record where visit
-// stopped, or else the end of the batches.
+// walk visits the records of a chunk that are in span. It returns the offset at which to resume: that of the record
+// where visit stopped, or else the end of the batches or of span, whichever comes first.
 func (s *Search) walk(chunk *Chunk, span Span, visit visitor) (next int64, err error) {
 	s.walker.committed.Reset(chunk.Aborted)
 	next = span.Start
@@ -105,7 +106,7 @@ func (s *Search) walkBatch(batch record.Batch, span Span, visit visitor) (next i
 	return min(max(next, batch.NextOffset()), span.End), false, nil
 }
 
-// begin sets what all records of a batch have in common.
+// begin sets the fields of w.current that all records of the batch share.
 func (w *walker) begin(batch record.Batch, partition int32) {
 	w.current = kgo.Record{
 		Partition: partition, LeaderEpoch: int32(batch.LeaderEpoch()), Headers: w.current.Headers,
@@ -117,7 +118,7 @@ func (w *walker) begin(batch record.Batch, partition int32) {
 	}
 }
 
-// take makes the iterator's record the current one.
+// take fills w.current from the iterator's current record and returns it. The key and values are not copied.
 func (w *walker) take() *kgo.Record {
 	from, to := w.records.Record(), &w.current
 	to.Offset, to.Timestamp = w.records.Offset(), time.UnixMilli(w.records.Timestamp())
@@ -126,7 +127,7 @@ func (w *walker) take() *kgo.Record {
 	for key, value := range from.Headers() {
 		to.Headers = to.Headers[:len(to.Headers)+1]
 		header := &to.Headers[len(to.Headers)-1]
-		if header.Key != string(key) { // usually the same as in the previous record
+		if header.Key != string(key) { // avoid an allocation: the key is usually the same as in the previous record
 			header.Key = string(key)
 		}
 		header.Value = value

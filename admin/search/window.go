@@ -10,10 +10,10 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// Narrow makes the search skip the offsets that a time window does not need, and cuts them off the ends of spans.
-// Match still has to check each record.
+// Narrow looks up the offset ranges that contain no records in the time window, and makes the search skip them. It also
+// trims them from the ends of spans, in place. Match must still check each record's timestamp.
 func (s *Search) Narrow(ctx context.Context, log *Leaders, window records.Window, spans []Span) error {
-	if window.IsZero() || s.Markers { // skipped offsets may have markers in the window
+	if window.IsZero() || s.Markers { // a skipped range could contain transaction markers within the time window
 		return nil
 	}
 	lookUp := func(ctx context.Context, span Span) (records.Skips, error) {
@@ -35,7 +35,7 @@ func (s *Search) Narrow(ctx context.Context, log *Leaders, window records.Window
 	return ctx.Err()
 }
 
-// trim cuts skipped offsets off both ends of a span, and returns their number.
+// trim removes the offsets that Narrow has excluded from both ends of a span, and returns how many it removed.
 func (s *Search) trim(span *Span) int64 {
 	before := span.End - span.Start
 	span.Start, span.End = s.skips[span.Partition].Trim(span.Start, span.End)

@@ -101,7 +101,7 @@ func (a *API) acls(r *http.Request, c *call.Caller) (shown view.ACLs, err error)
 const noAuthorizer = "No authorizer is configured, so all operations are allowed: set authorizer.class.name to " +
 	"enable ACLs."
 
-// maxTopicACLs limits a response that is not paginated.
+// maxTopicACLs limits the ACLs listed for a topic, because that response is not paginated.
 const maxTopicACLs = 1000
 
 func (a *API) ofTopic(r *http.Request, c *call.Caller) (view.TopicACLs, error) {

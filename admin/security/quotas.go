@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// defaultName stands for each user, client id or address that has no quota of its own, as in Kafka's tools.
+// defaultName is the entity name of a default quota, as in Kafka's tools. That quota applies to each user, client id or
+// address without its own.
 const defaultName = "<default>"
 
 func nameOf(name access.Name) string {
@@ -29,7 +30,7 @@ func (a *API) quotas(r *http.Request, c *call.Caller) (shown view.Quotas, err er
 		return shown, err
 	}
 	look, fits := a.Cluster.Look(), call.Search(r)
-	highest := map[access.Quota]float64{} // keyed by the quota with Value 0
+	highest := map[access.Quota]float64{} // highest usage of each quota; the keys have Value 0
 	for _, use := range look.QuotaUses(r.Context()) {
 		quota := access.Quota{Entity: use.Entity, Key: use.Key}
 		highest[quota] = max(highest[quota], use.Rate)

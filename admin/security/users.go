@@ -45,11 +45,11 @@ func (a *API) users(r *http.Request, c *call.Caller) (shown view.Users, err erro
 }
 
 func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err error) {
-	if err := c.Need(access.Alter, acl.Cluster()); err != nil { // before the costly password hashing
+	if err := c.Need(access.Alter, acl.Cluster()); err != nil { // authorize before the costly password hashing
 		return done, err
 	}
 	var asked view.UserChange
-	if call.Read(r, &asked) != nil || asked.Password == "" { // its error may quote the password
+	if call.Read(r, &asked) != nil || asked.Password == "" { // discard the decoding error, which may quote the password
 		return done, call.Reject(http.StatusBadRequest, `a user is {"password":"…"}, and the password is not empty`)
 	}
 	wanted, name := mechanisms(), r.PathValue("name")
@@ -64,7 +64,8 @@ func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err erro
 		wanted = append(wanted, mechanism)
 	}
 	slices.Sort(wanted)
-	for _, mechanism := range slices.Compact(wanted) { // one request can alter a user only once
+	// One request per mechanism, because Kafka rejects a request that names a user twice.
+	for _, mechanism := range slices.Compact(wanted) {
 		credential, salted, err := login.SaltPassword(name, asked.Password, mechanism)
 		if err != nil {
 			return done, call.Reject(http.StatusBadRequest, "%w", err)

@@ -25,16 +25,17 @@ type Options struct {
 	Groups    *group.Coordinator
 	Shares    *share.Manager
 	Manifests *manifest.Manifests
-	SummaryAt func(kafka.TopicIDPartition, int64) (command.Summary, bool, error) // see metastore.Store
+	// metastore.Store.SummaryAt: the manifest summary at an offset.
+	SummaryAt func(kafka.TopicIDPartition, int64) (command.Summary, bool, error)
 	Quotas    *quota.Quotas
 	Audit     *audit.Log
-	// Disks tells the size of the disks of the log directories, and how much of them is free; −1 is unknown.
+	// Disks returns the total and free bytes of the disks that hold the log directories, or −1 if unknown.
 	Disks func() (total, free int64)
-	// StoreRequests counts the requests to the object store since the start.
+	// StoreRequests returns the number of object store requests since the node started.
 	StoreRequests func() (writes, reads float64)
 }
 
-// Broker serves the RPCs of a Look on one node.
+// Broker reports one node's logs, groups, traffic, quota use and denials. It serves the RPCs that a Look sends.
 type Broker struct {
 	options Options
 	began   time.Time
@@ -63,7 +64,8 @@ func (b *Broker) node(context.Context, bool) (Node, error) {
 	node := Node{ID: b.options.NodeID, Traffic: b.traffic.last().samples}
 	node.TotalBytes, node.FreeBytes = b.options.Disks()
 	writes, reads := b.options.StoreRequests()
-	hours := max(time.Since(b.began).Hours(), 1) // do not extrapolate the burst at startup
+	// Average over at least an hour, so that the burst of requests at startup is not extrapolated.
+	hours := max(time.Since(b.began).Hours(), 1)
 	node.StoreWrites, node.StoreReads = writes/hours, reads/hours
 	return node, nil
 }

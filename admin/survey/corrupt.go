@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/admin/health"
 )
 
-// corrupt lists the topics with offsets that were corrupt before their upload.
+// corrupt lists the topics with records that were already corrupt when they were to be uploaded.
 func (w *Watch) corrupt(ctx context.Context) []health.Trouble {
 	ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
 	defer cancel()

@@ -13,7 +13,8 @@ func (w *Watch) delivery() health.Delivery {
 		all := troubles{}
 		for _, problem := range problems {
 			trouble := health.Trouble{Name: problem.Group, For: problem.For}
-			// Other texts may name a topic that the caller is not allowed to see. The broker's log has them.
+			// For most errors, report only the code: the message may name a topic that the caller may not see. The full error is
+			// in the broker's log.
 			if errors.Is(problem.Err, share.ErrUnusableTopic) {
 				trouble.Reason = problem.Err.Error() + "."
 			} else if code := kafka.CodeOf(problem.Err); code != kafka.UnknownServerError {

@@ -2,7 +2,8 @@ package survey
 
 import "github.com/firnlog/firn/admin/health"
 
-// disabling returns the led partitions whose remote segments stay although tiered storage is disabled.
+// disabling lists, by topic, the partitions led by this broker that still need their remote segments although tiered
+// storage is disabled.
 func (w *Watch) disabling() []health.Trouble {
 	waiting := troubles{}
 	for _, partition := range w.Replicas.Partitions() {

@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// The RPCs of a Look. Gob sends the names of the fields of these types: do not rename one.
+// The RPCs that a Look sends. Their messages are encoded with Gob, which matches fields by name, so do not rename any
+// fields.
 const (
 	logsRPC    = rpc.Method[logsQuestion, logsAnswer](rpc.SurveyLogs)
 	groupsRPC  = rpc.Method[groupsQuestion, []Group](rpc.SurveyGroups)
@@ -19,10 +20,10 @@ const (
 	sealRPC    = rpc.Method[kafka.TopicID, int](rpc.SealSegments)
 )
 
-// Depth is the level of detail about logs. Each level includes the lower ones.
+// Depth selects how much detail a query returns about each log. Each level includes the lower ones.
 type Depth int
 
-// The depths.
+// The levels of Depth, from the cheapest to the most expensive.
 const (
 	Bounds  Depth = iota // only offsets and sizes
 	Uploads              // adds upload statistics, from each partition's metadata
@@ -37,19 +38,21 @@ type logsQuestion struct {
 
 type logsAnswer struct {
 	Logs  []Log
-	Rates map[kafka.TopicID]float64 // records a second; topics without any are left out
+	Rates map[kafka.TopicID]float64 // records produced per second, by topic; idle topics are omitted
 }
 
-// Log is the encoding of a leader's replica.LogState in logsRPC, with uploads and timestamps. −1 is unknown.
+// Log is a leader's report on one partition: its offsets and size, and depending on the Depth, upload statistics and
+// timestamps. A value of −1 means unknown.
 type Log struct {
 	ID                     kafka.TopicIDPartition
 	Start, LocalStart, End int64 // End is the high watermark
-	Bytes                  int64 // on disk
+	Bytes                  int64 // size on the leader's disk
 
 	UploadLagBytes int64
-	Uploads        int64 // objects whose last record came within the last hour
+	Uploads        int64 // number of remote segments whose last record was appended within the last hour
 
-	// The timestamps of its first record, the first on disk, the newest in the bucket, and the newest.
+	// Respectively, the timestamps of the partition's first record, its first record on local disk, its newest record in
+	// the bucket, and its newest record.
 	Oldest, LocalFrom, RemoteUntil, Newest int64
 }
 
@@ -80,7 +83,7 @@ func Earlier(a, b int64) int64 {
 }
 
 type groupsQuestion struct {
-	Topic string // only the groups with offsets there, and only these offsets; empty: all
+	Topic string // if set, return only this topic's offsets, and only the groups that have any
 	Bare  bool   // return only names and offsets, which takes one pass over the coordinator state instead of three
 }
 
@@ -99,7 +102,7 @@ type Place struct {
 	Offset    int64
 }
 
-// Stamp is the timestamp at a Place; −1 is unknown.
+// Stamp is the timestamp of the record at a Place, in Unix milliseconds, or −1 if unknown.
 type Stamp struct {
 	Ms     int64
 	AtMost bool // Ms is only an upper bound, because the record is no longer on the local disk
@@ -114,7 +117,7 @@ type Node struct {
 	StoreWrites, StoreReads float64
 }
 
-// Sample has the per-second traffic rates of one Step.
+// Sample holds a node's traffic rates per second, averaged over one interval of length Step.
 type Sample struct {
 	At                           int64 // end of the interval in Unix milliseconds, a multiple of Step
 	RecordsIn, BytesIn, BytesOut float64

@@ -20,25 +20,27 @@ import (
 const (
 	// askTimeout is how long an API request waits for an unresponsive broker.
 	askTimeout = 3 * time.Second
-	// scrapeTimeout is shorter, because the other metrics of a scrape matter most when a broker is down.
+	// scrapeTimeout is how long a metrics scrape waits for an unresponsive broker. It is short, so that the remaining
+	// metrics still arrive when a broker is down.
 	scrapeTimeout = time.Second
-	// The versions of the requests; all releases that have several brokers serve them.
+	// The versions of the ListOffsets and DescribeLogDirs requests. Every release that supports multiple brokers accepts
+	// them.
 	offsetsVersion = 9
 	logDirsVersion = 1
 )
 
-// Peers reaches other brokers (peers.Client).
+// Peers sends Kafka requests to other brokers. peers.Client implements it.
 type Peers interface {
 	Send(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error)
 }
 
-// Leaders asks other brokers for the logs that they lead.
+// Leaders gets the offsets and sizes of partitions from the brokers that lead them.
 type Leaders struct {
 	Logger *slog.Logger
 	NodeID kafka.BrokerID
 	Image  func() *image.Image
 	Peers  Peers
-	// Brokers carries leaderLogsRPC, and Local finds this broker's logs to serve it.
+	// Brokers is the transport for leaderLogsRPC. Local returns this broker's log for a partition.
 	Brokers rpc.Brokers
 	Local   func(tp kafka.TopicPartition) (*storage.Log, error)
 }
@@ -111,7 +113,8 @@ func (l *Leaders) askAll(ctx context.Context, partitions []kafka.TopicPartition,
 	return all
 }
 
-// ask queries one broker. For an older release it falls back to Kafka requests, which return less detail.
+// ask gets the log states of partitions from one leader. With detail it uses leaderLogsRPC. Without detail, or if the
+// leader's release lacks that RPC, it uses Kafka requests, which leave some fields unknown.
 func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, detail bool) (
 	LogStates, error,
 ) {
@@ -159,7 +162,8 @@ func (l *Leaders) ask(ctx context.Context, leader kafka.BrokerID, partitions []k
 	return logs, l.sizes(ctx, leader, partitions, logs)
 }
 
-// leaderLogsRPC takes partitions by topic, and returns those that the broker leads, by topic and number.
+// leaderLogsRPC takes partition numbers by topic, and returns the log state of each of these partitions that the broker
+// leads.
 const leaderLogsRPC = rpc.Method[map[string][]int32, map[string]map[int32]leaderLog](rpc.LeaderLogs)
 
 // leaderLog is the encoding of a replica.LogState in leaderLogsRPC.
@@ -236,7 +240,7 @@ func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
 	return topics
 }
 
-// sizes adds the size of each log on the leader's disk.
+// sizes sets Bytes for each entry in logs, from a DescribeLogDirs request to the leader.
 func (l *Leaders) sizes(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition,
 	logs LogStates,
 ) error {

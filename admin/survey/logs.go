@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// manifestTimeout is how long a response waits for manifest parts from the bucket, before it falls back to their
-	// summaries in the metadata.
+	// manifestTimeout is how long an RPC handler waits for the older parts of a manifest to load from the bucket. It then
+	// falls back to their summaries in the metadata.
 	manifestTimeout = time.Second
-	// maxLookups limits the offsets that one response looks up in the state database, which allocates up to 8 KB for
-	// each. Further offsets use the coarser summaries of manifest.Overview.
+	// maxLookups limits the offsets that one request looks up in the state database, because each lookup allocates up to 8
+	// KB. The remaining offsets use the coarser summaries of manifest.Overview.
 	maxLookups = 200
 )
 
@@ -52,7 +52,7 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 		}
 	}
 	for p, log := range b.led(wanted) {
-		if len(answer.Logs) == cap(answer.Logs) { // append grows large slices in many small steps
+		if len(answer.Logs) == cap(answer.Logs) { // double the capacity: append would grow a large slice in many small steps
 			answer.Logs = slices.Grow(answer.Logs, len(answer.Logs))
 		}
 		remoteEnd, uploads := int64(replica.NoUploadLag), int64(0)
@@ -141,7 +141,8 @@ func (b *Broker) stamps(ctx context.Context, places []Place) (map[Place]Stamp, e
 	return stamps, nil
 }
 
-// stamp returns the timestamp at an offset. For a remote offset it uses the manifest, and reads no records.
+// stamp returns the record timestamp at place. For an offset that is only in the bucket, it returns an upper bound from
+// the manifest instead of reading the record. lookups counts towards maxLookups.
 func (b *Broker) stamp(ctx context.Context, place Place, lookups *int) (stamp Stamp, known bool) {
 	tp := kafka.TopicPartition{Topic: place.Topic, Partition: place.Partition}
 	p, err := b.options.Replicas.Partition(tp)
@@ -154,7 +155,8 @@ func (b *Broker) stamp(ctx context.Context, place Place, lookups *int) (stamp St
 	}
 	offset := max(place.Offset, log.VisibleStartOffset())
 	if stamp.AtMost = offset < log.LocalLogStartOffset(); stamp.AtMost {
-		if item, found := b.itemAt(p.ID(), offset, lookups); found { // otherwise the first local record is the bound
+		// If not found, the first local record's timestamp serves as the upper bound.
+		if item, found := b.itemAt(p.ID(), offset, lookups); found {
 			return Stamp{Ms: b.maxTimestampAt(ctx, p.ID(), item, offset), AtMost: true}, true
 		}
 	}

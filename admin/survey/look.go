@@ -19,10 +19,11 @@ type Cluster struct {
 	Brokers rpc.Brokers
 }
 
-// Look starts the broker queries for one API response.
+// Look returns a new Look, for the queries needed to serve one API request.
 func (c Cluster) Look() *Look { return &Look{Image: c.Image(), brokers: c.Brokers} }
 
-// Look runs the broker queries for one API response. It skips a broker that has failed an earlier query.
+// Look queries the brokers on behalf of one API request, using a fixed metadata image. Once a broker has failed a
+// query, later queries skip it, and Silent lists it.
 type Look struct {
 	Image *image.Image
 
@@ -52,15 +53,15 @@ func (l *Logs) Of(topic kafka.TopicID, partition int32) *Log {
 	return &l.unknown
 }
 
-// Rate is how many records a second were produced to a topic in the last step.
+// Rate returns the records per second produced to a topic during the last sampling interval (Step).
 func (l *Logs) Rate(topic kafka.TopicID) float64 { return l.rates[topic] }
 
-// AllLogs asks for the logs of all topics.
+// AllLogs returns the log states of all partitions, as reported by their leaders.
 func (l *Look) AllLogs(ctx context.Context, depth Depth) *Logs {
 	return l.logs(ctx, logsQuestion{All: true, Depth: depth})
 }
 
-// Logs asks for the logs of some topics.
+// Logs returns the log states of the given topics' partitions, as reported by their leaders.
 func (l *Look) Logs(ctx context.Context, depth Depth, topics ...kafka.TopicID) *Logs {
 	return l.logs(ctx, logsQuestion{Topics: topics, Depth: depth})
 }
@@ -76,7 +77,8 @@ func (l *Look) logs(ctx context.Context, question logsQuestion) *Logs {
 	for _, answer := range answers {
 		for i := range answer.Logs {
 			log := &answer.Logs[i]
-			if other := all.logs[log.ID]; other == nil || other.End < log.End { // an old leader may not know of the new one
+			// A former leader may still report the partition: keep the higher end offset.
+			if other := all.logs[log.ID]; other == nil || other.End < log.End {
 				all.logs[log.ID] = log
 			}
 		}
@@ -100,11 +102,11 @@ func (l *Look) groups(ctx context.Context, question groupsQuestion) []Group {
 	all := slices.Concat(callAll(ctx, l, groupsRPC, question)...)
 	all = slices.DeleteFunc(all, func(group Group) bool { return kafka.IsImportPosition(group.Name) })
 	slices.SortFunc(all, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
-	// two coordinators may report a group
+	// during a coordinator change, two brokers may report the same group
 	return slices.CompactFunc(all, func(a, b Group) bool { return a.Name == b.Name })
 }
 
-// maxPlaces limits the disk reads that one response causes on a broker.
+// maxPlaces limits the offsets that Look.Stamps sends to one broker, because each may cost a disk read.
 const maxPlaces = 10_000
 
 // Stamps asks the leaders for the timestamps at the given offsets. The result omits unknown timestamps.
@@ -125,7 +127,7 @@ func (l *Look) Stamps(ctx context.Context, places []Place) map[Place]Stamp {
 	return stamps
 }
 
-// Nodes asks each broker about itself.
+// Nodes returns each responding broker's report of its disks and traffic.
 func (l *Look) Nodes(ctx context.Context) []Node { return callAll(ctx, l, nodeRPC, true) }
 
 // QuotaUses returns the clients' per-second quota usage in the last Step.

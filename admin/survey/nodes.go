@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is the metadata quorum, and the transport to its leader (metastore.Store).
+// Metadata provides the cluster's metadata, the quorum's state, and RPCs to the active controller. metastore.Store
+// implements it.
 type Metadata interface {
 	rpc.Server
 	Ask(ctx context.Context, kind rpc.Kind, request []byte) ([]byte, error)
@@ -17,7 +18,8 @@ type Metadata interface {
 	Quorum(ctx context.Context) (image.Quorum, error)
 }
 
-// Nodes calls all brokers, and also a dedicated active controller, which writes checkpoints and verifies the bucket.
+// Nodes sends RPCs to all brokers and to the active controller. A dedicated controller is included because it writes
+// checkpoints and verifies the bucket.
 type Nodes struct {
 	Self     kafka.BrokerID
 	Brokers  rpc.Brokers

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxRanges is how many ranges of offsets a partition's report names.
+// maxRanges limits the damaged offset ranges that a health report lists for one partition.
 const maxRanges = 8
 
 // damagedObjects lists the partitions with objects that are missing from the bucket or corrupt.
@@ -30,7 +30,8 @@ func (w *Watch) damagedObjects() (damaged []health.DamagedObjects) {
 	return damaged
 }
 
-// damagedByTopic counts the damaged objects that the nodes track. Several replicas may report the same ones.
+// damagedByTopic counts the missing or corrupt objects in reports, by topic. It takes the highest count for each
+// partition, because several replicas may report the same objects.
 func damagedByTopic(reports []health.Report) map[string]int {
 	topics, partitions := map[string]int{}, map[kafka.TopicPartition]int{}
 	for i := range reports {

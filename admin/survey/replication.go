@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// followers reports, for each broker, the followers that are stalled or out of sync in the partitions that this broker
-// leads.
+// followers returns an entry for each broker that has stalled or out-of-sync replicas of the partitions that this
+// broker leads.
 func (w *Watch) followers() (list []health.Follower) {
 	followers, stalled := map[kafka.BrokerID]health.Follower{}, map[kafka.BrokerID]troubles{}
 	for _, partition := range w.Replicas.Partitions() {
@@ -46,7 +46,7 @@ func (w *Watch) followers() (list []health.Follower) {
 	return list
 }
 
-// fetchFailures sums up, by leader and cause, why this broker does not replicate.
+// fetchFailures returns this broker's persistent fetch failures as a follower, grouped by leader and cause.
 func (w *Watch) fetchFailures() (list []health.FetchFailure) {
 	type key struct {
 		leader kafka.BrokerID

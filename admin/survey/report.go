@@ -17,18 +17,20 @@ import (
 )
 
 const (
-	// bucketCheckTimeout leaves time to respond within rpc.DefaultTimeout.
+	// bucketCheckTimeout limits each bucket access for a health report, so that the report arrives within
+	// rpc.DefaultTimeout.
 	bucketCheckTimeout = 2 * time.Second
 	// bucketTrust is how long a successful bucket check is cached, because each request costs money.
 	bucketTrust = 30 * time.Second
-	// checkpointGracePeriod is added to the checkpoint interval, to tolerate a few failed rounds.
+	// checkpointGracePeriod is how far past its interval a checkpoint may be before it is reported as late. It tolerates a
+	// few failed attempts.
 	checkpointGracePeriod = 5 * time.Minute
 )
 
 // HealthRPC returns a node's health report.
 const HealthRPC = rpc.Method[struct{}, health.Report](rpc.Health)
 
-// Report handles HealthRPC.
+// Report returns this node's health report. It is the handler of HealthRPC.
 func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	disks := w.disks()
 	w.mu.Lock()
@@ -92,7 +94,8 @@ func (w *Watch) disks() (disks []health.Disk) {
 	return disks
 }
 
-// systemReason returns the operating system's error without the path, which may reveal a topic name.
+// systemReason returns the text of an fs.PathError without the path, which may reveal a topic name. It returns "" for
+// other errors.
 func systemReason(err error) string {
 	var failure *fs.PathError
 	if errors.As(err, &failure) {
@@ -156,8 +159,8 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 	return bucket
 }
 
-// LastVerification returns when the last finished verification of all topics started, or -1. It also returns the number
-// of missing or corrupt objects of each topic that health counts, from verifications and reads.
+// LastVerification returns the start time of the last completed verification of all topics, or -1 if there is none. It
+// also returns each topic's number of missing or corrupt objects, whether a verification or a read found them.
 func (n *Nodes) LastVerification(ctx context.Context) (startedAt int64, damaged map[string]int) {
 	var reports []health.Report
 	for _, response := range n.CallAll(ctx, rpc.Health, nil) {

@@ -15,7 +15,7 @@ const riskRPC = rpc.Method[kafka.TopicID, riskResponse](rpc.SurveyRisk)
 
 type riskResponse struct {
 	Partitions []backup.Risk
-	// Only the node that takes the restore points sets these.
+	// Rounds and Point are set only by the controller, which takes the restore points.
 	Rounds *health.Rounds
 	Point  backup.Summary
 }
@@ -56,7 +56,8 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// Gather asks all nodes about one topic or, if its id is zero, about all. It takes at most rpc.DefaultTimeout.
+// Gather asks all nodes which records of the given topic a restore would lose. A zero topic id selects all topics. It
+// takes at most rpc.DefaultTimeout.
 func (r *Risks) Gather(ctx context.Context, only kafka.TopicID) *Risk {
 	img := r.Nodes.Metadata.Image()
 	risk := &Risk{
@@ -73,7 +74,8 @@ func (r *Risks) Gather(ctx context.Context, only kafka.TopicID) *Risk {
 		}
 		for i := range result.Response.Partitions {
 			one := &result.Response.Partitions[i]
-			if p, found := img.PartitionByID(one.Partition); found && p.Leader == result.Broker { // not a former leader
+			// Ignore reports from former leaders.
+			if p, found := img.PartitionByID(one.Partition); found && p.Leader == result.Broker {
 				risk.partitions[one.Partition] = one
 			}
 		}
@@ -130,7 +132,8 @@ func (r *Risk) TopicAgeMs(topic *image.Topic) (oldest int64) {
 	return oldest
 }
 
-// End returns the offset up to which segments or the backup have a partition's records, or 0 if that is not known.
+// End returns the offset up to which a partition's records are in the bucket, in remote segments or backup objects. It
+// returns 0 if that is unknown.
 func (r *Risk) End(id kafka.TopicIDPartition) int64 {
 	if one := r.partitions[id]; one != nil {
 		return one.End

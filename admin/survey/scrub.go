@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// ScrubRPC returns or starts the check of a broker's sealed segments.
+// ScrubRPC returns the status of a broker's scrub, which checks its sealed segments for corruption. If the request sets
+// Start, it starts a scrub first.
 const ScrubRPC = rpc.Method[ScrubRequest, ScrubStatus](rpc.Scrub)
 
 // ScrubRequest is the request of ScrubRPC.
@@ -44,7 +45,7 @@ func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
 		}
 		for _, found := range status.Findings {
 			detail := found.Err.Error()
-			if found.Partition.Topic == "" { // the error may name any topic
+			if found.Partition.Topic == "" { // hide the error text, which may name a topic that the caller may not see
 				detail = "a log directory has failed"
 			}
 			shown.Findings = append(shown.Findings, ScrubFinding{
@@ -56,7 +57,8 @@ func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
 	})
 }
 
-// damageReason names the offsets of a log's corrupt segments, or else the reason of the operating system.
+// damageReason describes why a log is damaged or offline: the offset range of its corrupt segments, or else the
+// operating system's error.
 func damageReason(log *storage.Log, err error) string {
 	if log == nil || log.Err() != nil {
 		return systemReason(err)

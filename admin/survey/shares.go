@@ -12,7 +12,8 @@ import (
 // sharesRPC returns what a broker knows about a share group's progress. The request is the group's name.
 const sharesRPC = rpc.Method[string, Share](rpc.SurveyShares)
 
-// Holding is the encoding of a share.Holding in sharesRPC: the records in progress at a partition's leader.
+// Holding describes a share group's in-flight records in one partition, as tracked by its leader. It is the wire form
+// of share.Holding.
 type Holding struct {
 	Partition    kafka.TopicPartition
 	OldestOffset int64
@@ -20,7 +21,7 @@ type Holding struct {
 	Members      map[string]int64
 }
 
-// ShareStates are the stored states of a share group.
+// ShareStates holds a share group's persisted delivery state, by partition.
 type ShareStates map[kafka.TopicPartition]sharestate.State
 
 // Share is the progress of a share group.
@@ -56,7 +57,8 @@ func (l *Look) Share(ctx context.Context, group string) Share {
 	return all
 }
 
-// Lag returns a group's lag at one of its offsets, or -1. The finished records of a share group do not count.
+// Lag returns the group's lag in a partition, given its committed offset there, or -1 if unknown. For a share group,
+// records that it has already finished do not count.
 func (g *Group) Lag(at Place, log *Log) int64 {
 	if state, found := g.Shares[kafka.TopicPartition{Topic: at.Topic, Partition: at.Partition}]; found && log.End >= 0 {
 		return state.Lag(log.Start, log.End)

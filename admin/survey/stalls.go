@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	// A stall is reported once it has been seen for stallAfter, which is at most 25 s after it has begun.
+	// Stalls are sampled every stallInterval, and reported once they have been observed for stallAfter: at most 25 s after
+	// they begin.
 	stallInterval = 10 * time.Second
 	stallAfter    = 15 * time.Second
 )
 
-// stall is a state of a partition led here that keeps clients waiting.
+// stall identifies a condition that blocks the clients of a partition that this broker leads.
 type stall struct {
 	kind      stallKind
 	partition kafka.TopicPartition
@@ -37,7 +38,8 @@ func (w *Watch) stalls() map[stall]string {
 			continue
 		}
 		log, err := partition.Log()
-		// A linked or attached partition takes no writes, and its transactions are the source's.
+		// A linked or attached partition rejects writes by design, and its open transactions belong to the source cluster, so
+		// neither is a stall.
 		if err == nil && (partition.Linked() || partition.Attached()) {
 			err = log.Err()
 		} else if err == nil {
@@ -59,7 +61,7 @@ func (w *Watch) stalls() map[stall]string {
 	return found
 }
 
-// noteStalls remembers since when each stall has been seen.
+// noteStalls records when each current stall was first seen, and forgets the stalls that have ended.
 func (w *Watch) noteStalls(now time.Time) {
 	found, since := w.stalls(), map[stall]time.Time{}
 	w.mu.Lock()

@@ -13,15 +13,15 @@ import (
 const (
 	// Step is the time between two samples of the traffic.
 	Step = 10 * time.Second
-	// Span is how long samples are kept.
+	// Span is how long traffic samples are kept.
 	Span = time.Hour
 )
 
-// traffic is what a node has measured.
+// traffic holds a node's traffic measurements.
 type traffic struct {
 	published atomic.Pointer[measured]
 
-	// The counters at the last step. They belong to Run.
+	// The time and counter values of the previous sample. Only Broker.Run accesses them.
 	at      time.Time
 	total   replica.Counts
 	byTopic map[kafka.TopicID]int64
@@ -41,12 +41,13 @@ func (t *traffic) last() *measured {
 	return &measured{}
 }
 
-// Run measures the traffic until ctx ends. Steps end at multiples of Step, so that those of all nodes can be added.
+// Run samples the traffic until ctx ends. Samples are taken at wall-clock multiples of Step, so that the samples of
+// different nodes line up and can be summed.
 func (b *Broker) Run(ctx context.Context) error {
 	b.traffic.at = time.Now()
 	for {
 		select {
-		// skip a step that is too short to measure
+		// wait for the next multiple of Step, skipping one that is too close to give a meaningful rate
 		case <-time.After(time.Until(time.Now().Add(Step / 10).Truncate(Step).Add(Step))):
 			b.measure(time.Now())
 		case <-ctx.Done():

@@ -48,7 +48,7 @@ func (w *Watch) lost() []health.Trouble {
 	return found.list()
 }
 
-// unkept lists the topics with lost records of which there is no complete copy.
+// unkept lists the topics that have lost committed records of which this broker could not keep a complete copy.
 func (w *Watch) unkept() []health.Trouble {
 	found := troubles{}
 	for _, tp := range w.Logs.Unkept() {

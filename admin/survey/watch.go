@@ -27,12 +27,14 @@ import (
 )
 
 const (
-	// lookInterval is the time between health samples. It matches a typical metrics scrape, which reads the same data.
+	// lookInterval is the time between health samples. It matches the typical interval of a metrics scrape, which reads
+	// the same data.
 	lookInterval = time.Minute
-	// stuckAfter is how long something may make no progress before it is reported. It is twice the default
-	// max.poll.interval.ms.
+	// stuckAfter is how long an upload, a reassignment or a group may make no progress before it is reported. It is twice
+	// the default max.poll.interval.ms.
 	stuckAfter = 10 * time.Minute
-	// maxTroubles bounds each list of a report at some hundred KiB, and maxReason a text in it.
+	// maxTroubles limits the entries of each list in a health report, to keep the list within a few hundred KiB. maxReason
+	// limits the bytes of an entry's reason.
 	maxTroubles, maxReason = 2000, 300
 )
 
@@ -44,10 +46,10 @@ type Watch struct {
 	// MetadataError returns why the node cannot write its metadata, or nil.
 	MetadataError   func() error
 	MetadataAge     func() time.Duration
-	CertificateEnds func() map[string]time.Time // by listener
+	CertificateEnds func() map[string]time.Time // certificate expiry times, by listener
 	IgnoredSettings func() []string
 	Registry        func() *health.Registry
-	Occupants       func() []string // see health.Report
+	Occupants       func() []string // other clusters with records in the object store; see health.Report.Occupants
 	EvictableBytes  func(dir string) int64
 
 	MetadataDir        string
@@ -71,10 +73,11 @@ type Watch struct {
 	Proof       *marker.Proof
 	Tables      func() []tables.Status
 
-	// Only Run accesses the fields below.
+	// Only Run accesses the fields from here up to mu.
 
-	owed        map[kafka.TopicPartition]owedUpload
-	copied      int64     // sum of the log end offsets of the replicas being added to this broker
+	owed map[kafka.TopicPartition]owedUpload
+	// Progress marker: sum of the log end offsets, plus one each, of the replicas being added to this broker.
+	copied      int64
 	copiedAt    time.Time // when copied last changed
 	committed   map[position]bool
 	waiting     map[position]time.Time // since when each position has had unconsumed records
@@ -88,7 +91,7 @@ type Watch struct {
 	stalled   map[stall]time.Time // when each stall was first seen
 }
 
-// owedUpload records since when the upload of a partition up to an offset has been due.
+// owedUpload is a pending upload of a partition: the offset that it must reach, and when it was first seen to be due.
 type owedUpload struct {
 	end   int64
 	since time.Time
@@ -101,7 +104,7 @@ type position struct {
 	offset int64
 }
 
-// Run samples periodically until ctx ends.
+// Run takes the periodic health samples until ctx ends.
 func (w *Watch) Run(ctx context.Context) error {
 	ticker := time.NewTicker(lookInterval)
 	defer ticker.Stop()
@@ -123,7 +126,8 @@ func (w *Watch) look(now time.Time) {
 	seen := health.Report{Uploads: w.lookAtUploads(now), StuckMoves: w.lookAtMoves(now)}
 	seen.StuckGroups, seen.Rebalancing, seen.StreamsNotReady = w.lookAtGroups(now)
 	disks, evictable := w.disks(), map[string]int64{}
-	// Uploaded segments can be evicted, so they count as free space. The minimum prevents an overflow.
+	// Uploaded segments can be evicted, so they count as free space. Cap them at the used space, so that the sum cannot
+	// overflow.
 	for _, disk := range disks {
 		evictable[disk.Path] = min(w.EvictableBytes(disk.Path), disk.Total-disk.Free)
 	}
@@ -155,7 +159,8 @@ func (w *Watch) lookAtUploads(now time.Time) []health.Trouble {
 	return late.list()
 }
 
-// lookAtMoves reports new replicas as stuck only if none of them advances, because throttled replicas take turns.
+// lookAtMoves lists the replicas that a reassignment is adding to this broker, if none of them has advanced for
+// stuckAfter. They are not checked individually, because throttled replicas take turns.
 func (w *Watch) lookAtMoves(now time.Time) []health.Trouble {
 	img, self := w.Image(), w.NodeID
 	var topics []string
@@ -190,7 +195,8 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 	// Ignore errors: they mean that the coordinator has just moved to another broker, which now watches these groups.
 	_ = w.Groups.EachActive(func(active group.Active) {
 		if active.NotReady {
-			if long := carry(w.rebalancing, rebalancing, active.Group, now); long > 0 { // seen in the last sample too
+			// Report it only if it was also seen in the previous sample.
+			if long := carry(w.rebalancing, rebalancing, active.Group, now); long > 0 {
 				blocked.add(health.Trouble{Name: active.Group, For: long})
 			}
 			return
@@ -202,7 +208,7 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 		}
 		for _, one := range active.Offsets {
 			at := position{active.Group, one.TopicPartition, one.Offset}
-			if one.Share != nil { // count finished records, because one slow record holds back the start offset
+			if one.Share != nil { // measure progress by finished records, because one slow record holds back the start offset
 				at.offset = one.Share.End() - one.Share.Lag(0, one.Share.End())
 			}
 			if committed[at] = true; w.committed[at] {
@@ -225,7 +231,8 @@ func (w *Watch) lookAtGroups(now time.Time) (stuck, unsettled, notReady []health
 	return standing.list(), restless.list(), blocked.list()
 }
 
-// carry records that a condition still holds in this sample, and returns how long it has held.
+// carry returns how long the condition identified by key has lasted. It copies the condition's start time from the
+// previous sample (last) to the current one (next), or records now if the condition is new.
 func carry[K comparable](last, next map[K]time.Time, key K, now time.Time) time.Duration {
 	since, known := last[key]
 	if !known {

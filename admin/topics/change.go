@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// changeTimeoutMs is below the call's timeout, so that the controller can report its own timeout first.
+// changeTimeoutMs is the timeout sent in Kafka requests that change topics. It is below the HTTP request's timeout, so
+// that the controller can report its own timeout first.
 const changeTimeoutMs = 20_000
 
 func create(r *http.Request, c *call.Caller) (done view.Done, err error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Compaction shows what the log cleaners of the cluster do.
+// Compaction serves the routes that start a topic's compaction and report its progress.
 type Compaction struct {
 	Cleaner *compaction.Cleaner // this broker's log cleaner
 	Brokers rpc.Brokers
@@ -81,21 +81,22 @@ func requestedPartitions(r *http.Request, topic *image.Topic) (partitions []int3
 	return partitions, nil
 }
 
-// compactionRPC returns or starts the compaction of a broker's replicas of a topic.
+// compactionRPC returns the compaction status of a broker's replicas of a topic or, if the request sets Begin, requests
+// a pass over them.
 const compactionRPC = rpc.Method[compactionRequest, map[int32]replicaCompaction](rpc.Compaction)
 
-// compactionTimeout is long enough for a leader to read manifests from the bucket. Three such waits fit in the command
-// line's request timeout.
+// compactionTimeout is the timeout of compactionRPC. It allows a leader to read manifests from the bucket. A POST makes
+// three calls in sequence, which must fit in the command line's request timeout.
 const compactionTimeout = 6 * time.Second
 
 // compactionRequest is the request of compactionRPC.
 type compactionRequest struct {
 	Topic      string
 	Partitions []int32
-	Begin      bool // start a pass
+	Begin      bool // request a compaction pass instead of the status
 }
 
-// replicaCompaction is the response for one partition.
+// replicaCompaction is a broker's compactionRPC response for one partition.
 type replicaCompaction struct {
 	Status  view.PartitionCompaction
 	Refusal string // why the cleaner does not compact the partition
@@ -106,8 +107,9 @@ type replicaCompaction struct {
 // replicaResponses holds the responses by broker and partition.
 type replicaResponses map[kafka.BrokerID]map[int32]replicaCompaction
 
-// compact requests a pass over all replicas of some partitions, and does not wait for it. It starts none if a leader
-// cannot start. A follower that cannot start cleans its log later.
+// compact requests a compaction pass on all replicas of the given partitions, and does not wait for it. It checks with
+// the leaders first, and requests nothing if one refuses or does not respond. A follower's failure is ignored: it
+// cleans its log later.
 func (c Compaction) compact(ctx context.Context, topic *image.Topic, partitions []int32) error {
 	if err := c.Image().Check(topic.TopicInfo(), image.RemoveRecords); err != nil {
 		return call.Reject(http.StatusConflict, "%w", err)

@@ -63,7 +63,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Topics, error) {
 	return shown, err
 }
 
-// rowsOf adds up the partitions of topics, and the lags of the groups that the caller may see.
+// rowsOf returns one row per topic, with totals over its partitions and the lag of each group that the caller may see.
 func rowsOf(c *call.Caller, topics []*image.Topic, groups []survey.Group, logs *survey.Logs) []*row {
 	all, rows, byName := make([]row, len(topics)), make([]*row, len(topics)), make(map[string]*row, len(topics))
 	for i, topic := range topics {
@@ -114,7 +114,8 @@ func sums(topic *image.Topic, logs *survey.Logs) view.TopicRow {
 	return sum
 }
 
-// complete fills in the fields that only displayed rows need.
+// complete returns the row for display, with the topic's settings and its most lagging groups filled in. These are
+// computed only for the requested page.
 func (t *row) complete(layers settings.BrokerLayers) view.TopicRow {
 	shown := t.TopicRow
 	if config, err := settings.ResolveTopic(t.topic.Configs, layers.Lookup); err == nil {

@@ -1,6 +1,6 @@
-// Package topics serves the routes about topics: the list, one topic with its partitions and settings, their changes,
-// which Kafka's handlers make as the caller, and log compaction. A node adds the routes to its HTTP listener. It reads
-// no records.
+// Package topics serves the routes that list, describe, create, change, delete and compact topics. Except for
+// compaction, changes go through the Kafka handlers with the caller's permissions. A node adds the routes to its HTTP
+// listener. The package reads no records.
 package topics
 
 import (
@@ -14,9 +14,9 @@ import (
 // API serves view.PathTopics.
 type API struct {
 	Cluster survey.Cluster
-	// Layers are the broker's settings, from which topics inherit.
+	// Layers returns the broker settings from which topics inherit their defaults.
 	Layers func(*image.Image) settings.BrokerLayers
-	// DeleteEnable is delete.topic.enable.
+	// DeleteEnable is this node's value of delete.topic.enable.
 	DeleteEnable bool
 }
 

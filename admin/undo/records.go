@@ -18,7 +18,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// sizesTimeout bounds the reads of manifests for one list, which must also work while the bucket is unreachable.
+// sizesTimeout limits the manifest reads that determine the sizes of hidden ranges, so that the ranges can be listed
+// even while the bucket is unreachable.
 const sizesTimeout = 3 * time.Second
 
 func (a *API) describeRanges(ctx context.Context, ranges []hidden.Range) []view.HiddenRecords {
@@ -74,9 +75,9 @@ func (a *API) undoRecords(r *http.Request, c *call.Caller) (undone view.UndoneRe
 	return undone, nil
 }
 
-// tableGaps returns the parts of ranges that the topic's table has skipped: the offsets below the table's start or last
-// gap. unknown is true if the result may be incomplete, because the table's start is not known or a legal hold has kept
-// records past their undo period.
+// tableGaps returns the parts of ranges that the topic's Iceberg table has skipped: the offsets below the table's start
+// or last gap. unknown is true if the result may be incomplete, because the table's start is not known or a legal hold
+// has kept records past their undo period.
 func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topic, ranges []hidden.Range) (
 	gaps []view.TableGap, unknown bool,
 ) {
@@ -92,7 +93,7 @@ func (a *API) tableGaps(ctx context.Context, img *image.Image, topic *image.Topi
 	return gaps, has && (unknown || status.Start == nil)
 }
 
-// changeSettings changes settings of a topic as the caller.
+// changeSettings applies settings to a topic, with the caller's permissions.
 func changeSettings(ctx context.Context, c *call.Caller, topic string, settings map[string]string) error {
 	if len(settings) == 0 {
 		return nil

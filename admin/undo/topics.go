@@ -25,7 +25,7 @@ const (
 	placedAtOnce = 10_000
 )
 
-// describe returns a deleted topic as it would come back now.
+// describe returns the view of a deleted topic: the offsets and groups that an undo would restore now.
 func (a *API) describe(c *call.Caller, img *image.Image, deleted *image.DeletedTopic) (view.DeletedTopic, error) {
 	topic := deleted.Topic
 	shown := view.DeletedTopic{

@@ -22,9 +22,10 @@ import (
 type API struct {
 	Metadata hidden.Metadata
 	Records  *hidden.Records
-	// SavedOffsets returns what groups had committed to a deleted topic.
+	// SavedOffsets returns the groups' committed offsets that were saved when the topic was deleted.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
-	// Ceilings returns command.UndoDeletion.Ceilings for a topic with its saved offsets.
+	// Ceilings returns, for each partition of a deleted topic, the lowest offset that a new record may get after the undo.
+	// See command.UndoDeletion.Ceilings.
 	Ceilings func(context.Context, *image.Image, *image.DeletedTopic, []command.SavedGroup) []int64
 	// Place assigns the replicas of new partitions.
 	Place func(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
@@ -85,7 +86,8 @@ func (a *API) list(r *http.Request, c *call.Caller) (view.Undo, error) {
 	return list, nil
 }
 
-// deletedTopics returns the deleted topics that match, sorted by name and then newest deletion first.
+// deletedTopics returns the deleted topics whose names match, excluding attached topics. They are sorted by name, and
+// then newest deletion first.
 func deletedTopics(img *image.Image, matches func(name string) bool) []*image.DeletedTopic {
 	topics := slices.DeleteFunc(slices.Collect(img.DeletedTopics()), func(deleted *image.DeletedTopic) bool {
 		return deleted.Topic.Attached() || !matches(deleted.Topic.Name)
@@ -96,7 +98,8 @@ func deletedTopics(img *image.Image, matches func(name string) bool) []*image.De
 	return topics
 }
 
-// begin reads the body of a request for a change, which may be empty, and returns current metadata.
+// begin decodes the optional request body into asked, and returns up-to-date metadata. It fails if the feature level
+// does not support undo.
 func (a *API) begin(r *http.Request, asked any) (*image.Image, error) {
 	if r.ContentLength != 0 {
 		if err := call.Read(r, asked); err != nil {
@@ -110,7 +113,7 @@ func (a *API) begin(r *http.Request, asked any) (*image.Image, error) {
 	return img, checkLevel(img)
 }
 
-// choose picks the requested topic among several with the same name.
+// choose returns the topic with the given id among topics that share a name. id may be empty if there is only one.
 func choose(name, id string, topics []*image.Topic) (*image.Topic, error) {
 	ids := make([]string, len(topics))
 	for i, topic := range topics {
@@ -130,7 +133,7 @@ func choose(name, id string, topics []*image.Topic) (*image.Topic, error) {
 		"list`", len(topics), name, strings.Join(ids, ", "))
 }
 
-// deletedNamed returns the deleted topics of a name.
+// deletedNamed returns the deleted topics with the given name, newest deletion first.
 func deletedNamed(img *image.Image, name string) (topics []*image.Topic) {
 	for _, deleted := range deletedTopics(img, func(other string) bool { return other == name }) {
 		topics = append(topics, deleted.Topic)

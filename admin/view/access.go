@@ -20,25 +20,27 @@ type Users struct {
 type User struct {
 	Name       string   `json:"name"`
 	Mechanisms []string `json:"mechanisms"` // such as `SCRAM-SHA-512`; `PLAIN` users are defined in the node's settings
-	Super      bool     `json:"super"`      // the user is in `super.users`
+	Super      bool     `json:"super"`      // whether the user is in `super.users`
 }
 
 // UserChange is a request to add a user or change its password.
 type UserChange struct {
-	Password   string   `json:"password"`
-	Mechanisms []string `json:"mechanisms,omitempty"` // SCRAM mechanisms; by default both
+	Password string `json:"password"`
+	// SCRAM mechanisms; by default both `SCRAM-SHA-256` and `SCRAM-SHA-512`.
+	Mechanisms []string `json:"mechanisms,omitempty"`
 }
 
 // ACLs is a page of ACLs.
 type ACLs struct {
 	Page       Page     `json:"page"`
 	ACLs       []ACL    `json:"acls"`
-	Authorizer bool     `json:"authorizer"`  // ACLs are enforced
+	Authorizer bool     `json:"authorizer"`  // whether ACLs are enforced
 	SuperUsers []string `json:"super_users"` // exempt from ACLs; empty without DescribeConfigs on the cluster
 	Alter      Action   `json:"alter"`
 }
 
-// ACL allows or denies an operation. Requests can use Kafka's names in any case, and `alice` for `User:alice`.
+// ACL allows or denies an operation. In requests, names such as `READ` or `TOPIC` are case-insensitive, and `alice` is
+// short for `User:alice`.
 type ACL struct {
 	Principal    string `json:"principal"`     // such as `User:alice` or `User:*`
 	Host         string `json:"host"`          // an address, a range or `*` (the default)
@@ -91,7 +93,7 @@ type Denials struct {
 	Silent  []int32  `json:"silent"` // brokers that did not respond
 }
 
-// Denial is an authorization failure and its repetitions.
+// Denial is an authorization failure, with the number of times that it occurred.
 type Denial struct {
 	At           int64  `json:"at"`    // time of the last occurrence
 	Times        int64  `json:"times"` // number of occurrences

@@ -14,9 +14,9 @@ const (
 // NewAttachment is a request to serve the topics of another cluster from its object store.
 type NewAttachment struct {
 	URL     string `json:"url"`               // the source's `firn.object.store`
-	Cluster string `json:"cluster,omitempty"` // the source's id, if the store has several clusters
+	Cluster string `json:"cluster,omitempty"` // the source's cluster id; needed if several clusters use the store
 	Pattern string `json:"pattern,omitempty"` // RE2 expression for the whole topic name; by default all tiered topics
-	Prefix  string `json:"prefix,omitempty"`  // added to the topic names
+	Prefix  string `json:"prefix,omitempty"`  // prepended to the source's topic names
 }
 
 // Attachments lists the attached clusters.
@@ -27,15 +27,16 @@ type Attachments struct {
 
 // Attachment describes an attached cluster. Ids are in hexadecimal. In the state `unknown`, counts and sizes are -1.
 type Attachment struct {
-	Cluster   string `json:"cluster"`   // its id when it was attached; empty while `firn.attach` has not succeeded
-	Following string `json:"following"` // its current id, which a restore changes
+	// The source's cluster id when it was attached; empty for a `firn.attach` URL that is not attached yet.
+	Cluster   string `json:"cluster"`
+	Following string `json:"following"` // the source's current cluster id, which changes when the source is restored
 	URL       string `json:"url"`
 	Pattern   string `json:"pattern"`
 	Prefix    string `json:"prefix"`
 	// `following`, `failing`, `upgrade_needed`, or `unknown` if the controller does not respond.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"` // the cause of a state other than `following`
-	// Time of the checkpoint in use. A source writes none while nothing changes.
+	// Time of the source's checkpoint that is in use. An idle source writes no new checkpoints.
 	CheckpointAt int64          `json:"checkpoint_at"`
 	PolledAt     int64          `json:"polled_at"` // time of the current controller's last successful poll, or 0
 	Topics       int            `json:"topics"`
@@ -47,13 +48,14 @@ type Attachment struct {
 
 // SkippedTopic is a topic of the source that could not be attached.
 type SkippedTopic struct {
-	Topic    string `json:"topic"` // with the prefix
-	Reason   string `json:"reason"`
-	Conflict bool   `json:"conflict"` // its name or id cannot be used here; otherwise it is not tiered
+	Topic  string `json:"topic"` // the topic's name, including the attachment's prefix
+	Reason string `json:"reason"`
+	// True if its name or id cannot be used in this cluster; false if it was skipped because it is not tiered.
+	Conflict bool `json:"conflict"`
 }
 
 // TopicSource is the origin of an attached topic.
 type TopicSource struct {
 	Cluster string `json:"cluster"`
-	Topic   string `json:"topic"` // its name in that cluster
+	Topic   string `json:"topic"` // the topic's name in the source cluster
 }

@@ -16,15 +16,15 @@ type TopicCompaction struct {
 type PartitionCompaction struct {
 	Partition   int32   `json:"partition"`
 	Unknown     string  `json:"unknown,omitempty"`    // why the leader did not report this partition
-	Waiting     bool    `json:"waiting"`              // a requested pass has not started yet
-	Running     bool    `json:"running"`              // a pass is in progress
+	Waiting     bool    `json:"waiting"`              // whether a requested pass is waiting to start
+	Running     bool    `json:"running"`              // whether a pass is in progress
 	SetAside    string  `json:"set_aside,omitempty"`  // why the partition is uncleanable
 	BrokenOff   string  `json:"broken_off,omitempty"` // why the last pass was aborted, such as a full disk; it is retried
 	Passes      int64   `json:"passes"`               // number of passes since the broker started
-	LastPassAt  int64   `json:"last_pass_at"`         // end of the last pass
+	LastPassAt  int64   `json:"last_pass_at"`         // time at which the last pass ended
 	DirtyRatio  float64 `json:"dirty_ratio"`          // share of the log that a pass could clean, from 0 to 1
 	DirtyBytes  int64   `json:"dirty_bytes"`          // size of the data that a pass could clean
-	StartOffset int64   `json:"start_offset"`         // first offset whose keys the pass maps
+	StartOffset int64   `json:"start_offset"`         // first offset whose key the pass adds to its offset map
 	EndOffset   int64   `json:"end_offset"`           // end of the range that the pass rewrites
 	// End of the cleanable range. If it is above `end_offset`, not all keys fit in memory, and another pass continues from
 	// there.

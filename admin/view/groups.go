@@ -3,7 +3,7 @@ package view
 // PathGroups is the path of the routes about consumer groups.
 const PathGroups = "/api/v1/groups"
 
-// Groups is a page of the groups that the caller may describe.
+// Groups is a page of the groups that the caller may describe, or of all groups with Describe on the cluster.
 type Groups struct {
 	Page   Page       `json:"page"`
 	Groups []GroupRow `json:"groups"`
@@ -60,7 +60,7 @@ type GroupPartition struct {
 	End        int64   `json:"end,string"`       // high watermark
 	Lag        int64   `json:"lag,string"`       // in offsets: an upper bound on the number of records
 	LagSeconds float64 `json:"lag_seconds"`      // age of the first unconsumed record, by its timestamp
-	// The first unconsumed record is only in the bucket, and may be older than `lag_seconds`.
+	// True if `lag_seconds` is only a lower bound, because the first unconsumed record is no longer on local disk.
 	AtLeast bool   `json:"at_least"`
 	Member  string `json:"member"` // id of the assigned member; empty if there is none
 }

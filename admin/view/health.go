@@ -3,13 +3,13 @@ package view
 // PathHealth is the path of the cluster's [Health].
 const PathHealth = "/api/v1/health"
 
-// How bad a finding is, and the status of a cluster.
+// The severities of a finding. A cluster's status is Critical, Warning or OK.
 const (
-	// Critical: records cannot be read or written, or are about to be lost.
+	// Critical means that records cannot be read or written, or are about to be lost.
 	Critical = "critical"
-	// Warning: clients are served, but somebody should act.
+	// Warning means that clients are served, but an operator should act.
 	Warning = "warning"
-	// Notice: worth knowing. A cluster that has only notices is OK.
+	// Notice is informational. A cluster that has only notices is OK.
 	Notice = "notice"
 	OK     = "ok"
 )
@@ -27,16 +27,16 @@ type Health struct {
 	Topics     int             `json:"topics"`
 	Partitions int             `json:"partitions"`     // number of partitions in these topics
 	Findings   []HealthFinding `json:"findings"`       // most severe first
-	Risk       *Risk           `json:"risk,omitempty"` // what a restore would lack
+	Risk       *Risk           `json:"risk,omitempty"` // the records that a restore from the bucket would lose
 }
 
-// HealthFinding is one kind of problem, however many objects it affects.
+// HealthFinding is one kind of problem. A single finding can cover many brokers, topics or groups.
 type HealthFinding struct {
 	Check    string `json:"check"`    // name of the check, such as `partitions_offline`
 	Severity string `json:"severity"` // `critical`, `warning` or `notice`
 	// The problem, in sentences whose wording may change. Commands and settings are in backticks.
 	What    string   `json:"what"`
-	Advice  string   `json:"advice"`  // how to fix it, in the same form
+	Advice  string   `json:"advice"`  // how to fix the problem, formatted like `what`
 	Count   int      `json:"count"`   // number of affected partitions, brokers or other objects
 	Brokers []int32  `json:"brokers"` // the first ten affected nodes
 	Topics  []string `json:"topics"`  // the first ten affected topics

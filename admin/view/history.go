@@ -5,16 +5,17 @@ const PathHistory = "/api/v1/history"
 
 // History is a page of the tiered topics that the caller may describe.
 type History struct {
-	Page       Page           `json:"page"`
-	Topics     []HistoryRow   `json:"topics"`
-	Untiered   int            `json:"untiered"` // number of topics without tiered storage
-	Total      HistoryUse     `json:"total"`    // sum over all pages
-	Prices     *Prices        `json:"prices"`   // null unless `firn.console.prices` is set
-	Requests   StoreRequests  `json:"requests"`
-	VerifiedAt int64          `json:"verified_at"` // end of the last verification of all topics; 0 if never
-	Silent     []int32        `json:"silent"`      // brokers that did not respond
+	Page     Page          `json:"page"`
+	Topics   []HistoryRow  `json:"topics"`
+	Untiered int           `json:"untiered"` // number of topics without tiered storage
+	Total    HistoryUse    `json:"total"`    // sum over all pages
+	Prices   *Prices       `json:"prices"`   // null unless `firn.console.prices` is set
+	Requests StoreRequests `json:"requests"`
+	// When the last verification ended, if it succeeded and covered all topics; otherwise 0.
+	VerifiedAt int64          `json:"verified_at"`
+	Silent     []int32        `json:"silent"` // brokers that did not respond
 	Actions    HistoryActions `json:"actions"`
-	Risk       *Risk          `json:"risk"` // what a restore would lack, in the whole cluster
+	Risk       *Risk          `json:"risk"` // the records that a restore from the bucket would lose, in the whole cluster
 }
 
 // HistoryActions lists the operations that the caller can perform on the bucket.
@@ -26,7 +27,7 @@ type HistoryActions struct {
 // Prices contains the values of `firn.console.prices`.
 type Prices struct {
 	Currency string  `json:"currency"`
-	GBMonth  float64 `json:"gb_month"` // per GiB and month
+	GBMonth  float64 `json:"gb_month"` // storage price per GiB per month
 	Writes   float64 `json:"writes"`   // per 1,000 write or list requests
 	Reads    float64 `json:"reads"`    // per 1,000 read requests
 }
@@ -49,18 +50,20 @@ type HistoryUse struct {
 	Cost           float64 `json:"cost"`             // monthly cost of storage and uploads; -1 without prices
 }
 
-// HistoryRow describes where the records of a tiered topic are stored, by their timestamps.
+// HistoryRow summarizes a tiered topic: its storage use, and the time ranges of its local and remote records.
 type HistoryRow struct {
 	Name        string     `json:"name"`
 	Use         HistoryUse `json:"use"`
-	Oldest      int64      `json:"oldest"`       // at most the timestamp of the first record; -1 if there is none
+	Oldest      int64      `json:"oldest"`       // lower bound on the timestamp of the first record; -1 if there is none
 	LocalFrom   int64      `json:"local_from"`   // timestamp of the first local record
 	RemoteUntil int64      `json:"remote_until"` // timestamp of the newest remote record
 	Newest      int64      `json:"newest"`       // timestamp of the newest record
-	AtRiskMs    int64      `json:"at_risk_ms"`   // `age_ms` of a [Risk], for this topic
-	Pins        int        `json:"pins"`         // number of pins
-	VerifiedAt  int64      `json:"verified_at"`  // end of the last verification if it covered the topic, otherwise 0
-	Findings    int        `json:"findings"`     // number of findings of that verification
+	// Age of the topic's oldest record that a restore would lose; see `age_ms` of a [Risk].
+	AtRiskMs int64 `json:"at_risk_ms"`
+	Pins     int   `json:"pins"` // number of pins
+	// When the last verification ended, if it succeeded and covered the topic; otherwise 0.
+	VerifiedAt int64 `json:"verified_at"`
+	Findings   int   `json:"findings"` // number of problems that the last verification found in the topic
 }
 
 // TopicHistory describes the tiered storage of one topic.
@@ -73,7 +76,8 @@ type TopicHistory struct {
 	Silent      []int32        `json:"silent"` // brokers that did not respond
 	Actions     HistoryActions `json:"actions"`
 	Pin         Action         `json:"pin"`
-	// `months` and `savings` are estimates, because the history is too long to read. The sum of the months is exact.
+	// True if `months` and `savings` are estimates, because the topic's manifests are too large to read. The sum over all
+	// months is still exact.
 	Estimated bool `json:"estimated"`
 }
 
@@ -82,14 +86,14 @@ type HistoryMonth struct {
 	Month      string  `json:"month"` // such as `2026-03`, in UTC
 	Objects    int64   `json:"objects"`
 	Bytes      int64   `json:"bytes"`
-	PlainBytes int64   `json:"plain_bytes"` // size of their batches before packing
-	Cost       float64 `json:"cost"`        // monthly cost of storing them; -1 without prices
+	PlainBytes int64   `json:"plain_bytes"` // size of the segments' batches before packing
+	Cost       float64 `json:"cost"`        // monthly cost of storing the segments; -1 without prices
 }
 
 // Saving is the data that a shorter retention would delete from the bucket.
 type Saving struct {
 	RetentionMs int64   `json:"retention_ms,string"` // the shorter `retention.ms`
-	Objects     int64   `json:"objects"`             // number of objects that it would delete
-	Bytes       int64   `json:"bytes"`               // their total size
+	Objects     int64   `json:"objects"`             // number of objects that the shorter retention would delete
+	Bytes       int64   `json:"bytes"`               // total size of those objects
 	Cost        float64 `json:"cost"`                // monthly saving; -1 without prices
 }

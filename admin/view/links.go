@@ -15,7 +15,7 @@ const (
 	LinkUnknown   = "unknown"
 )
 
-// Where a group of a link is active.
+// The values of LinkGroup.Active: the cluster in which a consumer group is active.
 const (
 	LinkGroupAtSource = "source"
 	LinkGroupHere     = "here"
@@ -49,9 +49,9 @@ const (
 // LinkOptions selects what a link copies. Patterns are RE2 expressions for the whole name.
 type LinkOptions struct {
 	From    []string `json:"from"`              // the source's bootstrap servers, as HOST:PORT
-	Topics  string   `json:"topics,omitempty"`  // by default all topics
-	Exclude string   `json:"exclude,omitempty"` // topics to leave out
-	Groups  string   `json:"groups,omitempty"`  // by default all groups
+	Topics  string   `json:"topics,omitempty"`  // pattern of the topics to copy; by default all
+	Exclude string   `json:"exclude,omitempty"` // pattern of the topics to leave out
+	Groups  string   `json:"groups,omitempty"`  // pattern of the groups whose offsets are copied; by default all
 	ACLs    bool     `json:"acls,omitempty"`
 	Quotas  bool     `json:"quotas,omitempty"`
 	Keep    bool     `json:"keep,omitempty"`  // keep records that the source deletes
@@ -70,7 +70,7 @@ type Link struct {
 	Name    string      `json:"name"`
 	Source  string      `json:"source"` // the source's cluster id
 	Options LinkOptions `json:"options"`
-	// The link was deleted. It is listed, without its options, while it has topics that were not promoted.
+	// True if the link was deleted. It stays listed, without its options, while it has topics that were not promoted.
 	Deleted bool `json:"deleted,omitempty"`
 	// The state of the topic that most needs attention, or `unknown` if the controller does not respond.
 	State       string       `json:"state"`
@@ -100,8 +100,8 @@ type LinkTopic struct {
 	Topic string `json:"topic"`
 	// `copying`, `following`, `promoting`, `open`, `paused`, `waiting`, `stopped` or `unknown`.
 	State      string       `json:"state"`
-	Reason     string       `json:"reason,omitempty"` // why it is waiting or stopped
-	Advice     string       `json:"advice,omitempty"` // what to do about that
+	Reason     string       `json:"reason,omitempty"` // why the topic is waiting or stopped
+	Advice     string       `json:"advice,omitempty"` // what to do about a stopped topic
 	Partitions int          `json:"partitions"`
 	Progress   LinkProgress `json:"progress"`
 	// `retention.ms` at the source; -1 if it is unlimited or unknown.
@@ -112,22 +112,24 @@ type LinkTopic struct {
 
 // LinkSkipped is a topic of the source that matches the link but cannot be copied.
 type LinkSkipped struct {
-	Topic      string `json:"topic"`
-	Reason     string `json:"reason"`
-	Deliberate bool   `json:"deliberate"` // it was deleted here, or is itself a copy
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+	// True if it is skipped on purpose: it was deleted in this cluster, or is itself a copy.
+	Deliberate bool `json:"deliberate"`
 }
 
 // LinkGroup is a group whose offsets a link copies.
 type LinkGroup struct {
 	Group string `json:"group"`
-	// `source` until the group is used here, then `here`, or `both` if it is still active at the source.
+	// Where the group is active: `source` until it is used in this cluster, then `here`, or `both` if it is also still
+	// active at the source.
 	Active string `json:"active"`
-	// The topics whose copy must advance before a consumer gets the group's offsets here.
+	// The topics that must be copied further before consumers in this cluster can fetch the group's offsets.
 	WaitsFor []string `json:"waits_for,omitempty"`
-	// How long the group's newer offsets have waited for their records to be copied. After a forced promotion, the group
-	// consumes about that much input again.
+	// How long the group's latest commits at the source have waited for the corresponding records to be copied. After a
+	// forced promotion, the group reprocesses about that much input.
 	SecondsBehind int64 `json:"seconds_behind,omitempty"`
-	// Up to ten topics whose lag holds back the group's newer offsets.
+	// Up to ten topics whose lag keeps the group's latest commits from being copied.
 	HeldBy []string `json:"held_by,omitempty"`
 }
 
@@ -156,14 +158,16 @@ type LinkEvent struct {
 
 // LinkChange is a request to promote, pause or resume topics of a link.
 type LinkChange struct {
-	Topics    []string `json:"topics,omitempty"`     // by default all
-	TimeoutMs int64    `json:"timeout_ms,omitempty"` // promote: how long to wait; by default 1 minute, at most 30
-	Now       bool     `json:"now,omitempty"`        // promote: do not wait for the source
-	CopyAnew  bool     `json:"copy_anew,omitempty"`  // resume: delete the copy of stopped topics and start over
-	Discard   bool     `json:"discard,omitempty"`    // resume: delete the records written here after the promotion
+	Topics []string `json:"topics,omitempty"` // by default all
+	// For a promotion: how long to wait; by default 1 minute, at most 30 minutes.
+	TimeoutMs int64 `json:"timeout_ms,omitempty"`
+	Now       bool  `json:"now,omitempty"`       // for a promotion: do not wait for the source
+	CopyAnew  bool  `json:"copy_anew,omitempty"` // for resuming: delete the copies of stopped topics and start over
+	// For resuming: delete the records written to this cluster after the promotion.
+	Discard bool `json:"discard,omitempty"`
 }
 
-// LinkPromotion is the result of a promotion. Only one with `now` can lose records or end transactions.
+// LinkPromotion is the result of a promotion. Only a promotion forced with `now` can lose records or end transactions.
 type LinkPromotion struct {
 	Topics       []string          `json:"topics"`       // the topics that now accept writes
 	Missing      []LinkRange       `json:"missing"`      // known records of the source that were not copied
@@ -182,30 +186,31 @@ type LinkRange struct {
 // LinkCheck describes what a link would copy, and what would go wrong.
 type LinkCheck struct {
 	Source     string        `json:"source"`  // the source's cluster id; empty if it cannot be reached
-	Version    string        `json:"version"` // the Kafka version that its APIs correspond to
+	Version    string        `json:"version"` // the Kafka version that the source's APIs correspond to
 	Brokers    int           `json:"brokers"`
 	Topics     int           `json:"topics"` // number of matching topics that the link's user may describe
 	Partitions int           `json:"partitions"`
 	Groups     int           `json:"groups"`
 	Records    int64         `json:"records"`
-	Bytes      int64         `json:"bytes"` // an estimate
+	Bytes      int64         `json:"bytes"` // estimated size of the records to copy
 	Findings   []LinkFinding `json:"findings"`
 }
 
 // LinkFinding is one result of checking a link.
 type LinkFinding struct {
 	Severity string   `json:"severity"` // `error`, `warning` or `info`
-	Code     string   `json:"code"`     // a stable name
+	Code     string   `json:"code"`     // a stable identifier for the kind of finding
 	Message  string   `json:"message"`
 	Advice   string   `json:"advice,omitempty"`
-	Names    []string `json:"names"` // the first 100 topics, groups or users that it is about
-	Count    int      `json:"count"` // the total number, including those not in `names`
+	Names    []string `json:"names"` // the first 100 affected topics, groups or users
+	Count    int      `json:"count"` // total number of affected topics, groups or users, including those not in `names`
 }
 
 // LinkUsers is a request to add the SCRAM credentials of a link's source.
 type LinkUsers struct {
 	Credentials []LinkCredential `json:"credentials"`
-	Replace     bool             `json:"replace,omitempty"` // also change users that have another password here
+	// Also overwrite users that have different credentials in this cluster.
+	Replace bool `json:"replace,omitempty"`
 }
 
 // LinkCredential is a SCRAM credential as Kafka stores it. The salt and the keys are in base64.
@@ -218,7 +223,7 @@ type LinkCredential struct {
 	ServerKey  string `json:"server_key"`
 }
 
-// LinkUserResults lists what became of each credential.
+// LinkUserResults lists the outcome for each imported credential.
 type LinkUserResults struct {
 	Users []LinkUserResult `json:"users"`
 }

@@ -7,7 +7,7 @@ const PathMessages = "/api/v1/messages"
 type MessagesUpdate struct {
 	Messages []Message      `json:"messages"` // the matches since the previous line
 	Progress SearchProgress `json:"progress"`
-	// Sentences on what the search could not do as requested; each appears once.
+	// Messages about anything that the search could not do as requested, such as skipped partitions. Each is sent once.
 	Notes []string `json:"notes,omitempty"`
 	// In the first line: the same search as a `firn consume` command, whose filters see raw bytes and ignore schemas.
 	Command string `json:"command,omitempty"`
@@ -19,15 +19,15 @@ type MessagesUpdate struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Why a search or a replay has ended.
+// The values of `end`: the reasons why a search or a replay has ended.
 const (
-	EndDone   = "done"   // nothing is left
+	EndDone   = "done"   // all selected offsets were scanned
 	EndLimit  = "limit"  // the requested number of matches was found
 	EndBudget = "budget" // the request reached its size or time limit
 	EndError  = "error"
 )
 
-// SearchProgress counts from the start of one request.
+// SearchProgress is the progress of a search since the start of the current request.
 type SearchProgress struct {
 	Offsets        int64 `json:"offsets"`       // offsets scanned
 	TotalOffsets   int64 `json:"total_offsets"` // offsets to scan in total; -1 for a live search
@@ -52,7 +52,7 @@ type Message struct {
 	Key           Content         `json:"key"`
 	Value         Content         `json:"value"`
 	Headers       []MessageHeader `json:"headers"`
-	HeaderCount   int             `json:"header_count"` // exceeds the length of `headers` if that is truncated
+	HeaderCount   int             `json:"header_count"` // total number of headers; `headers` may be truncated to fewer
 	Compression   string          `json:"compression"`
 	ProducerID    int64           `json:"producer_id,string"` // -1 without idempotence
 	Transactional bool            `json:"transactional"`
@@ -70,14 +70,15 @@ type Content struct {
 	Format   string `json:"format"`
 	Text     string `json:"text"`                // a string even for JSON, so that large numbers keep their digits
 	Bytes    int    `json:"bytes"`               // size of the whole key or value, as stored
-	Cut      bool   `json:"cut"`                 // `text` is truncated
+	Cut      bool   `json:"cut"`                 // whether `text` is truncated
 	SchemaID int32  `json:"schema_id,omitempty"` // the id in the schema registry
-	Note     string `json:"note,omitempty"`      // why it is not in the requested or apparent format
+	Note     string `json:"note,omitempty"`      // why the content could not be shown in the requested or detected format
 
 	SchemaGUID string `json:"schema_guid,omitempty"` // in place of `schema_id`, if a record header names the schema
 }
 
-// The formats of a Content. The last three have JSON as their Text.
+// The values of Content.Format. For the Avro, Protobuf and JSON Schema formats, Content.Text holds the decoded value as
+// JSON.
 const (
 	FormatNull       = "null"
 	FormatText       = "text" // also used for empty content
@@ -129,9 +130,10 @@ type Replay struct {
 type ReplayUpdate struct {
 	Progress SearchProgress `json:"progress"`
 	Records  int64          `json:"records"` // records acknowledged by the destination, or counted by a preview
-	Bytes    int64          `json:"bytes"`   // size of their keys, values and headers
+	Bytes    int64          `json:"bytes"`   // total size of these records' keys, values and headers
 	Notes    []string       `json:"notes,omitempty"`
-	// The records that a preview counted, or that remain to be copied. Omitted in the same cases as a search's `cursor`.
+	// A token for the offsets that a preview counted, or that remain to be copied. Omitted in the same cases as a search's
+	// `cursor`.
 	Range string `json:"range,omitempty"`
 	End   string `json:"end,omitempty"` // in the last line: `done` or `error`
 	Error string `json:"error,omitempty"`

@@ -9,8 +9,8 @@ type Overview struct {
 	Topics     int              `json:"topics"`     // number of topics, without internal ones
 	Partitions int              `json:"partitions"` // number of partitions in these topics
 	Brokers    []OverviewBroker `json:"brokers"`
-	StepMs     int64            `json:"step_ms"` // interval between two samples
-	Traffic    []TrafficSample  `json:"traffic"` // the last hour, oldest first
+	StepMs     int64            `json:"step_ms"` // interval between traffic samples
+	Traffic    []TrafficSample  `json:"traffic"` // samples of the last hour, oldest first
 	Silent     []int32          `json:"silent"`  // brokers that did not respond
 }
 
@@ -19,8 +19,8 @@ type OverviewBroker struct {
 	ID         int32    `json:"id"`
 	Rack       string   `json:"rack"`
 	Listeners  []string `json:"listeners"`   // each as `NAME://HOST:PORT`
-	Controller bool     `json:"controller"`  // it is the active controller
-	Fenced     bool     `json:"fenced"`      // it is fenced, and serves no clients
+	Controller bool     `json:"controller"`  // whether the broker is the active controller
+	Fenced     bool     `json:"fenced"`      // whether the broker is fenced, and so serves no clients
 	Leaders    int      `json:"leaders"`     // number of partitions that it leads
 	Replicas   int      `json:"replicas"`    // number of replicas that it hosts
 	TotalBytes int64    `json:"total_bytes"` // total capacity of its log directories' disks

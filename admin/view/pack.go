@@ -3,23 +3,23 @@ package view
 // PathPack is the path of the routes that pack a topic's existing objects.
 const PathPack = "/api/v1/pack"
 
-// PackEstimate is the expected effect of packing a topic, found from samples.
+// PackEstimate is the expected effect of packing a topic, estimated by compressing samples.
 type PackEstimate struct {
 	Topic       string `json:"topic"`
 	Objects     int64  `json:"objects"`      // number of remote segments
-	Bytes       int64  `json:"bytes"`        // their stored size now
-	PackedBytes int64  `json:"packed_bytes"` // their estimated size afterwards
+	Bytes       int64  `json:"bytes"`        // current size of the remote segments
+	PackedBytes int64  `json:"packed_bytes"` // estimated size after packing
 }
 
-// Packing is the progress of the current or last run that packs a topic, summed over all brokers.
+// Packing is the progress of the current or most recent packing of a topic, summed over all brokers.
 type Packing struct {
 	Topic       string  `json:"topic"`
 	Running     bool    `json:"running"`
 	Partitions  int     `json:"partitions"`   // number of tiered partitions
 	Done        int     `json:"done"`         // number of partitions whose objects have all been examined
 	Packed      int64   `json:"packed"`       // number of rewritten objects
-	BytesBefore int64   `json:"bytes_before"` // their previous size
-	BytesAfter  int64   `json:"bytes_after"`  // their new size
+	BytesBefore int64   `json:"bytes_before"` // size of the rewritten objects before packing
+	BytesAfter  int64   `json:"bytes_after"`  // size of the rewritten objects after packing
 	NoGain      int64   `json:"no_gain"`      // number of objects that do not compress
 	Unreadable  int64   `json:"unreadable"`   // number of corrupt, missing or archived objects
 	Waiting     string  `json:"waiting"`      // the reason why a broker is pausing, or empty

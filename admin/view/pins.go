@@ -5,7 +5,7 @@ const PathPins = "/api/v1/pins"
 
 // The values of the parameter `formats` of a pin request.
 const (
-	// FormatPacked states that the client reads packed objects.
+	// FormatPacked declares that the client can read packed objects.
 	FormatPacked = "packed"
 	// FormatHidden states that the client skips any hidden records that the pinned objects contain below the range's
 	// start.
@@ -15,7 +15,8 @@ const (
 	FormatAttached = "attached"
 )
 
-// ReadsAllFormats is the query of a pin request by a client of this release. Older brokers ignore it.
+// ReadsAllFormats is the query string with which a pin request declares support for all of these formats. Older brokers
+// ignore it.
 const ReadsAllFormats = "?formats=" + FormatPacked + "," + FormatHidden + "," + FormatAttached
 
 // PinRequest is a request for a snapshot of a topic's remote segments. Their objects are not deleted during the lease,
@@ -31,7 +32,8 @@ type PinRequest struct {
 type PinRange struct {
 	Partition int32 `json:"partition"`
 	From      int64 `json:"from,omitempty"` // first offset
-	To        int64 `json:"to,omitempty"`   // end of the range; in a request, 0 is the end of the remote log
+	// End of the range (exclusive); in a request, 0 means the end of the remote log.
+	To int64 `json:"to,omitempty"`
 }
 
 // Pin is a snapshot of a topic's remote segments.
@@ -44,7 +46,8 @@ type Pin struct {
 	Origins    []string       `json:"origins"`         // ids of the clusters that wrote objects of the topic; at least one
 	Store      string         `json:"store,omitempty"` // the broker's `firn.object.store`, without credentials
 	Partitions []PinPartition `json:"partitions"`
-	// The topic is attached: `store` and `cluster_id` are those of its source, which ignores the pin.
+	// True if the topic is attached from another cluster. `store` and `cluster_id` then refer to that source, which does
+	// not honor the pin and may delete the objects.
 	Attached bool `json:"attached,omitempty"`
 }
 
@@ -52,8 +55,8 @@ type Pin struct {
 type PinPartition struct {
 	Partition        int32 `json:"partition"`
 	LogStart         int64 `json:"log_start"`          // log start offset
-	HighWatermark    int64 `json:"high_watermark"`     // -1 if the log is offline
-	LastStableOffset int64 `json:"last_stable_offset"` // -1 if the log is offline
+	HighWatermark    int64 `json:"high_watermark"`     // -1 if the log is offline or its leader did not respond
+	LastStableOffset int64 `json:"last_stable_offset"` // -1 if the log is offline or its leader did not respond
 	Start            int64 `json:"start"`              // first pinned offset
 	End              int64 `json:"end"`                // end of the pinned range
 	// The top-level manifest items that overlap the range, in the binary format of docs/internals/format.md. They may
@@ -71,6 +74,6 @@ type PinStatus struct {
 	ID         string     `json:"id"`
 	Topic      string     `json:"topic"` // empty if the topic was deleted
 	TopicID    string     `json:"topic_id"`
-	LeaseMs    int64      `json:"lease_ms"` // remaining time
+	LeaseMs    int64      `json:"lease_ms"` // time until the lease expires
 	Partitions []PinRange `json:"partitions"`
 }

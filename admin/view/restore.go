@@ -7,8 +7,8 @@ const PathRestore = "/api/v1/restore"
 type RestorePreview struct {
 	Checkpoints []RestoreCheckpoint `json:"checkpoints"` // newest first
 	Impossible  string              `json:"impossible"`  // why a restore is impossible; empty if it is possible
-	// The shell command for the responding node's machine, without credentials. Add `--config` if the node has a
-	// configuration file.
+	// The `firn restore` command to run on the responding node's machine, without credentials. Add `--config` if the node
+	// has a configuration file.
 	Command   string         `json:"command"`
 	Lost      int64          `json:"lost,string"` // number of offsets that would be lost, over all pages
 	Page      Page           `json:"page"`
@@ -20,22 +20,23 @@ type RestorePreview struct {
 	// newest objects.
 	VerifiedAt int64 `json:"verified_at"`
 	Damaged    int   `json:"damaged_objects"` // number of objects known to be missing or corrupt, over all pages
-	Directory  bool  `json:"directory"`       // the bucket is a directory, which may be lost with the node's disks
-	// With `quick=true`: the topics are estimated from the metadata and the leaders. No object was read, so a restore may
+	Directory  bool  `json:"directory"`       // whether the bucket is a directory, which may be lost with the node's disks
+	// True if `quick=true` resulted in an estimate from the metadata and the leaders. No object was read, so a restore may
 	// lose more or fail, and `checkpoints` and `groups` are empty.
 	Estimated bool `json:"estimated"`
 	// The Kafka Streams applications whose state would be ahead of their input after `--rewind-groups complete`. Empty in
 	// an estimate.
 	ChangelogsAhead []RestoreChangelog `json:"changelogs_ahead"`
 	Point           *RestorePoint      `json:"point,omitempty"` // only if a restore would use the continuous backup
-	Risk            *Risk              `json:"risk"`            // what a restore would lack, in the whole cluster
+	// The records that a restore from the bucket would lose, in the whole cluster.
+	Risk *Risk `json:"risk"`
 }
 
 // RestorePoint is the restore point of the continuous backup that a restore would use.
 type RestorePoint struct {
-	At int64 `json:"at"` // when it was taken. An idle cluster keeps its last one
-	// All covered partitions and the committed offsets would be those of that instant. In an estimate, it says only that
-	// the point is complete.
+	At int64 `json:"at"` // when the restore point was taken; an idle cluster takes no new ones
+	// True if all partitions in the backup, and the committed offsets, would be restored exactly as of that instant. In an
+	// estimate, it means only that the restore point is complete.
 	Exact bool `json:"exact"`
 	// The first 100 partitions that would differ from the restore point, in topics that the caller may describe. Empty in
 	// an estimate.
@@ -61,7 +62,7 @@ type RestoreCheckpoint struct {
 	Key       string `json:"key"`        // name of its root object
 	WrittenAt int64  `json:"written_at"` // -1 if it is corrupt
 	Topics    int    `json:"topics"`     // number of topics in it
-	Used      bool   `json:"used"`       // a restore would use this checkpoint
+	Used      bool   `json:"used"`       // whether a restore would use this checkpoint
 	Damaged   string `json:"damaged"`    // why it cannot be read; empty if it can
 }
 
@@ -72,7 +73,7 @@ type RestoreTopic struct {
 	// after the checkpoint.
 	Fate     string `json:"fate"`
 	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
-	Bytes    int64  `json:"bytes"`           // their total size
+	Bytes    int64  `json:"bytes"`           // total size of the restored records
 	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks
 	LostFrom int64  `json:"lost_from"`       // timestamp of the oldest record that would be lost
 	Damaged  int    `json:"damaged_objects"` // number of objects known to be missing or corrupt
@@ -85,5 +86,5 @@ type RestoreGroup struct {
 	Partition int32  `json:"partition"`
 	Committed int64  `json:"committed,string"` // current offset; -1 if there is none
 	Restored  int64  `json:"restored,string"`  // offset after the restore; -1 if there is none
-	MovedBack bool   `json:"moved_back"`       // it would be rewound to the end of the restored log
+	MovedBack bool   `json:"moved_back"`       // whether the offset would be rewound to the end of the restored log
 }

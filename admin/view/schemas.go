@@ -5,7 +5,7 @@ const PathSchemas = "/api/v1/schemas"
 
 // Subjects is a page of the registry's subjects.
 type Subjects struct {
-	Subjects []SchemaVersion `json:"subjects"` // the latest version of each
+	Subjects []SchemaVersion `json:"subjects"` // the latest version of each subject
 	Page     Page            `json:"page"`
 }
 
@@ -15,10 +15,11 @@ type SchemaVersion struct {
 	Version int32  `json:"version"`
 	ID      int32  `json:"id"`
 	Type    string `json:"type"`    // `AVRO`, `PROTOBUF` or `JSON`
-	Deleted bool   `json:"deleted"` // soft-deleted
+	Deleted bool   `json:"deleted"` // whether the version is soft-deleted
 }
 
-// Subject is a subject with its versions, and the schemas of two of them.
+// Subject is a subject with its versions, the schema of the selected version, and optionally a second schema to compare
+// it with.
 type Subject struct {
 	Topic         string          `json:"topic,omitempty"` // the subject's topic, if it exists
 	Compatibility string          `json:"compatibility"`
@@ -32,11 +33,11 @@ type Subject struct {
 type SchemaText struct {
 	Version    int32             `json:"version"`
 	GUID       string            `json:"guid"`
-	Text       string            `json:"text"` // indented
+	Text       string            `json:"text"` // the schema, indented for display
 	References []SchemaReference `json:"references"`
 }
 
-// SchemaReference is a version that a schema uses.
+// SchemaReference is a reference from a schema to a version of another subject.
 type SchemaReference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`

@@ -1,6 +1,7 @@
 package view
 
-// ShareGroup has the details of a share group. The committed offsets of its [Group] are the first unfinished offsets.
+// ShareGroup contains the details of a share group. In the enclosing [Group], each committed offset is the partition's
+// first unfinished offset.
 type ShareGroup struct {
 	Partitions []SharePartition `json:"partitions"` // in the order of the group's partitions
 	// Number of records that each member has acquired, in the order of the group's members.

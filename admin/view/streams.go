@@ -1,6 +1,6 @@
 package view
 
-// StreamsGroup has the status and the tasks of a streams group.
+// StreamsGroup contains the status and the tasks of a streams group.
 type StreamsGroup struct {
 	Status  []string        `json:"status"` // why the group does not run its tasks; empty if it does
 	Threads []StreamsThread `json:"threads"`

@@ -7,10 +7,11 @@ const PathTier = "/api/v1/tier"
 type TierStatus struct {
 	Broker     int32           `json:"broker"` // the broker that responded
 	Partitions []TierPartition `json:"partitions"`
-	// The `storage_class` in that broker's `firn.object.store`.
+	// The `storage_class` in the responding broker's `firn.object.store`.
 	StorageClass string       `json:"storage_class,omitempty"`
 	Attachments  []Attachment `json:"attachments,omitempty"`
-	Risk         *Risk        `json:"risk,omitempty"` // what a restore would lack, in the whole cluster
+	// The records that a restore from the bucket would lose, in the whole cluster.
+	Risk *Risk `json:"risk,omitempty"`
 }
 
 // TierPartition describes the remote and local ranges of a partition, which overlap until local segments are deleted.
@@ -27,17 +28,17 @@ type TierPartition struct {
 	HighWatermark  int64  `json:"high_watermark"`
 	LogEnd         int64  `json:"log_end"`     // the leader's log end offset
 	Segments       int64  `json:"segments"`    // number of remote segments
-	Bytes          int64  `json:"bytes"`       // their total stored size
-	PlainBytes     int64  `json:"plain_bytes"` // size of their batches before packing; 0 below feature level 3
+	Bytes          int64  `json:"bytes"`       // total size of the remote segments
+	PlainBytes     int64  `json:"plain_bytes"` // size of the remote batches before packing; 0 below feature level 3
 	LocalBytes     int64  `json:"local_bytes"` // size on the leader's disk
 	Leader         int32  `json:"leader"`      // -1 if it has no leader
 	LeaderEpoch    int32  `json:"leader_epoch"`
 	UploadLagBytes int64  `json:"upload_lag_bytes"` // size of the sealed segments that are not uploaded yet
-	// Age of the oldest record that a restore would lack; 0 if there is none. It is -1 if the partition was not checked,
+	// Age of the oldest record that a restore would lose; 0 if there is none. It is -1 if the partition was not checked,
 	// is attached or is no longer tiered.
 	AtRiskMs *int64 `json:"at_risk_ms,omitempty"`
 
-	Attached bool `json:"attached,omitempty"` // it is served from another cluster's bucket
+	Attached bool `json:"attached,omitempty"` // whether the partition is served from another cluster's bucket
 }
 
 // TierObjects lists the remote segments of a topic, by partition and base offset.
@@ -50,15 +51,15 @@ type TierObjects struct {
 	Next string `json:"next,omitempty"`
 }
 
-// MaxTierEntries is the largest page of [TierObjects], about 2 MB.
+// MaxTierEntries is the maximum number of entries in a page of [TierObjects], which is then about 2 MB.
 const MaxTierEntries = 5000
 
 // TierEntry is one committed remote segment.
 type TierEntry struct {
 	Topic        string `json:"topic"`
 	Partition    int32  `json:"partition"`
-	BaseOffset   int64  `json:"base_offset"`   // first offset of its range
-	EndOffset    int64  `json:"end_offset"`    // end of its range
+	BaseOffset   int64  `json:"base_offset"`   // first offset that the segment covers
+	EndOffset    int64  `json:"end_offset"`    // end offset of the segment (exclusive)
 	LeaderEpoch  int32  `json:"leader_epoch"`  // epoch of the leader that uploaded it
 	UploadID     string `json:"upload_id"`     // the upload's id, which is part of `key`
 	Key          string `json:"key"`           // object name, relative to the prefix of `firn.object.store`

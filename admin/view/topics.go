@@ -9,7 +9,7 @@ type Topics struct {
 	Topics   []TopicRow `json:"topics"`
 	Internal int        `json:"internal"` // number of internal topics that match the search, listed or not
 	Silent   []int32    `json:"silent"`   // brokers that did not respond
-	Create   Action     `json:"create"`   // whether the caller may create any topic
+	Create   Action     `json:"create"`   // whether the caller may create at least some topics
 }
 
 // TopicRow summarizes a topic.
@@ -19,8 +19,8 @@ type TopicRow struct {
 	Partitions int    `json:"partitions"`
 	Offline    int    `json:"offline"`   // number of partitions without a leader
 	Replicas   int    `json:"replicas"`  // replication factor of the first partition
-	Tiered     bool   `json:"tiered"`    // it uses tiered storage
-	Compacted  bool   `json:"compacted"` // `cleanup.policy` includes `compact`
+	Tiered     bool   `json:"tiered"`    // whether the topic uses tiered storage
+	Compacted  bool   `json:"compacted"` // whether `cleanup.policy` includes `compact`
 	// End offsets minus start offsets: an upper bound on the number of records, because compaction leaves gaps.
 	Offsets     int64      `json:"offsets,string"`
 	Rate        float64    `json:"rate"`         // records produced per second in the last 10 s
@@ -29,8 +29,8 @@ type TopicRow struct {
 	GroupCount  int        `json:"group_count"`  // number of groups with committed offsets in it
 	Groups      []GroupLag `json:"groups"`       // the three groups with the highest lag
 
-	Attached bool   `json:"attached,omitempty"` // it is served from another cluster's bucket
-	Link     string `json:"link,omitempty"`     // the link that copies it, until it is promoted
+	Attached bool   `json:"attached,omitempty"` // whether the topic is served from another cluster's bucket
+	Link     string `json:"link,omitempty"`     // name of the link that copies the topic; omitted after its promotion
 }
 
 // GroupLag is the lag of a group in one topic.
@@ -51,7 +51,7 @@ type NewTopic struct {
 type Topic struct {
 	Summary    TopicRow         `json:"summary"`
 	TopicID    string           `json:"topic_id"`
-	Oldest     int64            `json:"oldest"` // at most the timestamp of the first record; -1 if there is none
+	Oldest     int64            `json:"oldest"` // lower bound on the timestamp of the first record; -1 if there is none
 	Newest     int64            `json:"newest"` // timestamp of the newest record
 	Partitions []TopicPartition `json:"partitions"`
 	Silent     []int32          `json:"silent"` // brokers that did not respond
@@ -86,7 +86,7 @@ type TopicPartition struct {
 	RemoteBytes int64   `json:"remote_bytes"`       // size in the bucket
 }
 
-// TopicGroups is a page of the groups that have committed offsets in a topic, highest lag first.
+// TopicGroups is a page of the groups that have committed offsets in a topic, by default highest lag first.
 type TopicGroups struct {
 	Page   Page       `json:"page"`
 	Groups []GroupRow `json:"groups"` // the lag counts only this topic
@@ -117,9 +117,9 @@ type SettingsChange struct {
 
 // TopicACLs lists the ACLs that apply to a topic.
 type TopicACLs struct {
-	Authorizer bool       `json:"authorizer"` // ACLs are enforced
+	Authorizer bool       `json:"authorizer"` // whether ACLs are enforced
 	ACLs       []TopicACL `json:"acls"`
-	Otherwise  string     `json:"otherwise"` // a sentence on what applies to principals without an ACL
+	Otherwise  string     `json:"otherwise"` // a sentence that explains the access of principals without a matching ACL
 }
 
 // TopicACL is an ACL and the reason why it applies to a topic.
@@ -133,7 +133,7 @@ type TopicLoss struct {
 	Summary TopicRow `json:"summary"`
 	Readers []string `json:"readers"` // groups that have members, and committed offsets in the topic
 	Silent  []int32  `json:"silent"`  // brokers that did not respond
-	Undo    bool     `json:"undo"`    // the deletion can be undone
+	Undo    bool     `json:"undo"`    // whether the deletion could be undone
 }
 
 // MorePartitions is a request to add partitions to a topic.

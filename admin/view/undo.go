@@ -1,6 +1,7 @@
 package view
 
-// The paths of the routes that bring back deleted topics and hidden records. All but the first take a topic.
+// The paths of the routes that bring back deleted topics and hidden records. All except PathUndo are followed by a
+// topic name.
 const (
 	PathUndo        = "/api/v1/undo"
 	PathUndoTopic   = PathUndo + "/topics"
@@ -8,12 +9,12 @@ const (
 	PathUndoDrop    = PathUndo + "/drop"
 )
 
-// Undo lists what can be brought back.
+// Undo lists the deleted topics and hidden records that can be brought back.
 type Undo struct {
 	Topics  []DeletedTopic  `json:"topics"`        // by name, the latest deletion first
 	Records []HiddenRecords `json:"records"`       // by topic, partition and offset
-	Off     string          `json:"off,omitempty"` // why the cluster keeps nothing for undo
-	Change  Action          `json:"change"`        // whether the caller may bring them back
+	Off     string          `json:"off,omitempty"` // why undo is unavailable in this cluster; omitted if it is available
+	Change  Action          `json:"change"`        // whether the caller may bring back or drop topics and records
 }
 
 // DeletedTopic is a deleted topic that can be brought back.
@@ -21,14 +22,15 @@ type DeletedTopic struct {
 	Topic     string `json:"topic"`
 	TopicID   string `json:"topic_id"`
 	DeletedAt int64  `json:"deleted_at"` // Unix milliseconds
-	// The remaining time, counted while the cluster runs; -1 if the topic's objects are kept. It can grow while a
-	// partition is uploading.
+	// Time left to undo the deletion, counted only while the cluster runs; -1 if the topic's objects are kept
+	// indefinitely. It can increase while a partition is still uploading.
 	LeftMs     int64              `json:"left_ms"`
 	Bytes      int64              `json:"bytes"`      // size in the bucket
-	NameTaken  bool               `json:"name_taken"` // another topic has its name
+	NameTaken  bool               `json:"name_taken"` // whether its name conflicts with an existing topic
 	Partitions []DeletedPartition `json:"partitions"`
-	Groups     []string           `json:"groups"` // the groups whose committed offsets come back
-	Moved      []MovedOffset      `json:"moved"`  // committed offsets above the end of a partition
+	Groups     []string           `json:"groups"` // the groups whose committed offsets an undo restores
+	// Committed offsets that an undo lowers, because they are past the partition's restored end.
+	Moved []MovedOffset `json:"moved"`
 }
 
 // The states of a DeletedPartition.
@@ -42,15 +44,15 @@ const (
 type DeletedPartition struct {
 	Partition int32 `json:"partition"`
 	Start     int64 `json:"start"` // log start offset
-	End       int64 `json:"end"`   // exclusive
-	// `complete`; `uploading` until one of the brokers has uploaded the records from the end offset on; or `unsure` if
-	// records from there on may be lost.
+	End       int64 `json:"end"`   // end offset of the uploaded records (exclusive)
+	// `complete`; `uploading` while the records from `end` on are still being uploaded; or `unsure` if records from `end`
+	// on may be lost.
 	State   string  `json:"state"`
 	Brokers []int32 `json:"brokers"`              // the brokers that can complete the upload
 	Aborted int32   `json:"aborted_transactions"` // number of transactions that were open at the deletion
 }
 
-// MovedOffset is a committed offset that moves back to the end of its partition.
+// MovedOffset is a committed offset that an undo lowers to the end of the restored partition.
 type MovedOffset struct {
 	Group     string `json:"group"`
 	Partition int32  `json:"partition"`
@@ -66,21 +68,21 @@ type HiddenRecords struct {
 	From      int64  `json:"from"`
 	To        int64  `json:"to"`      // exclusive
 	Bytes     int64  `json:"bytes"`   // size in the bucket; -1 if unknown
-	LeftMs    int64  `json:"left_ms"` // remaining time, counted while the cluster runs
-	Held      bool   `json:"held"`    // a legal hold keeps the records even after `left_ms`
+	LeftMs    int64  `json:"left_ms"` // time left to bring the records back, counted only while the cluster runs
+	Held      bool   `json:"held"`    // whether a legal hold keeps the records even after `left_ms`
 }
 
 // UndoTopic is a request to bring back a deleted topic.
 type UndoTopic struct {
 	TopicID string `json:"topic_id,omitempty"` // required if several deleted topics have the name
 	As      string `json:"as,omitempty"`       // a new name for the topic
-	// Bring it back although a partition is still uploading. The records that the bucket lacks are then lost.
+	// Bring the topic back even if a partition is still uploading. Records that are not in the bucket yet are then lost.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 
 // UndoneTopic describes a topic that was brought back.
 type UndoneTopic struct {
-	Topic   string       `json:"topic"` // its name now
+	Topic   string       `json:"topic"` // the name under which the topic was brought back
 	Deleted DeletedTopic `json:"deleted"`
 }
 
@@ -92,13 +94,13 @@ type UndoRecords struct {
 // UndoneRecords describes records that were brought back.
 type UndoneRecords struct {
 	Records     []HiddenRecords `json:"records"`
-	HiddenAgain []HiddenRecords `json:"hidden_again"` // the parts that the topic's retention hides again
+	HiddenAgain []HiddenRecords `json:"hidden_again"` // the parts of `records` that the topic's retention will hide again
 	Skipped     []SkippedRange  `json:"skipped"`
-	// A group coordinator did not respond, so `skipped` may be incomplete.
+	// True if a group coordinator did not respond, so `skipped` may be incomplete.
 	GroupsUnknown bool       `json:"groups_unknown"`
 	TableGaps     []TableGap `json:"table_gaps"`
-	// `table_gaps` may be incomplete: the table's first offsets are not known now, or a legal hold has kept records past
-	// their undo period.
+	// True if `table_gaps` may be incomplete, because the table's first offsets are currently unknown, or a legal hold has
+	// kept records past their undo period.
 	TableUnknown bool `json:"table_unknown"`
 }
 
@@ -111,12 +113,12 @@ type SkippedRange struct {
 	To        int64  `json:"to"` // exclusive
 }
 
-// UndoDrop is a request to give up a deleted topic, or the hidden records of a topic.
+// UndoDrop is a request to permanently discard a deleted topic, or the hidden records of a topic.
 type UndoDrop struct {
 	TopicID string `json:"topic_id,omitempty"` // required if the name is ambiguous
 }
 
-// Dropped lists what can no longer be brought back.
+// Dropped lists the deleted topics and hidden records that a request has permanently discarded.
 type Dropped struct {
 	Topics  []DeletedTopic  `json:"topics"`
 	Records []HiddenRecords `json:"records"`

@@ -5,41 +5,45 @@ const PathVerify = "/api/v1/verify"
 
 // Verification reports a running or finished comparison of the bucket with the manifests.
 type Verification struct {
-	Broker     int32            `json:"broker"`     // the node that runs or ran it
-	Unanswered []int32          `json:"unanswered"` // brokers that did not respond, and may have a later verification
-	Topics     []string         `json:"topics"`     // the topics to verify; empty for all
-	Depth      string           `json:"depth"`      // `listing`, `tails` or `data`
-	Scrub      bool             `json:"scrub"`      // the broker started it automatically
+	Broker int32 `json:"broker"` // the node that runs or ran it
+	// Brokers that did not respond, and may have run a more recent verification.
+	Unanswered []int32          `json:"unanswered"`
+	Topics     []string         `json:"topics"` // the topics to verify; empty for all
+	Depth      string           `json:"depth"`  // `listing`, `tails` or `data`
+	Scrub      bool             `json:"scrub"`  // whether the verification was started automatically, not by a user
 	Running    bool             `json:"running"`
-	Partitions int              `json:"partitions"`      // number of partitions to verify
-	Verified   int              `json:"verified"`        // number of partitions verified so far
-	Objects    int64            `json:"objects"`         // number of objects checked
-	Bytes      int64            `json:"bytes"`           // bytes read from these objects
-	StartedAt  int64            `json:"started_at"`      // 0 if no verification has run
-	EndedAt    int64            `json:"ended_at"`        // 0 if it has not ended
-	Found      map[string]int64 `json:"found"`           // number of findings by kind
-	Findings   []Finding        `json:"findings"`        // the first 1,000 findings
-	Error      string           `json:"error,omitempty"` // why it cannot continue at the moment, or was stopped
-	// Only in the response to a request whose depth `avoid_reads` has lowered.
+	Partitions int              `json:"partitions"` // number of partitions to verify
+	Verified   int              `json:"verified"`   // number of partitions verified so far
+	Objects    int64            `json:"objects"`    // number of objects checked
+	Bytes      int64            `json:"bytes"`      // bytes read from these objects
+	StartedAt  int64            `json:"started_at"` // 0 if no verification has run
+	EndedAt    int64            `json:"ended_at"`   // 0 if it has not ended
+	Found      map[string]int64 `json:"found"`      // number of findings by kind
+	Findings   []Finding        `json:"findings"`   // the first 1,000 findings
+	// Why the verification cannot continue at the moment, or was stopped.
+	Error string `json:"error,omitempty"`
+	// The reads that were skipped. Set only in the response to a request whose depth was lowered by `avoid_reads`.
 	Avoided *AvoidedReads `json:"avoided,omitempty"`
-	// Only for a verification of all topics, in a cluster of several nodes at feature level 9.
+	// The comparison of the nodes' metadata. Set only for a verification of all topics, in a multi-node cluster at feature
+	// level 9 or above.
 	Metadata *MetadataComparison `json:"metadata,omitempty"`
 }
 
 // MetadataComparison reports whether the nodes had the same metadata at one index of the metadata log.
 type MetadataComparison struct {
-	Index     int64    `json:"index"`
-	Compared  []int32  `json:"compared"`  // the nodes that reported a hash
-	Missing   []int32  `json:"missing"`   // the nodes that reported no hash
-	Differing []int32  `json:"differing"` // the nodes that disagree with the majority; all if there is none
-	Kinds     []string `json:"kinds"`     // what differs, such as `topics`
+	Index    int64   `json:"index"`
+	Compared []int32 `json:"compared"` // the nodes that reported a hash of their metadata
+	Missing  []int32 `json:"missing"`  // the nodes that reported no hash
+	// The nodes that disagree with the majority; all compared nodes if there is no majority.
+	Differing []int32  `json:"differing"`
+	Kinds     []string `json:"kinds"` // the kinds of metadata that differ, such as `topics`
 }
 
-// AvoidedReads describes the objects that a verification only lists, because of their storage class.
+// AvoidedReads describes the objects that a verification lists but does not read, because of their storage class.
 type AvoidedReads struct {
 	StorageClass string `json:"storage_class"`
 	Objects      int64  `json:"objects"` // number of remote segments
-	Bytes        int64  `json:"bytes"`   // their stored size
+	Bytes        int64  `json:"bytes"`   // total size of these segments
 }
 
 // Finding is a problem that a verification found in the bucket.
@@ -64,6 +68,6 @@ type Garbage struct {
 	Due         int    `json:"due"`             // ready to be deleted
 	At          int64  `json:"at"`              // time of the controller's last check; 0 if none since it started
 	Error       string `json:"error,omitempty"` // why the last collection failed
-	// Only in the response to a request whose `without_checkpoint` the controller has accepted.
+	// True in the response to a request with `without_checkpoint=true`, if the controller supports that option.
 	WithoutCheckpoint bool `json:"without_checkpoint,omitempty"`
 }

@@ -1,3 +1,3 @@
-// Package warehouse serves the tables in the cluster's warehouse as a read-only Iceberg REST catalog. It returns their
-// metadata files as they are. It never writes, and hands out neither data files nor credentials.
+// Package warehouse serves the tables that the cluster exports as a read-only Iceberg REST catalog. It returns their
+// metadata files unchanged. It never writes, and serves neither data files nor credentials.
 package warehouse

@@ -15,15 +15,17 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// maxMetadataBytes is several times the size of a maintained table's metadata.
+// maxMetadataBytes is the size limit for a table's metadata file. It is several times the size for a table whose old
+// snapshots are expired regularly.
 const maxMetadataBytes = 32 << 20
 
 var errUnreadable = errors.New("the table's metadata is unreadable")
 
-// files reads tables without a catalog, as docs/internals/format.md describes them.
+// files reads table metadata directly from the warehouse's bucket, using the layout in docs/internals/format.md.
 type files struct{ bucket objectstore.Bucket }
 
-// directories yields the valid names directly below a prefix, with one request each.
+// directories yields the names of the directories directly below prefix that are valid namespace or table names. Each
+// directory costs one list request.
 func (f files) directories(ctx context.Context, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for after := ""; ; {
@@ -47,7 +49,8 @@ func (f files) directories(ctx context.Context, prefix string) iter.Seq2[string,
 	}
 }
 
-// newest finds a table's current metadata file. Only a listing is reliable: the version hint may be stale.
+// newest returns a table's metadata file with the highest version. It lists the files, because Iceberg's version hint
+// file may be stale.
 func (f files) newest(ctx context.Context, namespace, name string) (file objectstore.ObjectInfo, err error) {
 	prefix, highest := namespace+"/"+name+"/metadata/v", 0
 	if settings.IsTableName(namespace) && settings.IsTableName(name) {
@@ -65,7 +68,7 @@ func (f files) newest(ctx context.Context, namespace, name string) (file objects
 	return file, err
 }
 
-// loaded is the current version of a table.
+// loaded is a table's current metadata, with the topic that the table was exported from.
 type loaded struct {
 	metadata json.RawMessage
 	file     string // absolute path of the metadata file

@@ -23,7 +23,7 @@ var (
 	errNoTable     = errors.New("the table does not exist")
 )
 
-// Opener returns the warehouse. The caller calls release when it is done.
+// Opener opens the bucket that holds the exported tables. The caller must call release when it is done.
 type Opener func(ctx context.Context) (bucket objectstore.Bucket, release func() error, err error)
 
 type catalog struct {

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// request is one call of the catalog.
+// request is the state of one request to the Iceberg catalog.
 type request struct {
 	*http.Request
 	caller *call.Caller
@@ -24,7 +24,8 @@ type request struct {
 
 func (r *request) listNamespaces() (document, error) {
 	listed := [][]string{}
-	if parent := r.URL.Query().Get("parent"); parent != "" { // namespaces have one level
+	// Namespaces are not nested, so only check that the parent exists.
+	if parent := r.URL.Query().Get("parent"); parent != "" {
 		_, err := r.tables(parent, 1)
 		return document{"namespaces": listed}, err
 	}
@@ -51,7 +52,7 @@ func (r *request) listTables() (document, error) {
 	return document{"identifiers": identifiers}, err
 }
 
-// tables returns the first tables of a namespace that the caller may read, or errNoNamespace if there is none.
+// tables returns up to limit tables of a namespace that the caller may read, or errNoNamespace if there are none.
 func (r *request) tables(namespace string, limit int) (identifiers []document, _ error) {
 	missing := fmt.Errorf("%w: %.300q", errNoNamespace, namespace)
 	if !settings.IsTableName(namespace) {

@@ -21,7 +21,8 @@ import (
 var errNoAuthorizer = fmt.Errorf("no authorizer is configured on this broker, so all operations are allowed: %w",
 	kafka.SecurityDisabled)
 
-// describeACLs serves DescribeAcls v1–v3. The response includes all changes that any broker has acknowledged.
+// describeACLs serves DescribeAcls v1–v3. It first tries to catch up with the metadata, so that the response includes
+// changes that other brokers have acknowledged.
 func (h *Handlers) describeACLs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeACLsRequest())
 	if err != nil {
@@ -120,7 +121,7 @@ func (h *Handlers) deleteACLs(_ context.Context, req *wire.Request) wire.Reply {
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
-		// A controller that was elected a moment ago may not have applied the ACL to delete.
+		// Catch up first: a newly elected controller may not yet have applied the creation of an ACL that the filters match.
 		if err := h.options.Metadata.CatchUp(ctx); err != nil {
 			return rejection(request, commitError(err))
 		}

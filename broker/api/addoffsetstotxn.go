@@ -12,7 +12,8 @@ import (
 )
 
 // addOffsetsToTxn serves AddOffsetsToTxn v0–v4: it adds the group's __consumer_offsets partition to the transaction,
-// without consulting the group. It creates that topic if necessary, because a producer may come before any consumer.
+// without contacting the group coordinator. It creates that topic if necessary, because a producer may send this
+// request before any consumer has connected.
 func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAddOffsetsToTxnRequest())
 	if err != nil {
@@ -51,7 +52,8 @@ func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Re
 	})
 }
 
-// addOffsets adds the group's partition to the transaction. It returns false if __consumer_offsets does not exist.
+// addOffsets adds the group's __consumer_offsets partition to the transaction. It returns false if that topic does not
+// exist.
 func (h *Handlers) addOffsets(request *kmsg.AddOffsetsToTxnRequest) (*txn.Promise, bool) {
 	partition, ok := h.options.Groups.Runtime().PartitionOf(request.Group)
 	if !ok {

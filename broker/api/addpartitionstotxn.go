@@ -70,7 +70,7 @@ func oneTransaction(request *kmsg.AddPartitionsToTxnRequest) kmsg.AddPartitionsT
 	return one
 }
 
-// addPartitionsCall is one transaction of a request.
+// addPartitionsCall holds the partitions and results for one transaction in an AddPartitionsToTxn request.
 type addPartitionsCall struct {
 	request    *kmsg.AddPartitionsToTxnRequestTransaction
 	version    int16
@@ -89,7 +89,8 @@ func newAddPartitionsCall(request *kmsg.AddPartitionsToTxnRequestTransaction, ve
 	return c
 }
 
-// begin sends the request to the coordinator if it is authorized and all partitions exist.
+// begin asks the coordinator to add or verify the partitions. If authorization or c.check fails, it returns an already
+// resolved promise instead.
 func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 	if err := client.need(access.Write, acl.TransactionalID(c.request.TransactionalID)); err != nil {
 		return coordinator.Resolved(txn.Outcome{Err: err})
@@ -107,8 +108,10 @@ func (c *addPartitionsCall) begin(h *Handlers, client caller) *txn.Promise {
 	return h.options.Transactions.Add(c.request.TransactionalID, producer, c.partitions, bumpingTransactions)
 }
 
-// check rejects unauthorized and unknown partitions, in which case the others are not attempted. With a linked topic,
-// the client retries until the promotion, so the coordinator never has to write a marker to that topic.
+// check reports whether the partitions may join the transaction, and otherwise sets their errors. If any is
+// unauthorized or unknown, the rest get OPERATION_NOT_ATTEMPTED. If a link is still copying one of the topics, all get
+// CONCURRENT_TRANSACTIONS: the client then retries until the link is promoted, and the coordinator never has to write a
+// marker to the read-only copy.
 func (c *addPartitionsCall) check(h *Handlers, client caller) bool {
 	img, good, linked := h.options.Metadata.Image(), true, false
 	for i, tp := range c.partitions {

@@ -12,9 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// address returns the address at which a client of this connection reaches a broker: the one that the broker advertises
-// for the client's listener. If this broker advertises none, it is the address that the client has reached. Any other
-// broker that advertises none cannot be reached, and the host is empty.
+// address returns the host and port that broker advertises for the listener of conn. If it advertises none, the result
+// is the connection's local address for the local broker, and an empty host for any other broker.
 func (h *Handlers) address(broker *image.Broker, conn *wire.Conn) (host string, port int32) {
 	for _, endpoint := range broker.Listeners {
 		if endpoint.Name == conn.Listener && endpoint.Host != "" {
@@ -32,7 +31,7 @@ func (h *Handlers) address(broker *image.Broker, conn *wire.Conn) (host string, 
 	return host, int32(number)
 }
 
-// reachable reports whether a client of this connection can be given an address of a broker.
+// reachable reports whether broker has an address on the listener of conn. The local broker always does.
 func (h *Handlers) reachable(broker *image.Broker, conn *wire.Conn) bool {
 	if broker.ID == h.options.BrokerID {
 		return true
@@ -41,8 +40,9 @@ func (h *Handlers) reachable(broker *image.Broker, conn *wire.Conn) bool {
 	return host != ""
 }
 
-// brokers describes the brokers that this client can reach, with the addresses that it should use. A fenced broker
-// gets no requests, and is described without an address if it has none.
+// brokers converts the given brokers to response entries, with their addresses for the listener of conn. It omits live
+// brokers that have no such address. Fenced brokers are listed even without one, because clients do not connect to
+// them.
 func (h *Handlers) brokers(described []*image.Broker, conn *wire.Conn) []kmsg.MetadataResponseBroker {
 	brokers := make([]kmsg.MetadataResponseBroker, 0, len(described))
 	for _, broker := range described {
@@ -57,8 +57,9 @@ func (h *Handlers) brokers(described []*image.Broker, conn *wire.Conn) []kmsg.Me
 	return brokers
 }
 
-// controllerFor returns the broker to report as the controller. Any broker will do, because all forward requests. The
-// real controller may not be a live broker, or may lack the client's listener.
+// controllerFor returns the broker to report to a client as the controller: the real controller if it is a live broker
+// with the client's listener, and otherwise this broker, or NoBroker if this broker is not live. Any broker can stand
+// in, because all forward requests to the controller.
 func (h *Handlers) controllerFor(img *image.Image, conn *wire.Conn) kafka.BrokerID {
 	if broker, alive := img.Alive(img.Controller); alive && h.reachable(broker, conn) {
 		return img.Controller
@@ -69,7 +70,7 @@ func (h *Handlers) controllerFor(img *image.Image, conn *wire.Conn) kafka.Broker
 	return kafka.NoBroker
 }
 
-// unlisted returns the live brokers that this client cannot reach.
+// unlisted returns the ids of the live brokers that advertise no address for the listener of conn.
 func (h *Handlers) unlisted(img *image.Image, conn *wire.Conn) (ids []int32) {
 	for _, broker := range img.Brokers {
 		if !broker.Fenced && !h.reachable(broker, conn) {
@@ -82,8 +83,8 @@ func (h *Handlers) unlisted(img *image.Image, conn *wire.Conn) (ids []int32) {
 // listenerNotFoundFrom is the first version of Metadata whose clients know LISTENER_NOT_FOUND.
 const listenerNotFoundFrom = 6
 
-// markUnlisted reports replicas on brokers that the client cannot reach as offline, and partitions that such a broker
-// leads as without a leader, as Kafka does.
+// markUnlisted adjusts partitions for the brokers in unlisted, which lack the client's listener. As in Kafka, their
+// replicas are reported as offline, and the partitions that they lead as leaderless.
 func markUnlisted(partitions []kmsg.MetadataResponseTopicPartition, unlisted []int32, version int16) {
 	for i := range partitions {
 		p := &partitions[i]

@@ -13,14 +13,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The warning about an advertised address is a guess, so it is rare: once a day for each of a few client hosts.
+// The rate limit of warnOfUnreachableAddress. Its warning is only a guess, so it is logged once per interval for each
+// client host and listener, and at most addressHintLines times in total per interval.
 const (
 	addressHintLines    = 10
 	addressHintInterval = 24 * time.Hour
 )
 
-// warnOfUnreachableAddress logs what to set if the client probably cannot reach the address that Metadata gives it for
-// this broker. The client itself only reports timeouts.
+// warnOfUnreachableAddress logs a hint to set advertised.listeners if the client probably cannot reach this broker's
+// address in the Metadata response. The client itself would only report timeouts.
 func (h *Handlers) warnOfUnreachableAddress(conn *wire.Conn) {
 	local, remote := audit.AddressOf(conn.Local), audit.AddressOf(conn.Remote)
 	if !remote.IsValid() || remote.IsLoopback() || remote == local {
@@ -43,8 +44,9 @@ func (h *Handlers) warnOfUnreachableAddress(conn *wire.Conn) {
 		"client", remote, "listener", conn.Listener, "advertised", net.JoinHostPort(host, strconv.Itoa(int(port))))
 }
 
-// probablyUnreachable guesses whether a client on another host cannot reach the advertised host. An empty host means
-// the local address. Kafka's protocol does not tell a broker which address the client dialed.
+// probablyUnreachable guesses whether a client on another host is unable to reach the advertised host. An empty
+// advertised host stands for the connection's local address. It has to guess, because Kafka's protocol does not tell a
+// broker which address the client dialed.
 func probablyUnreachable(advertised string, local, remote netip.Addr) bool {
 	published := isContainerGateway(remote)
 	if advertised == "" {

@@ -21,12 +21,14 @@ const (
 	// reserveTimeout limits a request's wait for memory. It is the clients' default request.timeout.ms, after which
 	// nobody waits for the response.
 	reserveTimeout = 30 * time.Second
-	// reservedWait bounds the wait of a fetch that holds reserved memory. It is the clients' default fetch.max.wait.ms.
+	// reservedWait caps how long a fetch waits for records while it holds memory from the node's budget. It is the
+	// clients' default fetch.max.wait.ms.
 	reservedWait = 500 * time.Millisecond
 )
 
-// admit passes a request to its handler. Before a large one is decoded, it is authorized as far as possible, checked
-// against the limit, and its memory is reserved. Produce is never decoded, and the server counts its frame.
+// admit passes a request to its handler. Before a large request is decoded, admit authorizes it as far as possible,
+// checks its estimated memory against the per-request limit, and reserves that memory. Produce is exempt: it is parsed
+// in place, and the server already accounts for its frame.
 func (h *Handlers) admit(ctx context.Context, req *wire.Request, budget *memory.Budget) wire.Reply {
 	if req.Key == wire.KeyProduce || len(req.Body) <= unmeasuredBytes {
 		return h.serve(ctx, req)
@@ -51,7 +53,8 @@ func (h *Handlers) admit(ctx context.Context, req *wire.Request, budget *memory.
 		}
 		handle = rejectEntries(err)
 	}
-	if budget == nil || h.fromBroker(req) { // replication must not wait for clients
+	// Brokers skip the reservation, so that replication never waits behind client requests.
+	if budget == nil || h.fromBroker(req) {
 		return handle(ctx, req)
 	}
 	return h.withReservation(ctx, req, cost, handle)
@@ -73,8 +76,9 @@ func (h *Handlers) fromBroker(req *wire.Request) bool {
 	return namesBroker(req.ClientID) && h.caller(req).may(access.ClusterAction, acl.Cluster())
 }
 
-// reserve waits for memory. The frames of waiting requests take at most half of the server's memory for requests, so
-// that producers do not wait behind them.
+// reserve waits for cost bytes from the node's memory budget. It does not wait if other requests are waiting and their
+// frames, with this one, exceed half the budget's size. Otherwise waiting requests could fill the server's request
+// memory and block producers.
 func (h *Handlers) reserve(req *wire.Request, cost int64) (release func(), err error) {
 	frame, timeout := int64(len(req.Body)), reserveTimeout
 	defer h.waitingBytes.Add(-frame)
@@ -96,8 +100,8 @@ func pollWait(req *wire.Request, maxWaitMs int32) time.Duration {
 	return withinLogin(req.Conn, wait)
 }
 
-// rejectWhole rejects a request without decoding it. If the response's version has no error code of its own, the
-// connection is closed: an empty response would look like a success.
+// rejectWhole rejects a request without decoding it. If this version of the response has no top-level error code, it
+// closes the connection instead, because an empty response would look like a success.
 func rejectWhole(req *wire.Request, err error) wire.Reply {
 	request := kmsg.RequestForKey(req.Key)
 	request.SetVersion(req.Version)
@@ -108,7 +112,8 @@ func rejectWhole(req *wire.Request, err error) wire.Reply {
 	return wire.Reply{Close: &wire.RejectedError{Key: req.Key, Err: err}}
 }
 
-// rejectEntries returns a route that responds with an error for each entry.
+// rejectEntries returns a handler that decodes a request and fails each of its entries, such as topics or partitions,
+// with reason.
 func rejectEntries(reason error) route {
 	return func(_ context.Context, req *wire.Request) wire.Reply {
 		request, err := decode(req, kmsg.RequestForKey(req.Key))

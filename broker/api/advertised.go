@@ -23,7 +23,7 @@ func levelOfAPI(key int16) int16 {
 // level returns the cluster's feature level.
 func (h *Handlers) level() int16 { return h.options.Metadata.Image().FeatureLevel(command.Feature) }
 
-// advertised returns the APIs of a cluster at a feature level.
+// advertised returns the API keys and version ranges that ApiVersions lists at the given feature level.
 func advertised(level int16) []kmsg.ApiVersionsResponseApiKey {
 	var keys []kmsg.ApiVersionsResponseApiKey
 	for _, served := range wire.APIs() {
@@ -40,8 +40,9 @@ func advertised(level int16) []kmsg.ApiVersionsResponseApiKey {
 	return keys
 }
 
-// maxOfKafka42 returns the highest version that is advertised below level 7, where a cluster may have older brokers.
-// Clients infer one release for the whole cluster from the versions.
+// maxOfKafka42 returns the highest version of an API to advertise below feature.Kafka44APIs, which matches Kafka 4.2.
+// The cluster may then still have older brokers, and clients assume that all brokers run the release that the
+// advertised versions indicate.
 func maxOfKafka42(api wire.API) int16 {
 	switch api.Key {
 	case wire.KeyApiVersions, wire.KeyDescribeLogDirs:

@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// agreed returns the cluster's value of a setting, so that the result of a request does not depend on the node that
-// handles it. own is the value in this node's options.
+// agreed returns the cluster-wide value of a setting, so that the result of a request does not depend on the node that
+// handles it. It falls back to own, the value in this node's options.
 func agreed[T bool | int16 | int32](h *Handlers, name string, own T) T {
 	return settings.AgreedOr(h.options.Layers(h.options.Metadata.Image()), name, own)
 }
@@ -16,7 +16,8 @@ func (h *Handlers) remoteStorageDefault() bool {
 	return agreed(h, "firn.remote.storage.default", h.options.RemoteStorageDefault)
 }
 
-// internalTopic returns how the cluster creates a coordinator's topic.
+// internalTopic returns the cluster-wide settings for creating the named topic, __consumer_offsets or
+// __transaction_state.
 func (h *Handlers) internalTopic(img *image.Image, name string) InternalTopic {
 	topic, layers, prefix := h.options.InternalTopics[name], h.options.Layers(img), "offsets.topic."
 	if name == kafka.TransactionStateTopic {

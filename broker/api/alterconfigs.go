@@ -26,7 +26,7 @@ func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		var stale error
-		if local { // the image decides which settings are reset
+		if local { // refresh first, because the settings to reset are taken from this broker's metadata
 			stale = h.refreshSettings(ctx)
 		}
 		incremental := h.incremental(request)

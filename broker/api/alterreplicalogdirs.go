@@ -38,7 +38,8 @@ func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wir
 	return later(req, func(context.Context) kmsg.Response { return h.moveAll(who, destinations) })
 }
 
-// moveAll requests the moves. It blocks on the disk, because each request is recorded durably.
+// moveAll asks for each partition to be moved to its destination log directory, and returns the response. It blocks on
+// disk I/O, because each move is recorded durably.
 func (h *Handlers) moveAll(who audit.Who, destinations map[kafka.TopicPartition]string) kmsg.Response {
 	directories := h.options.LogDirectories()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
@@ -79,7 +80,7 @@ func (h *Handlers) move(tp kafka.TopicPartition, path string, directories []LogD
 	return h.options.Replicas.MoveTo(tp, directories[at].ID)
 }
 
-// isIn reports whether a replica is currently in a log directory. Moving it there only cancels a pending move.
+// isIn reports whether this broker's replica of tp is currently in the given log directory.
 func (h *Handlers) isIn(tp kafka.TopicPartition, directory kafka.UUID) bool {
 	p, err := h.options.Replicas.Partition(tp)
 	if err != nil {

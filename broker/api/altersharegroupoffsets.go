@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// alterShareGroupOffsets serves AlterShareGroupOffsets v0, which sets the start offsets of a share group without
-// members. The group forgets all deliveries in those partitions.
+// alterShareGroupOffsets serves AlterShareGroupOffsets v0, which sets the start offsets of a share group that has no
+// members. The group's delivery state in those partitions is discarded.
 func (h *Handlers) alterShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterShareGroupOffsetsRequest())
 	if err != nil {
@@ -26,8 +26,8 @@ func (h *Handlers) alterShareGroupOffsets(_ context.Context, req *wire.Request) 
 	if err := c.need(access.Read, acl.Group(group)); err != nil {
 		return rejected(req, request, err)
 	}
-	// The new start offset is stored with the partition's leader epoch. With a stale epoch, it would later be moved back
-	// to that epoch's end.
+	// Catch up first, because the new start offset is stored with the partition's leader epoch. With a stale epoch, the
+	// offset would later be moved back to that epoch's end.
 	h.catchUp(req.Conn)
 	img, response := h.options.Metadata.Image(), kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	var states []sharestate.Partition
@@ -65,7 +65,8 @@ func readableTopic(c caller, img *image.Image, name string) (kafka.TopicID, erro
 	return topic.ID, nil
 }
 
-// shareStateAt returns the state of a partition that is reset to an offset of its current log.
+// shareStateAt returns a share group's new state for a partition that is reset to the offset start, with the
+// partition's current leader epoch.
 func shareStateAt(img *image.Image, tp kafka.TopicIDPartition, start int64) (sharestate.Partition, error) {
 	partition, found := img.PartitionByID(tp)
 	switch {

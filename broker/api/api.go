@@ -28,23 +28,22 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is the cluster's metadata as the handlers need it.
+// Metadata is the subset of the metastore that the handlers use.
 type Metadata interface {
-	// Image is the newest metadata that this broker serves.
+	// Image returns the latest metadata that this broker has applied.
 	Image() *image.Image
 	// Propose commits a command and returns when every part of this broker has applied it.
 	Propose(ctx context.Context, cmd command.Command) (any, error)
-	// ElapsedMs is the cluster's running time, which commands carry in place of a clock.
+	// ElapsedMs returns the cluster's total running time, which metadata commands use instead of wall-clock time.
 	ElapsedMs() int64
-	// CatchUp waits, for a short time at most, until the image has every change that any broker had seen before the
-	// call.
+	// CatchUp waits, with a short timeout, until Image includes every change that any broker had seen before the call.
 	CatchUp(ctx context.Context) error
 }
 
 // Options are the dependencies and the parsed settings of Handlers.
 type Options struct {
 	Logger *slog.Logger
-	// LogLevel is the level of Logger; nil: requests cannot change it.
+	// LogLevel controls the level of Logger. If it is nil, requests cannot change the level.
 	LogLevel  *slog.LevelVar
 	Metadata  Metadata
 	Replicas  *replica.Manager
@@ -55,8 +54,9 @@ type Options struct {
 	Audit *audit.Log
 	// Forwarder sends requests to the controller. It is nil on a standalone node.
 	Forwarder Forwarder
-	// Routes returns the image from which to report leaders while the broker cannot follow the metadata, and
-	// otherwise nil. rejected is the connection's wire.Conn.Rejected. The field may be nil.
+	// Routes returns a substitute image from which to report partition leaders while this broker cannot follow the
+	// metadata log, and nil at other times. rejected is true if the client's records were rejected because the broker is
+	// cut off (wire.Conn.Rejected). The field may be nil.
 	Routes func(rejected bool) *image.Image
 	// Questions serves internal RPCs from other brokers. It may be nil.
 	Questions Questions
@@ -65,7 +65,7 @@ type Options struct {
 	LeaderLogs func(context.Context, []kafka.TopicPartition) map[kafka.TopicPartition]replica.LogState
 	// ReloadTLS reads the key store and trust store of a listener again, or of all listeners for "". It may be nil.
 	ReloadTLS func(listener string) error
-	// Memory is the node's budget; nil: no request waits for memory.
+	// Memory is the node's memory budget. If it is nil, no request waits for memory.
 	Memory *memory.Budget
 	// Quotas enforces client quotas. Nil disables them.
 	Quotas *quota.Quotas
@@ -78,20 +78,22 @@ type Options struct {
 	Shares *share.Manager
 	// Transactions serves the transactional ids whose __transaction_state partitions this broker leads.
 	Transactions *txn.Coordinator
-	// Joiner reaches the transaction coordinators on all brokers. If it is nil, only Transactions is used.
+	// Joiner adds partitions to a transaction, whichever broker coordinates it. If it is nil, only the local coordinator,
+	// Transactions, is used.
 	Joiner TransactionJoiner
 
 	BrokerID kafka.BrokerID
-	// InternalTopics has the settings with which the coordinators' topics are created on first use, by name.
+	// InternalTopics holds, by topic name, the settings for creating the coordinators' topics on first use.
 	InternalTopics map[string]InternalTopic
 	// LogDirectories lists the log directories, those that have failed included.
 	LogDirectories func() []LogDirectory
 	Quorum         Quorum
 	// HTTP returns this node's HTTP listener. If it is nil, none is advertised.
 	HTTP func() httpaddr.Listener
-	// RegistryListener returns the listener of this node's schema registry, if it is open; nil: there is none.
+	// RegistryListener returns the listener of this node's schema registry, and whether it is open. The field is nil if
+	// the node has no such listener.
 	RegistryListener func() (httpaddr.Listener, bool)
-	// MetadataAge returns how long this node has been without a controller. It may be nil.
+	// MetadataAge returns how long this node has been out of contact with the controller. It may be nil.
 	MetadataAge func() time.Duration
 	// Features are firn's own features that this binary supports, in addition to Kafka's.
 	Features []command.FeatureRange
@@ -110,13 +112,15 @@ type Options struct {
 	// WithFlow returns a context whose object store requests get their own fair share of the store's capacity. It may
 	// be nil.
 	WithFlow func(ctx context.Context, key any) context.Context
-	// BehindSource returns the linked partitions that have not caught up with their source, so that the client must ask
-	// for their latest offset again. It may block.
+	// BehindSource reports which of the given linked partitions have not caught up with their source, in which case the
+	// client must retry its request for the latest offset. compacted maps each partition to whether its topic is
+	// compacted. The call may block.
 	BehindSource func(ctx context.Context, client string, compacted map[kafka.TopicPartition]bool,
 	) map[kafka.TopicPartition]bool
-	// ExportsTables allows firn.export.table. An embedded node cannot start the export process.
+	// ExportsTables is true if topics may set firn.export.table. It is false on an embedded node, which cannot start the
+	// export process.
 	ExportsTables bool
-	// WritesTable reports whether a topic's last export to its table has succeeded. ExportsTables requires it.
+	// WritesTable reports whether a topic's last export to its table succeeded. It must be set if ExportsTables is true.
 	WritesTable func(ctx context.Context, img *image.Image, topic *image.Topic) bool
 }
 
@@ -124,7 +128,7 @@ type Options struct {
 type Handlers struct {
 	options         Options
 	sessions        *sessionCache
-	joiner          TransactionJoiner // nil without a coordinator
+	joiner          TransactionJoiner // nil if there is no transaction coordinator
 	calls           fetchCalls
 	internal        internalTopics
 	lost            lostBrokers
@@ -138,7 +142,7 @@ type Handlers struct {
 	addressLog limit.Log
 }
 
-// New makes the handlers of one broker.
+// New returns the handlers for one broker.
 func New(options Options) *Handlers {
 	h := &Handlers{
 		options: options, sessions: newSessionCache(options.FetchSessionSlots), joiner: options.Joiner,
@@ -167,10 +171,12 @@ func (h *Handlers) serve(ctx context.Context, req *wire.Request) wire.Reply {
 	return h.routes[req.Key](ctx, req)
 }
 
-// route is the handler of one API. Work that waits for a client uses the context of req.Conn.
+// route is the handler of one Kafka API. Work that waits on behalf of the client must use req.Conn.Context, which ends
+// when the client disconnects.
 type route func(ctx context.Context, req *wire.Request) wire.Reply
 
-// failureEvery rate-limits failure logs. With an unavailable disk or bucket, every poll of every client fails.
+// failureEvery is the minimum interval between failure log lines. Without it, an unavailable disk or bucket would log a
+// line for every poll of every client.
 const failureEvery = time.Second
 
 // logFailure logs a server-side failure, at most once per failureEvery.
@@ -185,8 +191,8 @@ func now(req *wire.Request, body kmsg.Response) wire.Reply {
 	return wire.Reply{Response: wire.EncodeResponse(req.Version, req.CorrelationID, body)}
 }
 
-// later returns a reply whose response finish builds on the connection's writer, where it may wait for the metastore
-// or the object store. finish must not use the request's frame.
+// later returns a reply whose response is built by finish. finish runs on the connection's writer goroutine, where it
+// may wait for the metastore or the object store. It must not use the request's frame.
 func later(req *wire.Request, finish func(ctx context.Context) kmsg.Response) wire.Reply {
 	version, correlationID, ctx := req.Version, req.CorrelationID, req.Conn.Context
 	if req.ControllerTerm != 0 {
@@ -222,7 +228,8 @@ func fail(err error) (code int16, message *string) {
 	return int16(errno), &text
 }
 
-// unknownTopicError returns the error for a topic that does not exist. An illegal name gets a different code.
+// unknownTopicError returns the error for a topic that does not exist: the validation error if its name is illegal, and
+// otherwise UNKNOWN_TOPIC_OR_PARTITION.
 func unknownTopicError(name string) error {
 	if err := image.CheckTopicName(name); err != nil {
 		return err
@@ -235,8 +242,8 @@ func within(ctx context.Context, timeoutMs int32) (context.Context, context.Canc
 	return context.WithTimeout(ctx, max(time.Duration(timeoutMs)*time.Millisecond, minTimeout))
 }
 
-// minTimeout gives a request with a timeout of 0 a chance to succeed.
+// minTimeout is the lower bound for a request's timeout, so that a request with a timeout of 0 can still succeed.
 const minTimeout = 100 * time.Millisecond
 
-// metadataTimeout bounds a commit of the metastore for requests that bring no timeout of their own.
+// metadataTimeout limits the wait for a metadata commit in requests that have no timeout field.
 const metadataTimeout = 30 * time.Second

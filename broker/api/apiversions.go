@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// apiVersions serves ApiVersions v0–v5. The client does not know the supported versions yet, so a higher version gets
-// a v0 response that lists only the range of ApiVersions itself.
+// apiVersions serves ApiVersions v0–v5. A request with a higher version gets a v0 response with UNSUPPORTED_VERSION and
+// the supported range of ApiVersions itself, so that the client can retry.
 func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if req.UnsupportedVersion {
@@ -41,8 +41,9 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	return now(req, resp)
 }
 
-// checkDestination tells a client to bootstrap again if it meant to reach another node or cluster (KIP-1242). Clients
-// send version 5 before they know the versions, so it also arrives below level 7.
+// checkDestination returns REBOOTSTRAP_REQUIRED if the client meant to reach another node or cluster (KIP-1242). It
+// checks nothing below feature.Kafka44APIs, where v5 is not advertised but can still arrive, because clients send
+// ApiVersions before they know the supported versions.
 func (h *Handlers) checkDestination(request *kmsg.ApiVersionsRequest) kafka.Errno {
 	switch named := request.ClusterID != nil; {
 	case h.level() < feature.Kafka44APIs:
@@ -65,9 +66,10 @@ type kafkaFeature struct {
 // kraft.version does not apply.
 func kafkaFeatures(level int16) []kafkaFeature {
 	features := []kafkaFeature{
-		{"metadata.version", 29, 29},  // Kafka 4.2
-		{"group.version", 0, 1},       // 1: groups of the consumer protocol (KIP-848)
-		{"transaction.version", 0, 2}, // 2: an epoch for each transaction, which partitions join implicitly (KIP-890)
+		{"metadata.version", 29, 29}, // Kafka 4.2
+		{"group.version", 0, 1},      // 1: groups of the consumer protocol (KIP-848)
+		// 2: the producer epoch is bumped for each transaction, and partitions are added implicitly (KIP-890).
+		{"transaction.version", 0, 2},
 	}
 	if level < feature.Kafka44APIs {
 		return features
@@ -101,7 +103,8 @@ func (h *Handlers) tellFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	for _, own := range h.options.Features {
 		add(own.Name, own.Min, own.Max, img.FeatureLevel(own.Name))
 	}
-	resp.FinalizedFeaturesEpoch = 0 // Kafka's features only change together with firn's
+	// A constant epoch suffices until a firn feature is finalized, because Kafka's features change only with firn's.
+	resp.FinalizedFeaturesEpoch = 0
 	if len(img.Features()) > 0 {
 		resp.FinalizedFeaturesEpoch = int64(img.Index) // clients take the response with the highest epoch
 	}

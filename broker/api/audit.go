@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// auditChange audits a change that has succeeded or whose outcome is unknown. Without the latter, a client could hide
-// a change by disconnecting.
+// auditChange writes an audit line for a change that succeeded or whose outcome is unknown. Unknown outcomes are
+// included because a client could otherwise hide a change by disconnecting.
 func (h *Handlers) auditChange(who audit.Who, outcome error, what string, attrs ...any) {
 	switch kafka.CodeOf(outcome) {
 	case kafka.None:
@@ -19,7 +19,8 @@ func (h *Handlers) auditChange(who audit.Who, outcome error, what string, attrs 
 	}
 }
 
-// afterwards makes a reply call note when it is finished, or when its client has disconnected.
+// afterwards wraps a deferred reply so that note is called after its response is built, or when the client disconnects
+// first.
 func afterwards(reply wire.Reply, note func()) wire.Reply {
 	finish := reply.Finish
 	reply.Cancel = note
@@ -30,7 +31,7 @@ func afterwards(reply wire.Reply, note func()) wire.Reply {
 	return reply
 }
 
-// responseSoFar returns a coordinator's response, or a timeout if there is none yet.
+// responseSoFar returns a coordinator's response without blocking, or kafka.RequestTimedOut if it is not ready.
 func responseSoFar[R kmsg.Response](promised *promise) (response R, err error) {
 	select {
 	case <-promised.Done():

@@ -24,8 +24,9 @@ func await(req *wire.Request, promised *promise) wire.Reply {
 	return awaitAll(req, []*promise{promised}, func(bodies []kmsg.Response) kmsg.Response { return bodies[0] })
 }
 
-// awaitAll returns a reply that merges the responses of one or more promises. They resolve at about the same time, so
-// the reply is ready with the first, and the writer waits for the rest. A client that disconnects gets no response.
+// awaitAll returns a reply that waits for one or more promises and merges their responses. The reply counts as ready
+// once promised[0] resolves; the connection's writer then waits for the rest, which resolve at about the same time. A
+// client that disconnects gets no response.
 func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.Response) kmsg.Response) wire.Reply {
 	key := req.Key
 	reply := later(req, func(ctx context.Context) kmsg.Response {
@@ -48,8 +49,9 @@ func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.R
 // notice that the client has disconnected.
 const describeWait = 5 * time.Second
 
-// awaitDescribed is like awaitAll, but for responses that may be much larger than their requests. It waits before the
-// next request is read, because the server counts a queued response only if it is encoded.
+// awaitDescribed is like awaitAll, for responses that may be much larger than their requests. It blocks the
+// connection's reader until the response is encoded, because the server accounts for a queued response's memory only
+// after that. After describeWait, it falls back to awaitAll.
 func awaitDescribed(req *wire.Request, promised []*promise, merge func([]kmsg.Response) kmsg.Response) wire.Reply {
 	var stalled <-chan time.Time
 	if slices.ContainsFunc(promised, unresolved) {
@@ -79,8 +81,8 @@ func unresolved(p *promise) bool {
 	}
 }
 
-// suspend prepares a handler to block: it sends any held responses, and releases the memory reserved for the handler's
-// response until resume is called.
+// suspend prepares a handler to block. It sends the responses that the connection is holding back, and releases the
+// memory reserved for the handler's response until resume is called.
 func suspend(conn *wire.Conn) (resume func()) {
 	if conn.Suspend == nil {
 		return func() {}

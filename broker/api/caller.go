@@ -15,14 +15,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// caller is the sender of a request, for authorization. It outlives the request's frame. The zero value, used without
-// an authorizer, may do everything.
+// caller identifies the sender of a request for authorization. It stays valid after the request's frame is released.
+// Without an authorizer, connAuthorization is nil and everything is allowed.
 type caller struct {
 	*connAuthorization
 	key int16 // the API key, for the audit log
 }
 
-// connAuthorization is a connection's authorization state. Its principal does not change once requests are authorized.
+// connAuthorization is a connection's authorization state. It is created for the first request that needs it, after
+// which the connection's principal does not change.
 type connAuthorization struct {
 	authorizer *acl.Authorizer
 	metadata   Metadata
@@ -30,7 +31,7 @@ type connAuthorization struct {
 
 	mu              sync.Mutex // guards the fields below
 	version         image.ACLVersion
-	granted         map[grant]struct{} // cached grants, valid for this ACL version
+	granted         map[grant]struct{} // permissions already granted; valid while the ACLs are at version
 	transactionalID string             // cached from the last Produce request, to avoid copying it each time
 }
 
@@ -39,7 +40,8 @@ type grant struct {
 	resource access.Resource
 }
 
-// The limits of a connection's grant cache, about 100 KiB at worst. Grants that exceed them are checked each time.
+// maxGrants and maxGrantName limit the entries and the resource name length in a connection's cache of granted
+// permissions, to about 100 KiB. Permissions that do not fit are checked on every request.
 const maxGrants, maxGrantName = 256, 249
 
 func whoOf(conn *wire.Conn) audit.Who {
@@ -72,8 +74,8 @@ func (c caller) may(op access.Operation, resource access.Resource) bool {
 // SeesTopic implements machine.Sight.
 func (c caller) SeesTopic(name string) bool { return c.may(access.Describe, acl.Topic(name)) }
 
-// need returns Kafka's error for a missing permission, and audits the denial. The error does not name the resource,
-// which the caller may know by its id only.
+// need checks a permission. If the caller lacks it, need audits the denial and returns Kafka's authorization error. The
+// error omits the resource's name, because the caller may know only its id.
 func (c caller) need(op access.Operation, resource access.Resource) error {
 	if c.unchecked() || c.authorizer.Authorize(c.who, op, resource, kmsg.NameForKey(c.key)) {
 		return nil
@@ -140,9 +142,9 @@ func (c caller) needTransaction(id []byte) error {
 	return c.needOften(access.Write, resource)
 }
 
-// needAbsent returns the error for a partition that was not found. An unauthorized caller gets an authorization
-// error, and so cannot learn whether the topic exists. An unknown topic id needs no permission, because ACLs use
-// names.
+// needAbsent returns the error to report for a partition that was not found: absent if the caller may perform op on the
+// topic, and otherwise an authorization error, which hides whether the topic exists. An unknown topic id always yields
+// absent, because ACLs match only names.
 func (c caller) needAbsent(op access.Operation, name string, id kafka.TopicID, absent error) error {
 	if c.unchecked() {
 		return absent
@@ -160,7 +162,8 @@ func (c caller) needAbsent(op access.Operation, name string, id kafka.TopicID, a
 	return absent
 }
 
-// operations returns the subset of the bit field all that the caller is authorized for on a resource (KIP-430).
+// operations returns the authorized-operations bit field for a resource (KIP-430). It starts from the bits in all, and
+// clears each operation that the caller may not perform.
 func (c caller) operations(all int32, resource access.Resource) int32 {
 	for op := access.Read; op <= access.IdempotentWrite; op++ {
 		if bit := int32(1) << op; all&bit != 0 && !c.may(op, resource) {

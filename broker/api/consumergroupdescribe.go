@@ -64,7 +64,8 @@ func needAssignedTopics(c caller, members []kmsg.ConsumerGroupDescribeResponseGr
 	return nil
 }
 
-// validMember makes the names that a member has chosen valid UTF-8, and omits hidden topics.
+// validMember prepares a member for a response: it makes the client-supplied strings valid UTF-8, and removes the
+// subscribed topics that the caller may not describe.
 func validMember(c caller, member *kmsg.ConsumerGroupDescribeResponseGroupMember) {
 	validText(&member.MemberID, &member.ClientID)
 	member.InstanceID, member.RackID = validOptional(member.InstanceID), validOptional(member.RackID)

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// consumerGroupHeartbeat serves ConsumerGroupHeartbeat v0–v1 (KIP-848): membership and assignment of the consumer
-// protocol. v1 subscribes by regular expression, and its members choose their own ids.
+// consumerGroupHeartbeat serves ConsumerGroupHeartbeat v0–v1, which handles membership and assignment in the consumer
+// group protocol (KIP-848). In v1, members can subscribe by regular expression, and choose their own member ids.
 func (h *Handlers) consumerGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrConsumerGroupHeartbeatRequest())
 	if err != nil {

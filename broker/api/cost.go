@@ -2,19 +2,20 @@ package api
 
 import "github.com/firnlog/firn/broker/wire"
 
-// price says how much memory the handler of an API needs for the parts of a request. integration/guards checks it.
+// price holds the factors for estimating the memory that an API's handler needs for a request. The tests in
+// integration/guards check the estimates.
 type price struct {
 	outer, inner int64 // bytes per entry of a top-level list, and of a nested list
 	name         int64 // bytes per byte of wire.Size.Names
-	lossy        int64 // bytes per name that makes the handler search all groups or transactions
-	// member is set if the request starts with a group id, on which the caller needs Read.
+	lossy        int64 // bytes per name containing U+FFFD, which makes the handler search all groups or transactions
+	// member is true if the request starts with a group id, and the caller needs Read permission on that group.
 	member bool
-	// parks is set if the response waits for other group members. The coordinator accounts for the request's memory
-	// meanwhile.
+	// parks is true if the response waits for other group members. During that wait, the group coordinator accounts for
+	// the request's memory.
 	parks bool
 }
 
-// priceOf returns the price of an API. One that is not listed pays the default.
+// priceOf returns the factors for estimating the memory of a request with the given API key.
 func priceOf(key int16) price {
 	p := price{outer: 1 << 10, inner: 512, name: 4}
 	switch key {
@@ -30,23 +31,25 @@ func priceOf(key int16) price {
 		wire.KeyOffsetFetch, wire.KeyDescribeShareGroupOffsets, wire.KeyDeleteGroups, wire.KeyDescribeTransactions:
 		p.outer, p.lossy = 2<<10, 256<<10
 	case wire.KeyFetch:
-		p.inner = 768 // includes its fetch session entry
+		p.inner = 768 // includes the partition's fetch session entry
 	case wire.KeyCreateTopics:
 		p.outer = 16 << 10
 	case wire.KeyDescribeConfigs, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs:
-		p.outer = 8 << 10 // all settings of a resource
+		p.outer = 8 << 10 // covers all settings of one resource
 	}
 	return p
 }
 
-// of returns the memory that a request needs. Its content is copied into records and responses a few times.
+// of estimates the bytes of memory that a request needs. The body counts several times, because handlers copy its
+// content into records and responses.
 func (p price) of(size wire.Size, bodyBytes int) int64 {
 	return 2*size.Decoded + 4*int64(bodyBytes) + p.outer*size.Outer + p.inner*size.Inner + p.name*size.Names +
 		p.lossy*size.Lossy
 }
 
-// Cost returns the memory that is reserved for a request of some size.
+// Cost returns the bytes of memory to reserve for handling req, given the measured size of its body.
 func Cost(req *wire.Request, size wire.Size) int64 { return priceOf(req.Key).of(size, len(req.Body)) }
 
-// rejectionPrice is the price of a response with the same error for each entry.
+// rejectionPrice returns the factors for estimating the memory of a response that fails every entry of a request with
+// the same error.
 func rejectionPrice() price { return price{outer: 1 << 10, inner: 1 << 10} }

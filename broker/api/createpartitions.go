@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// createPartitions serves CreatePartitions v0–v3: Count is the number of partitions that the topic shall have.
+// createPartitions serves CreatePartitions v0–v3. A topic's Count is its new total number of partitions, not the number
+// to add.
 func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrCreatePartitionsRequest())
 	if err != nil {
@@ -69,7 +70,7 @@ func (h *Handlers) addPartitions(ctx context.Context, who audit.Who, asked *kmsg
 	if err := checkNotInternal(topic.Name, "given more partitions"); err != nil {
 		return false, err
 	}
-	// Skip the check for the schema registry's topic, which the state machine makes.
+	// The state machine enforces the restriction on the schema registry's topic, so skip it here.
 	if err := img.CheckOnly(^image.Registry, topic.TopicInfo(), image.AddPartitions); err != nil {
 		return false, err
 	}

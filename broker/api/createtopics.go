@@ -19,19 +19,22 @@ import (
 // Placement is the controller's logic for replica assignment and leader election.
 type Placement interface {
 	Elections
-	// Place spreads new partitions of a topic over the live brokers. first is the number of the first of them.
+	// Place spreads new partitions of a topic over the live brokers. first is the index of the first new partition.
 	Place(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
-	// Assign checks an assignment that the client made by hand; brokers[i] are the replicas of partition first+i.
+	// Assign validates a manual replica assignment, and returns the new partitions. brokers[i] lists the replicas of the
+	// i-th new partition.
 	Assign(img *image.Image, brokers [][]kafka.BrokerID) ([]command.NewPartition, error)
-	// Move starts, changes and cancels partition reassignments.
+	// Move plans the metadata changes that start, change or cancel partition reassignments.
 	Move(img *image.Image, moves []command.Move) command.MoveDecision
 }
 
-// maxCreatedPartitions limits the work of one request, because a tiny request can ask for any number of partitions.
+// maxCreatedPartitions is the partition count at which the remaining topics of a CreateTopics request are rejected.
+// Without it, a tiny request could cause an unbounded amount of work.
 const maxCreatedPartitions = 100_000
 
-// createTopics serves CreateTopics v2–v7: −1 partitions or replicas mean the broker's defaults (KIP-464), v5 returns
-// the settings (KIP-525), v7 the topic's id. It responds once this broker serves the topic.
+// createTopics serves CreateTopics v2–v7. A partition count or replication factor of −1 selects the broker's default
+// (KIP-464). The response includes the topic's settings from v5 (KIP-525) and its id from v7, and is sent once this
+// broker serves the topic.
 func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrCreateTopicsRequest())
 	if err != nil {
@@ -97,8 +100,8 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 	return resp
 }
 
-// withNewTopic adds a planned topic to the image in which the request's next topic is placed. Otherwise one broker
-// would get all the request's topics.
+// withNewTopic returns img with a planned topic added, so that the placement of the request's next topic takes it into
+// account. Otherwise one broker would get all the request's topics.
 func withNewTopic(img *image.Image, topic *command.NewTopic) *image.Image {
 	placed := &image.Topic{ID: topic.ID, Name: topic.Name, Configs: topic.Configs}
 	for i := range topic.Partitions {
@@ -107,8 +110,8 @@ func withNewTopic(img *image.Image, topic *command.NewTopic) *image.Image {
 	return img.WithTopic(placed)
 }
 
-// commitTopics proposes the topics, and sets the errors of those that the state machine rejects because of a
-// concurrent request.
+// commitTopics proposes the create command, and sets the error in resp for each topic that fails, for example because
+// of a concurrent request. creating[i] is the index in resp.Topics of the command's i-th topic.
 func (h *Handlers) commitTopics(ctx context.Context, create command.CreateTopics, creating []int,
 	resp *kmsg.CreateTopicsResponse,
 ) {
@@ -127,8 +130,8 @@ func (h *Handlers) commitTopics(ctx context.Context, create command.CreateTopics
 	}
 }
 
-// commitError converts a proposal's context error to REQUEST_TIMED_OUT. The change may still be committed, which a
-// retry finds out.
+// commitError converts a proposal's context error to REQUEST_TIMED_OUT, and returns other errors unchanged. A change
+// that timed out may still be committed; the client finds out by retrying.
 func commitError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the change was not committed in time and may still be applied; retry: %w", kafka.RequestTimedOut)
@@ -136,7 +139,7 @@ func commitError(err error) error {
 	return err
 }
 
-// newTopic checks one topic as a real creation would and decides where its replicas go.
+// newTopic authorizes and validates one requested topic, and assigns its id and replicas. It does not create the topic.
 func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopicsRequestTopic,
 ) (command.NewTopic, error) {
 	topic := command.NewTopic{Name: asked.Topic, Configs: map[string]string{}}
@@ -176,9 +179,9 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 	return topic, nil
 }
 
-// placeTopic assigns the replicas of a new topic. An explicit replication factor is met or rejected. If
-// default.replication.factor exceeds the number of brokers, the topic gets as many replicas as possible and records
-// its target.
+// placeTopic assigns the replicas of a new topic. An explicit replication factor that cannot be met is an error. If
+// default.replication.factor exceeds the number of brokers, and the node is not standalone, the topic gets one replica
+// per broker, and topic.ReplicationFactor records the factor to reach when more brokers join.
 func (h *Handlers) placeTopic(
 	img *image.Image, asked *kmsg.CreateTopicsRequestTopic, topic *command.NewTopic,
 ) (err error) {

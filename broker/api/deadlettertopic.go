@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// CreateDeadLetterTopic creates a topic with the broker's defaults that accepts the dead letters of share groups.
+// CreateDeadLetterTopic creates a dead-letter topic for share groups, with the broker's default partition count and
+// replication factor.
 func (h *Handlers) CreateDeadLetterTopic(ctx context.Context, name string) error {
 	who := audit.Who{Principal: fmt.Sprint(BrokerClientID, h.options.BrokerID)}
 	created := h.createAll(ctx, caller{}, who, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// deleteGroups serves DeleteGroups v0–v3: it deletes empty groups and their offsets. Kafka uses the error message of
-// v3 only for failures of its plugins.
+// deleteGroups serves DeleteGroups v0–v3: it deletes empty groups and their offsets. v3 adds an error message field,
+// which Kafka uses only for failures of its plugins.
 func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDeleteGroupsRequest())
 	if err != nil {

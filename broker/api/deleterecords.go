@@ -15,8 +15,9 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 )
 
-// deleteRecords serves DeleteRecords v0–v2: it moves the log start offset. −1 means the high watermark. It waits for
-// earlier appends to be committed, so that records acknowledged with acks=1 can be deleted.
+// deleteRecords serves DeleteRecords v0–v2, which advances the log start offset. An offset of −1 means the high
+// watermark. The handler waits for earlier appends to be committed, so that records acknowledged with acks=1 can be
+// deleted.
 func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrDeleteRecordsRequest())
 	if err != nil {
@@ -52,7 +53,7 @@ func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Repl
 	return reply
 }
 
-// recordDeletion is one partition of a request, with its place in the response.
+// recordDeletion is one partition entry of a DeleteRecords request, with a pointer to its entry in the response.
 type recordDeletion struct {
 	partition *replica.Partition
 	offset    int64
@@ -60,8 +61,8 @@ type recordDeletion struct {
 	response  *kmsg.DeleteRecordsResponseTopicPartition
 }
 
-// deleteAll works on several partitions at a time, because each may wait for a part of its manifest, the metastore and
-// the disk.
+// deleteAll deletes the requested records and builds the response. It works on several partitions concurrently, because
+// each may wait for a manifest read, the metastore and the disk.
 func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.DeleteRecordsRequest,
 	written *ownWrites,
 ) *kmsg.DeleteRecordsResponse {
@@ -88,7 +89,8 @@ func (h *Handlers) deleteAll(ctx context.Context, who audit.Who, request *kmsg.D
 	return resp
 }
 
-// planDeletions returns a response with the errors of the rejected partitions, and the deletions of the others.
+// planDeletions builds the response, in which rejected partitions already have their errors, and returns a
+// recordDeletion for each accepted partition.
 func (h *Handlers) planDeletions(request *kmsg.DeleteRecordsRequest, written *ownWrites) (
 	resp *kmsg.DeleteRecordsResponse, deletions []*recordDeletion,
 ) {
@@ -126,7 +128,8 @@ func (h *Handlers) failDeletion(topic string, result *kmsg.DeleteRecordsResponse
 	h.options.Logger.Debug("failed to delete records", "topic", topic, "partition", result.Partition, "err", err)
 }
 
-// awaitDeletions waits for the followers, which learn of all deletions with their next fetch.
+// awaitDeletions waits until no leader change can revert the successful deletions in resp, and sets a partition's error
+// if the wait fails. Waiting in sequence is enough, because a follower learns of all deletions with its next fetch.
 func (h *Handlers) awaitDeletions(ctx context.Context, resp *kmsg.DeleteRecordsResponse, timeout time.Duration) {
 	for i := range resp.Topics {
 		topic := &resp.Topics[i]

@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// deleteShareGroupOffsets serves DeleteShareGroupOffsets v0: a share group without members forgets whole topics.
+// deleteShareGroupOffsets serves DeleteShareGroupOffsets v0, which deletes an empty share group's offsets for all
+// partitions of the given topics.
 func (h *Handlers) deleteShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDeleteShareGroupOffsetsRequest())
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// deleteTopics serves DeleteTopics v1–v6: by name, from v6 on also by id. It responds once this broker no longer
-// serves the topic. Its remote segments are deleted later.
+// deleteTopics serves DeleteTopics v1–v6. Topics are identified by name, or from v6 also by id. It responds once this
+// broker no longer serves the topics, without waiting for the deletion of remote segments.
 func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrDeleteTopicsRequest())
 	if err != nil {
@@ -54,7 +54,8 @@ func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply
 	})
 }
 
-// addUndo tells `firn topic delete` for how long a topic can be brought back.
+// addUndo adds to a deleted topic's result how long the deletion can still be undone, for `firn topic delete` to
+// display.
 func (h *Handlers) addUndo(result *kmsg.DeleteTopicsResponseTopic) {
 	switch deleted, found := h.options.Metadata.Image().Deleted(result.TopicID); {
 	case !found:
@@ -96,7 +97,7 @@ func topicsToDelete(c caller, img *image.Image, topics []kmsg.DeleteTopicsReques
 	return allowed, denied
 }
 
-// deletedTopics are the topics of a request in the form of v6.
+// deletedTopics returns the request's topics, converting the name list of versions before v6 to the v6 form.
 func deletedTopics(request *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	if request.Version >= 6 {
 		return request.Topics
@@ -108,7 +109,8 @@ func deletedTopics(request *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequest
 	return topics
 }
 
-// topicKey identifies a requested topic: by id, or by name if it does not exist.
+// topicKey identifies a requested topic, to detect duplicates. It holds the id of an existing topic, and otherwise the
+// name or id from the request.
 type topicKey struct {
 	id   kafka.TopicID
 	name string
@@ -194,13 +196,13 @@ func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Im
 		result.Topic, result.TopicID = &topic.Name, topic.ID
 		err = checkNotInternal(topic.Name, "deleted")
 	}
-	if err == nil { // checked here: below level 3, the state machine ignores a restored legal hold
+	if err == nil { // Check for a legal hold here: below feature level 3, the state machine ignores a restored one.
 		err = img.CheckOnly(image.Held, topic.TopicInfo(), image.DeleteTopic)
 	}
 	if err == nil {
 		err = h.dropTopic(ctx, who, img, topic)
 	}
-	if asked.Topic != nil && errors.Is(err, kafka.UnknownTopicID) { // another request was faster
+	if asked.Topic != nil && errors.Is(err, kafka.UnknownTopicID) { // a concurrent request deleted the topic
 		err = noTopic(*asked.Topic)
 	}
 	result.ErrorCode, result.ErrorMessage = fail(err)

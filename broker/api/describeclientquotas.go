@@ -44,11 +44,11 @@ func (h *Handlers) describeClientQuotas(_ context.Context, req *wire.Request) wi
 	return now(req, resp)
 }
 
-// quotaFilter matches the entities that have all of its components.
+// quotaFilter is the filter of a DescribeClientQuotas request. An entity must match every component of the filter.
 type quotaFilter struct {
 	entity  access.Entity
 	anyName [3]bool // for each component, whether any name matches
-	strict  bool    // the entity must have no other components
+	strict  bool    // reject entities with components that the filter omits
 }
 
 func parseQuotaFilter(request *kmsg.DescribeClientQuotasRequest) (quotaFilter, error) {
@@ -89,7 +89,8 @@ func (f *quotaFilter) matches(entity access.Entity) bool {
 	return true
 }
 
-// entityPart parses an entity component. It returns the index in access.Entity.Names, or −1, and the name.
+// entityPart parses one component of a quota entity. It returns the index of kind in access.Entity.Names (−1 if kind is
+// unknown) and the component's name. A nil text means the default entity.
 func entityPart(kind string, text *string) (int, access.Name) {
 	kinds := access.EntityTypes()
 	part := slices.Index(kinds[:], kind)

@@ -27,8 +27,8 @@ const (
 	endpointControllers int8 = 2
 )
 
-// describeCluster serves DescribeCluster v0–v2. Controllers are not reachable by clients here, so only brokers can be
-// asked for.
+// describeCluster serves DescribeCluster v0–v2. It supports only the broker endpoint type, because clients cannot
+// connect to firn's controllers.
 func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeClusterRequest())
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// describeConfigs serves DescribeConfigs v1–v4 for topics, brokers and groups: only the settings asked for, all when
-// none are named, each with its source and synonyms.
+// describeConfigs serves DescribeConfigs v1–v4 for topics, brokers, broker loggers and groups. It returns the named
+// settings, or all settings if none are named, each with its source and, on request, its synonyms.
 func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeConfigsRequest())
 	if err != nil {
@@ -28,7 +28,7 @@ func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Re
 	type resource struct {
 		kind kmsg.ConfigResourceType
 		name string
-		some bool // the entry selects settings
+		some bool // the request names specific settings
 	}
 	resp, named := kmsg.NewPtrDescribeConfigsResponse(), repeats[resource]{}
 	for i := range request.Resources {

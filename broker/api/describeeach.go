@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// describeEach authorizes and describes groups of any type. It returns the group names to include in the response, and
-// a promise for each.
+// describeEach calls describe for each named group, or reject if the caller is not authorized or the response is full.
+// It skips names that are repeated too often. It returns the names to include in the response, and a promise of the
+// result for each.
 func (h *Handlers) describeEach(c caller, names []string, describe func(group string) *promise,
 	reject func(error) kmsg.Response,
 ) (described []string, promised []*promise) {
@@ -30,7 +31,7 @@ func (h *Handlers) describeEach(c caller, names []string, describe func(group st
 	return described, results.promised
 }
 
-// visibleTopics returns a copy of a subscription without the topics that the caller may not describe.
+// visibleTopics returns a copy of names without the topics that the caller may not describe.
 func (c caller) visibleTopics(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !c.SeesTopic(name) })
 }

@@ -14,16 +14,16 @@ import (
 type LogDirectory struct {
 	ID   kafka.UUID
 	Path string
-	// Err is why the directory is offline, or nil.
+	// Err is the error that took the directory offline, or nil if it is online.
 	Err error
 	// TotalBytes and UsableBytes describe the directory's volume (KIP-827); −1 if unknown.
 	TotalBytes, UsableBytes int64
-	// Cordoned is set if it gets no new replicas (KIP-1066).
+	// Cordoned is true if no new replicas may be placed in the directory (KIP-1066).
 	Cordoned bool
 }
 
-// describeLogDirs serves DescribeLogDirs v1–v5: the size of each replica in each log directory. No topics (null)
-// means all.
+// describeLogDirs serves DescribeLogDirs v1–v5, which returns the size of each replica in each log directory. A null
+// topic list means all topics.
 func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// describeProducers serves DescribeProducers v0 (KIP-664): which producers a partition remembers.
+// describeProducers serves DescribeProducers v0 (KIP-664), which returns the producer state of the requested
+// partitions.
 func (h *Handlers) describeProducers(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeProducersRequest())
 	if err != nil {

@@ -17,24 +17,25 @@ import (
 // metadataTopicName is the name under which Kafka's tools ask for the metadata quorum; it has one partition.
 const metadataTopicName = "__cluster_metadata"
 
-// controllerListener is what Kafka's tools call the listener over which controllers reach each other.
+// controllerListener is the listener name that DescribeQuorum reports to Kafka's tools for controller endpoints.
 const controllerListener = "CONTROLLER"
 
 // Quorum describes the metadata quorum and changes its voters.
 type Quorum interface {
 	// Quorum returns the quorum's state. Without a leader, it returns this node's local view.
 	Quorum(ctx context.Context) (image.Quorum, error)
-	// AddVoter makes a node a voter once it has caught up. If timeout is not 0, it waits up to that long, and then
-	// gives up.
+	// AddVoter adds a node that becomes a voter once it has caught up with the metadata log. If timeout is not 0, AddVoter
+	// waits that long for the node to catch up, and undoes the addition on a timeout.
 	AddVoter(ctx context.Context, id kafka.BrokerID, address string, timeout time.Duration) error
 	// RemoveVoter removes a voter. directory is the id of its metadata directory.
 	RemoveVoter(ctx context.Context, id kafka.BrokerID, directory kafka.UUID) error
-	// CheckLevel checks that all other running nodes, and all nodes that are not brokers, support a feature level.
+	// CheckLevel returns an error unless all other running nodes, and all controller-only nodes whether running or not,
+	// support the feature level.
 	CheckLevel(name string, level int16) error
 }
 
-// describeQuorum serves DescribeQuorum v0–v2 (KIP-595): the metadata quorum as Kafka's tool shows its own. Offsets are
-// indexes of the raft log.
+// describeQuorum serves DescribeQuorum v0–v2 (KIP-595). It presents the metadata quorum like a KRaft quorum, with
+// offsets derived from raft log indexes.
 func (h *Handlers) describeQuorum(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeQuorumRequest())
 	if err != nil {
@@ -114,7 +115,8 @@ func quorumNodes(state *image.Quorum) []kmsg.DescribeQuorumResponseNode {
 	return nodes
 }
 
-// clientNodes returns the client endpoints instead, for a standalone node, which has no controller listener.
+// clientNodes returns the client endpoints of the live brokers. DescribeQuorum reports them on a standalone node, which
+// has no controller listener.
 func (h *Handlers) clientNodes(conn *wire.Conn) []kmsg.DescribeQuorumResponseNode {
 	var nodes []kmsg.DescribeQuorumResponseNode
 	for _, broker := range h.brokers(h.options.Metadata.Image().AliveBrokers(), conn) {

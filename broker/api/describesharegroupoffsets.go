@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// shareLags are the lag fields of a response that are still to be computed.
+// shareLags holds, by partition, the lag fields of a DescribeShareGroupOffsets response that are still to be computed.
 type shareLags map[kafka.TopicPartition][]shareLag
 
 type shareLag struct {
@@ -48,14 +48,16 @@ func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Reques
 		named.described(described.Topics)
 		response.Groups = append(response.Groups, described)
 	}
-	if request.Version > 0 { // waits here for the same reason as awaitDescribed
+	// Wait here, before the next request is read: the response may be large, and the server accounts for a queued response
+	// only once it is encoded.
+	if request.Version > 0 {
 		defer suspend(req.Conn)()
 		h.computeShareLags(req.Conn.Context, lags)
 	}
 	return now(req, response)
 }
 
-// shareOffsets is the state of one group, which a request reads only once.
+// shareOffsets caches the stored state of one share group for the duration of a request.
 type shareOffsets struct {
 	states     map[kafka.TopicPartition]*sharestate.State
 	partitions map[string][]int32
@@ -74,7 +76,8 @@ func (h *Handlers) readShareOffsets(c caller, group string) *shareOffsets {
 	return &shareOffsets{states: states, partitions: all, err: err}
 }
 
-// describeShareTopics describes one group. Nil topics mean all that the caller may describe.
+// describeShareTopics returns one share group's start offsets in the topics asked for, and adds their lag fields to
+// lags. If asked is nil, it covers all of the group's topics that the caller may describe.
 func (h *Handlers) describeShareTopics(c caller, stored *shareOffsets,
 	asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, lags shareLags,
 ) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {

@@ -13,12 +13,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// maxDescribedPartitions bounds one response, whatever the client asks for (max.request.partition.size.limit in
-// Kafka, which has the same default).
+// maxDescribedPartitions caps the partitions in one DescribeTopicPartitions response. It equals the default of Kafka's
+// max.request.partition.size.limit.
 const maxDescribedPartitions = 2000
 
-// describeTopicPartitions serves DescribeTopicPartitions v0 (KIP-966): Metadata for tools, in pages. No topics means
-// all; a cursor says where the page begins, at one of the topics asked for.
+// describeTopicPartitions serves DescribeTopicPartitions v0 (KIP-966), which returns topic metadata in pages. An empty
+// topic list means all topics. The optional cursor is the start of the page, and must refer to one of the requested
+// topics.
 func (h *Handlers) describeTopicPartitions(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeTopicPartitionsRequest())
 	if err != nil {
@@ -98,7 +99,8 @@ func (p *describedPage) reject(request *kmsg.DescribeTopicPartitionsRequest) {
 	}
 }
 
-// topic adds a topic from one of its partitions on, and reports whether the page has room for more.
+// topic adds the named topic to the page, starting at partition first. If the topic does not fit completely, it sets
+// the next cursor and returns false.
 func (p *describedPage) topic(name string, first int32) (more bool) {
 	if p.left == 0 {
 		p.stopAt(name, first)
@@ -132,7 +134,7 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 		p.left--
 		from := &described[i]
 		partition := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		partition.Partition = from.Partition // unlike in Metadata, a missing leader is only a −1, with no error
+		partition.Partition = from.Partition // Unlike in Metadata, a leaderless partition has leader −1 but no error code.
 		partition.LeaderID, partition.LeaderEpoch = from.Leader, from.LeaderEpoch
 		partition.Replicas, partition.ISR, partition.OfflineReplicas = from.Replicas, from.ISR, from.OfflineReplicas
 		partition.EligibleLeaderReplicas = brokerIDs(topic.Partitions[i].Eligible)
@@ -143,7 +145,8 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 	return p.response.NextCursor == nil
 }
 
-// lastKnownEligible are the replicas that a partition waits for when none is in sync or eligible (KIP-966).
+// lastKnownEligible returns the partition's last known ELR (KIP-966): the replicas that it waits for when no replica is
+// in sync or eligible to lead.
 func lastKnownEligible(p *image.Partition) []kafka.BrokerID {
 	switch {
 	case len(p.ISR)+len(p.Eligible) > 0:

@@ -38,7 +38,7 @@ func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wi
 	})
 }
 
-// visibleTransaction is a transaction without the topics that the caller may not describe.
+// visibleTransaction authorizes and describes a transaction, omitting the topics that the caller may not describe.
 func (h *Handlers) visibleTransaction(ctx context.Context, c caller, id string) (txn.Transaction, error) {
 	if err := c.need(access.Describe, acl.TransactionalID(id)); err != nil {
 		return txn.Transaction{}, err

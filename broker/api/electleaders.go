@@ -15,9 +15,11 @@ import (
 
 // Elections chooses partition leaders.
 type Elections interface {
-	// ElectUnclean elects leaders for leaderless partitions, even if that loses acknowledged records.
+	// ElectUnclean returns the changes that elect leaders for the leaderless partitions in wanted, even if that loses
+	// acknowledged records.
 	ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
-	// ElectPreferred elects each partition's first replica if it is in sync.
+	// ElectPreferred returns the changes that make each wanted partition's first replica its leader, if that replica is in
+	// sync.
 	ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
 }
 
@@ -88,7 +90,7 @@ func allPartitions(img *image.Image) (topics []kmsg.ElectLeadersRequestTopic) {
 	return topics
 }
 
-// possible reports whether a result of election means that the partition needs an election.
+// possible reports whether err, as returned by the function election, means that the partition needs an election.
 func possible(err error) bool {
 	return errors.Is(err, kafka.EligibleLeadersNotAvailable) || errors.Is(err, kafka.PreferredLeaderNotAvailable)
 }
@@ -105,7 +107,7 @@ func elected(after *image.Image, tp kafka.TopicPartition, before error) bool {
 	return partition.Leader != kafka.NoBroker
 }
 
-// elect commits the possible elections, and returns the resulting image.
+// elect elects leaders for the given partitions where possible, commits the changes, and returns the resulting image.
 func (h *Handlers) elect(
 	ctx context.Context, img *image.Image, topics []kmsg.ElectLeadersRequestTopic, kind int8,
 ) (*image.Image, error) {

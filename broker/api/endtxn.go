@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// endTxnBumpsFrom is the version of EndTxn that gives each transaction an epoch of its own.
+// endTxnBumpsFrom is the first EndTxn version that bumps the producer epoch after each transaction (KIP-890).
 const endTxnBumpsFrom = 5
 
 // endTxn serves EndTxn v0–v5. It responds once the outcome is decided, and the markers are written afterwards. v5

@@ -39,7 +39,7 @@ type fetchCall struct {
 	quotas             *quota.Client // nil if no quota applies
 }
 
-// fetchCalls is the pool of calls.
+// fetchCalls is a pool of reusable fetchCall values.
 type fetchCalls struct{ pool sync.Pool }
 
 func (c *fetchCalls) get() *fetchCall {
@@ -49,7 +49,8 @@ func (c *fetchCalls) get() *fetchCall {
 	return &fetchCall{}
 }
 
-// put empties the call, so that it keeps neither partitions nor records alive, and keeps its slices.
+// put returns a call to the pool unless its slices are very large. It keeps the slices for reuse, but clears them so
+// that they do not retain partitions or records.
 func (c *fetchCalls) put(call *fetchCall) {
 	const maxKept = 16384 // larger slices are not worth pooling
 	if max(cap(call.wanted), cap(call.partitions)) > maxKept {
@@ -68,7 +69,7 @@ func (c *fetchCalls) put(call *fetchCall) {
 	c.pool.Put(call)
 }
 
-// fetch serves Fetch v4–v18: sessions since v7 (KIP-227), leader epochs since v9 (KIP-320), topic ids since v13
+// fetch serves Fetch v4–v18, with sessions from v7 (KIP-227), leader epochs from v9 (KIP-320) and topic ids from v13
 // (KIP-516). v0–v3 would need down-conversion, which Kafka 4 no longer does.
 func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	call := h.calls.get()
@@ -109,7 +110,8 @@ func (h *Handlers) fetch(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	reply := wire.Reply{Wait: call.fetch.Done(), Finish: call.finish, Cancel: call.fetch.Cancel}
 	if call.replicates && call.session != nil {
-		reply.Hurry = call.fetch.Hurry // a follower only pipelines a request when its partitions have changed
+		// End the wait when the next request arrives: a follower pipelines a request only when its partitions have changed.
+		reply.Hurry = call.fetch.Hurry
 	}
 	return reply
 }
@@ -128,7 +130,8 @@ func followerOf(request *kmsg.FetchRequest) *replica.Follower {
 
 const fetchReplicaStateFrom = 15
 
-// begin finds out which partitions are wanted: those of the request, or of its session.
+// begin finds or creates the request's fetch session. For a sessionless fetch, it stores the requested partitions in
+// c.wanted.
 func (c *fetchCall) begin() (err error) {
 	c.session, c.wanted, err = c.handlers.sessions.begin(c.conn.Principal(), &c.request, c.wanted)
 	if c.session != nil {
@@ -137,7 +140,8 @@ func (c *fetchCall) begin() (err error) {
 	return err
 }
 
-// resolve looks up the partitions. If one is unknown, it catches up with the metadata and retries.
+// resolve looks up the requested partitions. If one is unknown, it catches up with the metadata and retries once. It
+// returns the replica manager's session state, or nil for a sessionless fetch.
 func (c *fetchCall) resolve() *replica.Session {
 	if c.session != nil {
 		if c.resolveSession() {
@@ -159,8 +163,9 @@ func (c *fetchCall) resolve() *replica.Session {
 	return nil
 }
 
-// resolveSession looks up the session's unresolved partitions again, because a topic may have been recreated. It only
-// reports partitions that are newly missing, so that a deleted one does not delay every fetch.
+// resolveSession looks up the session's unresolved partitions again, because a topic may have been recreated. It
+// returns true only if a partition is newly missing, so that a deleted partition does not make every fetch wait for
+// fresh metadata.
 func (c *fetchCall) resolveSession() (missing bool) {
 	c.session.lock()
 	defer c.session.mu.Unlock()
@@ -187,13 +192,14 @@ func (c *fetchCall) byID() bool { return c.version >= fetchTopicIDsFrom }
 
 const fetchTopicIDsFrom = 13
 
-// finish reads, encodes and gives the call back to the pool.
+// finish collects the fetch results, encodes the response, and returns the call to the pool.
 func (c *fetchCall) finish() *wire.Response {
 	results := c.fetch.Results()
 	c.results, c.partitions = results, c.fetch.Partitions()
 	c.reauthorize()
 	if cap(c.partitionResponses) < len(results) {
-		c.partitionResponses = make([]wire.FetchPartitionResponse, 0, len(results)) // must not grow: the topics slice it
+		// Allocate the full capacity now, because the response's topics hold subslices of this array.
+		c.partitionResponses = make([]wire.FetchPartitionResponse, 0, len(results))
 	}
 	var previous *fetchPartition
 	c.session.lock()
@@ -255,8 +261,8 @@ func (c *fetchCall) wantedAt(i int) (*fetchPartition, *sessionEntry) {
 	return &entry.wanted, entry
 }
 
-// place adds the latest partition response to its topic. Partitions of one topic that follow each other share an
-// entry.
+// place adds the last element of c.partitionResponses to its topic's entry in the response. Consecutive partitions of
+// the same topic share one entry.
 func (c *fetchCall) place(previous, wanted *fetchPartition) {
 	last := len(c.partitionResponses)
 	if previous != nil && previous.sameTopic(wanted) {

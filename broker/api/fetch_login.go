@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 )
 
-// withinLogin caps a fetch's wait at the end of the SASL session. It could otherwise return records written long
+// withinLogin caps a fetch's wait at the end of the SASL session. The fetch could otherwise return records written long
 // after the session has expired.
 func withinLogin(conn *wire.Conn, wait time.Duration) time.Duration {
 	if ends := conn.SessionEnds(); !ends.IsZero() {

@@ -17,8 +17,9 @@ type fetchRights struct {
 	replicates bool
 }
 
-// admit authorizes a follower fetch, which can advance high watermarks and read above them. Without ClusterAction,
-// the request is treated as a sessionless consumer fetch in which every partition is denied.
+// admit returns the follower that sent the request, or nil for a consumer. A follower needs ClusterAction, because its
+// fetches can advance high watermarks and read above them. Without that permission, an incremental request fails, and a
+// full request is treated as a sessionless consumer fetch in which every partition is denied.
 func (c *fetchCall) admit() (*replica.Follower, error) {
 	follower := followerOf(&c.request)
 	if follower == nil {
@@ -35,7 +36,7 @@ func (c *fetchCall) admit() (*replica.Follower, error) {
 	return nil, nil
 }
 
-// find finds a partition that the caller may read.
+// find looks up a partition and checks that the caller may read it.
 func (c *fetchCall) find(wanted *fetchPartition) (*replica.Partition, error) {
 	if c.impostor {
 		return nil, kafka.TopicAuthorizationFailed
@@ -53,8 +54,9 @@ func (c *fetchCall) find(wanted *fetchPartition) (*replica.Partition, error) {
 	return p, nil
 }
 
-// review withholds the session's partitions that the client may no longer read. It checks them all, because
-// incremental requests omit unchanged partitions. The caller holds the session's lock.
+// review authorizes the session's partitions again if its fetchRights have changed, and withholds the partitions that
+// the client may no longer read. It checks the whole session, because incremental requests omit unchanged partitions.
+// The caller holds the session's lock.
 func (c *fetchCall) review() {
 	if c.caller.unchecked() {
 		return

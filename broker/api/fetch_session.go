@@ -17,17 +17,18 @@ import (
 // The special fetch session epochs (KIP-227).
 const (
 	sessionEpochInitial int32 = 0  // a full request that asks for a new session
-	sessionEpochFinal   int32 = -1 // a full request without a session, which ends the one it names
+	sessionEpochFinal   int32 = -1 // a sessionless full request; closes the session given by its session id
 )
 
-// sessionIdle is how long a session must have been unused before any new one may take its place, and how old it must be
-// before a larger one may (MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS, a constant in Kafka, too).
+// sessionIdle is the time after which an unused fetch session can be evicted for any new session. A session in use can
+// be evicted for a larger one once it is this old. Kafka's equivalent is the constant
+// MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS.
 const sessionIdle = 2 * time.Minute
 
-// fetchPartition is one partition that a client wants, as it last asked for it.
+// fetchPartition holds the fetch parameters that a client last sent for one partition.
 type fetchPartition struct {
-	topic            string        // up to v12
-	id               kafka.TopicID // from v13 on
+	topic            string        // set up to Fetch v12
+	id               kafka.TopicID // set from Fetch v13
 	partition        int32
 	offset           int64
 	maxBytes         int32
@@ -70,22 +71,23 @@ type sessionKey struct {
 // entryBytes estimates the memory of a partition in a session.
 func (k sessionKey) entryBytes() int64 { return 400 + int64(len(k.topic)) }
 
-// sessionEntry is a partition of a session, and what its client was last told.
+// sessionEntry is one partition of a fetch session, with the offsets last sent to the client.
 type sessionEntry struct {
 	subscription   replica.Subscription
 	wanted         fetchPartition
-	topic          string // the name of a topic that is asked for by id, once it was found
+	topic          string // the topic's name, once resolved; for sessions that use topic ids
 	missing        bool   // the last lookup did not find the partition
 	highWatermark  int64
 	logStartOffset int64
 	cleaned        int64
 }
 
-// untold is a high watermark that forces the next response to include the partition.
+// untold is the value of a sessionEntry offset that the client does not know yet. It forces the next response to
+// include the partition.
 const untold = -1
 
-// fetchSession remembers what a client fetches, so that its requests and responses carry only what has changed. A nil
-// session stands for a request without one.
+// fetchSession remembers what a client fetches, so that its requests and responses carry only what has changed
+// (KIP-227). A nil *fetchSession represents a sessionless fetch.
 type fetchSession struct {
 	id      int32
 	owner   string // the only principal that may use the session
@@ -122,8 +124,8 @@ func (s *fetchSession) unlock() {
 	}
 }
 
-// changed reports whether the response must include the partition, and records what is sent. A partition is included
-// while it has an error, and once more afterwards. The caller holds the lock.
+// changed reports whether the response must include the partition, and records the result's offsets in entry. A
+// partition is included while it has an error, and once more afterwards. The caller holds s.mu.
 func (s *fetchSession) changed(entry *sessionEntry, result *replica.FetchResult) bool {
 	if s == nil {
 		return true
@@ -139,8 +141,8 @@ func (s *fetchSession) changed(entry *sessionEntry, result *replica.FetchResult)
 	return changed
 }
 
-// staleID returns the error for a topic id that is no longer known. A session has the topic's name, so it can tell a
-// deleted topic from a recreated one (KIP-516). The caller holds the lock.
+// staleID refines an UNKNOWN_TOPIC_ID error, and returns other errors unchanged. The session remembers the topic's
+// name, so it can report a recreated topic with INCONSISTENT_TOPIC_ID (KIP-516). The caller holds s.mu.
 func (s *fetchSession) staleID(replicas *replica.Manager, entry *sessionEntry, err error) error {
 	if s == nil || entry.topic == "" || !errors.Is(err, kafka.UnknownTopicID) {
 		return err
@@ -153,7 +155,7 @@ func (s *fetchSession) staleID(replicas *replica.Manager, entry *sessionEntry, e
 	return kafka.InconsistentTopicID
 }
 
-// update applies the partitions that an incremental request adds, changes and forgets. The caller holds the lock.
+// update adds, changes and removes the session's partitions as an incremental request specifies. The caller holds s.mu.
 func (s *fetchSession) update(request *kmsg.FetchRequest) {
 	eachPartition(request, s.put)
 	for i := range request.ForgottenTopics {
@@ -200,7 +202,7 @@ func (s *fetchSession) close(ledger *memory.Ledger) {
 	}
 }
 
-// eachPartition yields the partitions that a request lists.
+// eachPartition calls visit for each partition that a request lists.
 func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 	for i := range request.Topics {
 		topic := &request.Topics[i]
@@ -220,12 +222,12 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 	}
 }
 
-// sessionCache holds the fetch sessions of all clients, up to a number of slots and of bytes.
+// sessionCache holds the fetch sessions of all clients. Consumer sessions are limited in number and in total memory.
 type sessionCache struct {
 	slots  int
 	memory *memory.Ledger // may be nil
 
-	mu        sync.Mutex // guards the fields below; taken before a session's own
+	mu        sync.Mutex // guards the fields below; acquired before fetchSession.mu
 	sessions  map[int32]*fetchSession
 	followers int // number of follower sessions
 }
@@ -234,8 +236,9 @@ func newSessionCache(slots int) *sessionCache {
 	return &sessionCache{slots: slots, sessions: map[int32]*fetchSession{}}
 }
 
-// begin finds or makes the session of a request, or appends what it wants to wanted if it gets none. Errors are those
-// of KIP-227: FETCH_SESSION_ID_NOT_FOUND and INVALID_FETCH_SESSION_EPOCH.
+// begin finds or creates the request's fetch session. For a sessionless fetch, it returns a nil session and appends the
+// requested partitions to wanted. It fails with FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or
+// FETCH_SESSION_TOPIC_ID_ERROR.
 func (c *sessionCache) begin(owner string, request *kmsg.FetchRequest, wanted []fetchPartition) (
 	*fetchSession, []fetchPartition, error,
 ) {
@@ -268,7 +271,7 @@ func (c *sessionCache) begin(owner string, request *kmsg.FetchRequest, wanted []
 	return session, wanted, nil
 }
 
-// advance applies an incremental request.
+// advance validates an incremental request, applies it to the session, and increments the session epoch.
 func (c *sessionCache) advance(session *fetchSession, request *kmsg.FetchRequest) error {
 	session.mu.Lock()
 	defer session.mu.Unlock()
@@ -307,8 +310,8 @@ func nextSessionEpoch(epoch int32) int32 {
 	return epoch + 1
 }
 
-// create makes a session, or returns nil when all slots are in use: the client then sends full requests, and loses
-// nothing but some bytes.
+// create adds a new session to the cache. It returns nil if the request has no topics, or if no slot or memory can be
+// freed. The client then keeps sending full requests, which are merely larger.
 func (c *sessionCache) create(owner string, request *kmsg.FetchRequest) *fetchSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -349,9 +352,10 @@ func (c *sessionCache) freeID() int32 {
 	}
 }
 
-// evict makes room for a session with the given number of partitions. It evicts the least recently used session if
-// that is idle. Otherwise it evicts the smallest session older than sessionIdle if that has fewer partitions, because
-// large sessions save more (KIP-227). The caller holds the lock.
+// evict tries to evict one consumer session for a new session with the given number of partitions, and reports whether
+// it did. It picks the least recently used session if that is idle. Otherwise it picks the smallest session older than
+// sessionIdle, provided that it is smaller than the new one, because large sessions save more traffic (KIP-227). The
+// caller holds c.mu.
 func (c *sessionCache) evict(partitions int, now time.Time) bool {
 	var idlest, smallest *fetchSession
 	var lastUsed time.Time
@@ -381,8 +385,8 @@ func (c *sessionCache) evict(partitions int, now time.Time) bool {
 	return true
 }
 
-// endFollowers ends idle follower sessions; a live follower fetches several times a second. The caller holds the
-// lock.
+// endFollowers closes the follower sessions that have been unused for sessionIdle. They are abandoned, since a live
+// follower fetches several times a second. The caller holds c.mu.
 func (c *sessionCache) endFollowers(now time.Time) {
 	for _, session := range c.sessions {
 		if !session.replicates {
@@ -408,7 +412,7 @@ func (c *sessionCache) remove(owner string, id int32) {
 	}
 }
 
-// end removes a session from the cache and closes it. The caller holds the lock.
+// end removes a session from the cache and closes it. The caller holds c.mu.
 func (c *sessionCache) end(session *fetchSession) {
 	delete(c.sessions, session.id)
 	if session.replicates {

@@ -19,16 +19,16 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Kinds of coordinators, as FindCoordinator numbers them.
+// The coordinator types of a FindCoordinator request.
 const (
 	groupCoordinator int8 = iota
 	transactionCoordinator
 	shareCoordinator
 )
 
-// findCoordinator serves FindCoordinator v0–v6. The coordinator is the leader of the internal topic partition that
-// the key hashes to. The request waits until that topic is created and the coordinator has loaded, because clients
-// use it at once. v4 and later batch keys.
+// findCoordinator serves FindCoordinator v0–v6. The coordinator is the leader of the internal topic partition that the
+// key hashes to. The request waits until that topic is created and, for up to loadingTimeout, until the coordinator has
+// loaded, because clients use it at once. From v4, a request can contain several keys.
 func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrFindCoordinatorRequest())
 	if err != nil {
@@ -75,7 +75,7 @@ func (h *Handlers) coordinatorsOf(kind int8) *coordinator.Runtime {
 	return h.options.Transactions.Runtime()
 }
 
-// keysToFind returns the authorized keys, and the errors of the others.
+// keysToFind returns the group or transactional ids of the valid, authorized keys, and an error for each remaining key.
 func keysToFind(c caller, request *kmsg.FindCoordinatorRequest) (allowed []string, denied map[string]error) {
 	resource, denied := acl.Group, map[string]error{}
 	if request.CoordinatorType == transactionCoordinator {
@@ -97,8 +97,8 @@ func keysToFind(c caller, request *kmsg.FindCoordinatorRequest) (allowed []strin
 	return allowed, denied
 }
 
-// coordinatedID returns the group or transactional id of a key. The state of a share partition is at the coordinator
-// of its group.
+// coordinatedID returns the group id or transactional id in a FindCoordinator key. For a share coordinator key it
+// returns the group id, because the group coordinator also stores the group's share partition state.
 func coordinatedID(request *kmsg.FindCoordinatorRequest, key string) (string, error) {
 	if request.CoordinatorType != shareCoordinator {
 		return key, nil
@@ -131,7 +131,7 @@ func topicOfCoordinator(request *kmsg.FindCoordinatorRequest, level int16) (stri
 	}
 }
 
-// manyCoordinatorsFrom is the version from which on a request names any number of keys.
+// manyCoordinatorsFrom is the first FindCoordinator version that accepts a list of keys.
 const manyCoordinatorsFrom = 4
 
 // coordinators builds the response for all keys. failure returns a key's error, or nil.

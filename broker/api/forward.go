@@ -21,7 +21,8 @@ import (
 
 // Forwarder forwards requests to the active controller.
 type Forwarder interface {
-	// Forward returns the controller's response, once this broker's image includes the request's changes.
+	// Forward sends an encoded request to the active controller, and returns the response once this broker's metadata
+	// image includes the request's changes.
 	Forward(ctx context.Context, request []byte) (frame []byte, err error)
 	// ConfirmController returns nil if this node is the active controller, and its image has every acknowledged change.
 	ConfirmController(ctx context.Context) error
@@ -68,9 +69,9 @@ func (h *Handlers) atController(handle route) route {
 // forwarded instead.
 const confirmTimeout = 2 * time.Second
 
-// controllerTerm returns the controller's term if this node is confirmed as the active controller, and otherwise 0. The
-// image alone is not proof: a former controller that is cut off, or whose disk hangs, is still the controller in its
-// own image. A request that proposes no command would never notice that.
+// controllerTerm returns the controller's term if this node is confirmed as the active controller, and otherwise 0.
+// Checking the metadata image is not enough: a former controller that is cut off, or whose disk hangs, is still the
+// controller in its own image. A request that proposes no command would never detect the lost leadership.
 func (h *Handlers) controllerTerm(conn *wire.Conn) uint64 {
 	img := h.options.Metadata.Image()
 	switch {
@@ -113,7 +114,8 @@ func aboutBroker(req *wire.Request) bool {
 	return false
 }
 
-// forwardTimeout is a backstop that exceeds the timeouts of admin tools. Requests have their own timeouts.
+// forwardTimeout bounds the wait for the response to a forwarded request. It is only a backstop, longer than the
+// timeouts of admin tools, because requests carry their own timeouts.
 const forwardTimeout = 2 * time.Minute
 
 // Carry serves a forwarded request on the controller.
@@ -124,7 +126,7 @@ func (h *Handlers) Carry(ctx context.Context, request []byte) (frame []byte, err
 	}
 	defer response.Release()
 	for _, chunk := range response.Chunks() {
-		frame = append(frame, chunk.Bytes...) // metadata responses have no file regions
+		frame = append(frame, chunk.Bytes...) // responses to forwarded requests contain no file regions
 	}
 	return frame, nil
 }
@@ -146,7 +148,8 @@ func (h *Handlers) serveForwarded(ctx context.Context, request []byte) (*wire.Re
 	return complete(ctx, handle(ctx, req))
 }
 
-// forwarded reads a request that another broker has passed on.
+// forwarded decodes a request forwarded by another broker. If this node has no authorizer, the forwarding broker's
+// authorization policy applies to the request.
 func (h *Handlers) forwarded(ctx context.Context, request []byte) (*wire.Request, error) {
 	req, policy, err := parseForwarded(request)
 	if err != nil {
@@ -180,9 +183,10 @@ func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
 	return nil, reply.Close
 }
 
-// The format version, in the first byte of a forwarded request. Its key, version, correlation id, client id, listener
-// and body follow, in the encoding of package command. The second version adds the client's principal and address,
-// and a byte with the broker's policy. A broker without security writes the first, which every release reads.
+// The format versions of a forwarded request, stored in its first byte. The API key, API version, correlation id,
+// client id, listener and body follow, in the encoding of package command. Version 2 appends the client's principal and
+// address, and a byte with the broker's authorization policy. Version 1, which every release reads, is used for
+// anonymous clients when authorization is off.
 const (
 	forwardedAnonymous  = 1
 	forwardedWithCaller = 2

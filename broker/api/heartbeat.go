@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// heartbeat serves Heartbeat v0–v4. v3 has static members.
+// heartbeat serves Heartbeat v0–v4. v3 adds static membership.
 func (h *Handlers) heartbeat(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrHeartbeatRequest())
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// incrementalAlterConfigs serves IncrementalAlterConfigs v0–v1 (KIP-339): set, delete, append to and subtract from
-// single settings; what is not named stays. Each resource changes as a whole or not at all.
+// incrementalAlterConfigs serves IncrementalAlterConfigs v0–v1 (KIP-339), which sets, deletes, appends to or subtracts
+// from individual settings and leaves the rest unchanged. The changes to each resource are atomic.
 func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrIncrementalAlterConfigsRequest())
 	if err != nil {
@@ -51,8 +51,9 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
-// dependsOnImage reports whether the outcome of a change depends on the current settings. Other changes must work on a
-// broker that is behind: they may be needed to repair it.
+// dependsOnImage reports whether the outcome of a change depends on the current settings, so that it needs up-to-date
+// metadata. All other changes must work on a broker with stale metadata, because they may be needed to repair that
+// broker.
 func dependsOnImage(asked kmsg.IncrementalAlterConfigsRequestResource) bool {
 	return asked.ResourceType == kmsg.ConfigResourceTypeTopic ||
 		slices.ContainsFunc(asked.Configs, func(one kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
@@ -60,7 +61,8 @@ func dependsOnImage(asked kmsg.IncrementalAlterConfigsRequestResource) bool {
 		})
 }
 
-// refreshSettings brings the image up to date for a request that the controller does not decide.
+// refreshSettings brings the metadata image up to date, for a settings change that this broker handles itself instead
+// of forwarding it to the controller.
 func (h *Handlers) refreshSettings(ctx context.Context) error {
 	if err := h.options.Metadata.CatchUp(ctx); err != nil {
 		return fmt.Errorf("no setting was changed, because this broker's metadata may be stale (%s); retry: %w",
@@ -69,7 +71,8 @@ func (h *Handlers) refreshSettings(ctx context.Context) error {
 	return nil
 }
 
-// alter changes one resource. If stale is not nil, it only changes log levels and reloads key stores.
+// alter applies the changes to request.Resources[i]. stale is the error, if any, from refreshing the metadata. If it is
+// not nil, alter still changes log levels and reloads key stores, but commits no settings.
 func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *kmsg.IncrementalAlterConfigsRequest,
 	i int, stale error,
 ) error {
@@ -196,8 +199,8 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 	return ops, settings.CheckBrokerGroups(layers.Lookup)
 }
 
-// reloadStores reloads the key stores and trust stores whose locations a valid request sets. As in Kafka, setting the
-// current location again loads a renewed file before the response.
+// reloadStores reloads the key stores and trust stores whose locations a validated request sets. As in Kafka, setting
+// the current location again reloads the file before the response is sent.
 func (h *Handlers) reloadStores(asked *kmsg.IncrementalAlterConfigsRequestResource) error {
 	for _, setting := range asked.Configs {
 		for _, key := range []string{"ssl.keystore.location", "ssl.truststore.location"} {
@@ -215,7 +218,8 @@ func (h *Handlers) reloadStores(asked *kmsg.IncrementalAlterConfigsRequestResour
 	return nil
 }
 
-// alterGroup changes the settings of a group, which need not exist yet.
+// alterGroup validates changes to the settings of a group, and returns the operations to commit. The group need not
+// exist yet.
 func (h *Handlers) alterGroup(asked *kmsg.IncrementalAlterConfigsRequestResource) ([]command.ConfigOp, error) {
 	if asked.ResourceName == "" {
 		return nil, errGroupWithoutName

@@ -12,10 +12,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// initProducerID serves InitProducerID v0–v5. An idempotent producer gets a new id with epoch 0, also if it already
-// has one and asks for a new epoch (v3, KIP-360), as with Kafka. A transactional one is initialized by the
-// coordinator of its transactional id. v6, which prepares transactions for two-phase commit (KIP-939), is not served:
-// see docs/reference/compatibility.md.
+// initProducerID serves InitProducerID v0–v5. As in Kafka, an idempotent producer gets a new id with epoch 0, even if
+// it already has an id and asks for an epoch bump (v3, KIP-360). A transactional producer is initialized by its
+// transaction coordinator. v6, which adds two-phase commit (KIP-939), is not supported: see
+// docs/reference/compatibility.md.
 func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrInitProducerIDRequest())
 	if err != nil {
@@ -62,7 +62,7 @@ func (h *Handlers) idempotentProducer(ctx context.Context) (txn.Producer, error)
 	id, err := h.options.ProducerIDs.Next(ctx)
 	if err != nil {
 		h.options.Logger.Error("failed to allocate producer id", "err", err)
-		return txn.NoProducer, kafka.CoordinatorNotAvailable // the client asks again
+		return txn.NoProducer, kafka.CoordinatorNotAvailable // makes the client retry
 	}
 	return txn.Producer{ID: id}, nil
 }

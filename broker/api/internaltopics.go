@@ -17,11 +17,12 @@ import (
 type InternalTopic struct {
 	Partitions        int32
 	ReplicationFactor int16 // the target; capped at the number of live brokers
-	MinInsyncReplicas int16 // capped at ReplicationFactor; 0 inherits the broker's
+	MinInsyncReplicas int16 // capped at the replication factor; 0 inherits the broker's setting
 	Configs           map[string]string
 }
 
-// checkNotInternal rejects an action on an internal topic. Coordinators rely on its partition count and its content.
+// checkNotInternal returns an error if name is an internal topic, because coordinators rely on the partition count and
+// content of these topics. action completes the message "cannot be ...".
 func checkNotInternal(name, action string) error {
 	if !kafka.IsInternalTopic(name) {
 		return nil
@@ -36,8 +37,8 @@ type internalTopics struct {
 	making map[string]chan struct{} // closed when the creation has succeeded or failed
 }
 
-// begin returns the channel of a creation in progress. If it returns nil, the caller must create the topic and call
-// end.
+// begin registers the caller as the creator of a topic and returns nil; the caller must then create the topic and call
+// end. If a creation is already in progress, begin returns a channel that is closed when it finishes.
 func (t *internalTopics) begin(name string) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,8 +59,8 @@ func (t *internalTopics) end(name string) {
 	delete(t.making, name)
 }
 
-// servedInternalTopic returns a coordinator's topic, unless it does not exist or this broker is still creating it.
-// The image has a new topic before the coordinators know of it.
+// servedInternalTopic returns a coordinator's topic, unless it does not exist or this broker is still creating it. The
+// second check is needed because a new topic appears in the metadata image before the coordinators are notified.
 func (h *Handlers) servedInternalTopic(name string) (*image.Topic, bool) {
 	h.internal.mu.Lock()
 	defer h.internal.mu.Unlock()
@@ -118,7 +119,8 @@ func (h *Handlers) makeInternalTopic(ctx context.Context, name string) (*image.T
 	return created, nil
 }
 
-// remembersReplicas reports whether a topic may have fewer replicas than it should until more brokers join.
+// remembersReplicas reports whether a topic created with too few brokers records its target replication factor, so that
+// it gains replicas when more brokers join. It is false on a standalone node.
 func remembersReplicas(img *image.Image) bool { return !img.Alone() }
 
 func (h *Handlers) newInternalTopic(img *image.Image, name string) (command.NewTopic, error) {

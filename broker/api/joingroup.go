@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// joinGroup serves JoinGroup v0–v9. v0 has no rebalance timeout; from v4 on a new member is told its id first
-// (KIP-394); v5 has static members (KIP-345), v9 leaders that need not assign (KIP-814). The response may take as
-// long as a rebalance.
+// joinGroup serves JoinGroup v0–v9. v1 adds the rebalance timeout. From v4, a new member first receives its id and then
+// joins again (KIP-394). v5 adds static membership (KIP-345), and v9 lets the leader skip the assignment (KIP-814). The
+// response may be delayed until the rebalance completes.
 func (h *Handlers) joinGroup(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrJoinGroupRequest())
 	if err != nil {

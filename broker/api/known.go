@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// decodeNamed is decode for a request that names topics. If one is unknown, the broker first catches up with the
-// metadata: the client may have learned of the topic from another broker, and many clients give up on an unknown
-// topic. Later requests on the connection wait too, but their responses come after this one anyway.
+// decodeNamed is like decode, but also catches up with the metadata if the request names an unknown topic or partition.
+// The client may have learned of the topic from another broker, and many clients give up on an unknown topic. This
+// blocks subsequent requests on the connection, whose responses would have to wait for this one anyway.
 func decodeNamed[T kmsg.Request](h *Handlers, req *wire.Request, into T) (T, error) {
 	request, err := decode(req, into)
 	if err == nil {
@@ -31,18 +31,18 @@ func (h *Handlers) catchUp(conn *wire.Conn) {
 	}
 }
 
-// named checks whether the topics and partitions of a request are known.
+// named checks whether this broker's metadata contains the topics and partitions that a request names.
 type named struct {
 	handlers *Handlers
 	image    *image.Image
-	missing  bool // at least one is unknown
+	missing  bool // a lookup failed, so the metadata may be stale
 }
 
 func (n *named) look(request kmsg.Request) {
 	switch r := request.(type) {
 	case *kmsg.MetadataRequest:
-		n.missing = asksForAll(r)              // the image may lack new topics
-		creates := n.handlers.createsTopics(r) // auto-creation catches up by itself
+		n.missing = asksForAll(r)              // a request for all topics needs fresh metadata
+		creates := n.handlers.createsTopics(r) // auto-creation refreshes the metadata itself
 		for i := range r.Topics {
 			asked := &r.Topics[i]
 			if asked.Topic == nil || !creates || kafka.IsInternalTopic(*asked.Topic) {
@@ -154,7 +154,8 @@ func (n *named) lookForGroups(request kmsg.Request) {
 	}
 }
 
-// topic looks for a topic by its name or, if that is nil, by its id. An unknown topic has no partitions.
+// topic looks up a topic by name or, if name is nil, by id. For an unknown topic it returns a TopicInfo without
+// partitions, and sets n.missing unless the name is illegal.
 func (n *named) topic(name *string, id kafka.TopicID) image.TopicInfo {
 	var topic image.TopicInfo
 	var found bool
@@ -173,7 +174,7 @@ func (n *named) resource(kind kmsg.ConfigResourceType, name *string) {
 	}
 }
 
-// partition looks for a partition by its topic's id or, if that is zero, by the name.
+// partition sets n.missing if a partition is unknown. It looks up the topic by id or, if id is zero, by name.
 func (n *named) partition(topic string, id kafka.TopicID, partition int32) {
 	name := &topic
 	if !id.IsZero() {
@@ -184,7 +185,7 @@ func (n *named) partition(topic string, id kafka.TopicID, partition int32) {
 	}
 }
 
-// led looks for a partition that this broker has to lead.
+// led sets n.missing if a partition is unknown or not led by this broker, unless its topic name or index is illegal.
 func (n *named) led(topic string, partition int32) {
 	p, err := n.handlers.partition(topic, partition)
 	if err == nil {

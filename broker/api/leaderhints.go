@@ -44,8 +44,8 @@ func (h *Handlers) endpoint(broker *image.Broker, conn *wire.Conn) wire.Endpoint
 	return endpoint
 }
 
-// namedPartition finds a partition as requests name it: by its topic's id or, if that is zero, by the name. Nil if
-// there is none.
+// namedPartition returns a partition's metadata, or nil if it does not exist. It looks up the topic by id or, if id is
+// zero, by name.
 func (h *Handlers) namedPartition(conn *wire.Conn, name string, id kafka.TopicID, partition int32,
 ) (found *image.Partition) {
 	img := h.leaders(conn)
@@ -57,7 +57,8 @@ func (h *Handlers) namedPartition(conn *wire.Conn, name string, id kafka.TopicID
 	return found
 }
 
-// leaders returns the image from which leaders are reported to a client.
+// leaders returns the metadata image to use when reporting partition leaders to a client: the image from Options.Routes
+// if there is one, and otherwise this broker's own.
 func (h *Handlers) leaders(conn *wire.Conn) *image.Image {
 	if h.options.Routes != nil {
 		if img := h.options.Routes(conn.Rejected.Load()); img != nil {

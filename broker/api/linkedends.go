@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// linkedEnds are the linked partitions whose latest offset an application asks for.
+// linkedEnds collects the partitions of linked topics whose latest offset a ListOffsets request asks for, to check
+// whether they lag behind the link's source cluster.
 type linkedEnds struct {
 	client    string // identifies the client across connections
 	compacted map[kafka.TopicPartition]bool

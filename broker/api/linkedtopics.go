@@ -13,8 +13,8 @@ import (
 // commits them.
 type LinkedTopics struct{ Handlers *Handlers }
 
-// New plans a topic with the default replication factor, or with the given one if that is higher and possible. It
-// also returns the image in which to plan the next topic.
+// New plans a topic. Its replication factor is replicas, capped at the number of usable brokers, or
+// default.replication.factor if that is higher. next is img with the topic added, for planning further topics.
 func (l LinkedTopics) New(img *image.Image, name string, configs map[string]string, partitions int32, replicas int) (
 	topic command.NewTopic, next *image.Image, err error,
 ) {
@@ -42,7 +42,7 @@ func (l LinkedTopics) New(img *image.Image, name string, configs map[string]stri
 	return topic, withNewTopic(img, &topic), nil
 }
 
-// Check checks a change of a topic's overrides.
+// Check validates a change of a topic's config overrides from before to after.
 func (l LinkedTopics) Check(img *image.Image, before, after map[string]string) error {
 	return l.Handlers.checkTopicChange(img, before, after)
 }

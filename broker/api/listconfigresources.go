@@ -12,11 +12,13 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// resourceClientMetrics is a resource type of Kafka that has no instances here: it is known, and its list is empty.
+// resourceClientMetrics is Kafka's CLIENT_METRICS config resource type. ListConfigResources accepts it, but firn has no
+// such resources.
 const resourceClientMetrics int8 = 16
 
-// listConfigResources serves ListConfigResources v0–v1 (KIP-1142): what DescribeConfigs can be asked about. v0 asked
-// for client metrics alone, of which there are none. Only groups with config overrides are listed.
+// listConfigResources serves ListConfigResources v0–v1 (KIP-1142), which lists the resources that DescribeConfigs can
+// describe. Only groups with config overrides are listed. v0 covers only client metrics resources, so its response is
+// always empty.
 func (h *Handlers) listConfigResources(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrListConfigResourcesRequest())
 	if err != nil {

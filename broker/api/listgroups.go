@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// listGroups serves ListGroups v0–v5: the groups that this broker coordinates. v4 filters by state (KIP-518), v5 by
-// type (KIP-848). Reading the coordinators' state may block, so it uses later.
+// listGroups serves ListGroups v0–v5, which lists the groups that this broker coordinates. v4 filters by state
+// (KIP-518), and v5 by type (KIP-848). The reply is deferred, because reading the coordinators' state may block.
 func (h *Handlers) listGroups(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrListGroupsRequest())
 	if err != nil {

@@ -21,10 +21,10 @@ import (
 // store's limit on concurrent requests.
 const partitionsAtOnce = 64
 
-// listOffsets serves ListOffsets v1–v11: by time, and the special times −1 latest, −2 earliest, −3 largest time
-// (KIP-734), −4 earliest local (KIP-405), −5 latest tiered (KIP-1005), −6 earliest pending upload (KIP-1023). A
-// lookup that can reach the log end first waits until earlier appends are committed. Look-ups in the object store do
-// not block the connection's reader, and have their own timeout (KAFKA-15859).
+// listOffsets serves ListOffsets v1–v11. It looks up offsets by timestamp, including the special values −1 latest, −2
+// earliest, −3 max timestamp (KIP-734), −4 earliest local (KIP-405), −5 latest tiered (KIP-1005) and −6 earliest
+// pending upload (KIP-1023). A lookup that can reach the log end first waits until earlier appends are committed.
+// Lookups in the object store do not block the connection's reader, and have their own timeout (KAFKA-15859).
 func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrListOffsetsRequest())
 	if err != nil {
@@ -42,7 +42,8 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 		for j := range request.Topics[i].Partitions {
 			asked := &request.Topics[i].Partitions[j]
 			if query, wanted := brokerinfo.SkipsAsked(asked); wanted {
-				brokerinfo.AskSkips(asked, query) // a copy: the field aliases the frame, which is reused before the look-up
+				// Replace the tagged field with a copy: it aliases the request's buffer, which is reused before the lookup runs.
+				brokerinfo.AskSkips(asked, query)
 			}
 			p, err := h.partition(request.Topics[i].Topic, asked.Partition)
 			if err == nil && reachesToTheEnd(asked.Timestamp) && p.Behind() {
@@ -62,7 +63,7 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 	return reply
 }
 
-// ownTimeout returns the timeout of a request that has one (KIP-1075).
+// ownTimeout returns the request's timeout field (KIP-1075), and whether the client has set it.
 func ownTimeout(request *kmsg.ListOffsetsRequest) (timeout time.Duration, set bool) {
 	return time.Duration(request.TimeoutMillis) * time.Millisecond, request.Version >= 10 && request.TimeoutMillis > 0
 }
@@ -127,7 +128,7 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 	return resp
 }
 
-// offsetLookUp is one partition of a request, with its place in the response.
+// offsetLookUp is one partition entry of a ListOffsets request, with a pointer to its entry in the response.
 type offsetLookUp struct {
 	partition *replica.Partition
 	asked     *kmsg.ListOffsetsRequestTopicPartition
@@ -145,9 +146,9 @@ func (l offsetLookUp) fail(request *kmsg.ListOffsetsRequest, err error) {
 	*l.response = notListed(l.asked.Partition, code)
 }
 
-// searchAll runs the look-ups that search records, those of tiered partitions in parallel. The broker's timeout
-// restarts with each remote result, so that the number of partitions alone never fails a request. The request's own
-// timeout does not restart.
+// searchAll runs the lookups that must search records. Lookups in tiered partitions run in parallel. The broker's
+// timeout restarts after each successful tiered lookup, so that a request does not exceed it merely by having many
+// partitions. The request's own timeout does not restart.
 func (h *Handlers) searchAll(ctx context.Context, request *kmsg.ListOffsetsRequest, searches []offsetLookUp) {
 	if timeout, set := ownTimeout(request); set {
 		var cancel context.CancelFunc
@@ -218,10 +219,11 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 	}
 }
 
-// debuggingReplica is the replica id by which a tool asks a replica about its own log, whether it leads or not.
+// debuggingReplica is the replica id with which a tool queries a replica's own log, even if that replica is not the
+// leader.
 const debuggingReplica = -2
 
-// offsetNotAvailableFrom is the version of ListOffsets from which on clients know OFFSET_NOT_AVAILABLE (KIP-207).
+// offsetNotAvailableFrom is the first ListOffsets version that supports the OFFSET_NOT_AVAILABLE error (KIP-207).
 const offsetNotAvailableFrom = 5
 
 // notListed returns a partition response with an error code and no offset.
@@ -249,7 +251,7 @@ func specialTimestampFrom(timestamp int64) int16 {
 	return math.MaxInt16 // no version supports it
 }
 
-// partition finds a partition by name.
+// partition returns this broker's replica of a partition.
 func (h *Handlers) partition(topic string, partition int32) (*replica.Partition, error) {
 	return h.options.Replicas.Partition(kafka.TopicPartition{Topic: topic, Partition: partition})
 }

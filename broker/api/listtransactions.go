@@ -17,8 +17,8 @@ import (
 	"github.com/firnlog/firn/internal/pattern"
 )
 
-// listTransactions serves ListTransactions v0–v2: the transactional ids that this broker coordinates. v1 filters by how
-// long a transaction is open, v2 by a regular expression (RE2) that the whole id must match.
+// listTransactions serves ListTransactions v0–v2, which lists the transactional ids that this broker coordinates. v1
+// filters by transaction duration, and v2 by a regular expression (RE2) that the whole id must match.
 func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrListTransactionsRequest())
 	if err != nil {
@@ -63,7 +63,7 @@ type transactionFilter struct {
 	request       *kmsg.ListTransactionsRequest
 	states        []txn.State
 	unknownStates []string
-	pattern       *regexp.Regexp // nil: any
+	pattern       *regexp.Regexp // nil matches every transactional id
 	nowMs         int64
 }
 

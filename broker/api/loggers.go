@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// resourceLoggers is Kafka's BROKER_LOGGER. Its settings are not stored: a level lasts until the node stops.
+	// resourceLoggers is Kafka's BROKER_LOGGER config resource type. Its settings are not persisted: a changed log level
+	// lasts until the node stops.
 	resourceLoggers command.ResourceType = 8
 	// rootLogger is the only logger of a node.
 	rootLogger = "root"
-	// levelStep is the distance between two levels of slog.
+	// levelStep is the distance between adjacent named slog levels.
 	levelStep = slog.LevelInfo - slog.LevelDebug
-	// traceLevel is the first of logLevels.
+	// traceLevel is the slog level for TRACE, the lowest of logLevels.
 	traceLevel = slog.LevelDebug - levelStep
 )
 
@@ -69,7 +70,8 @@ func (h *Handlers) alterLoggers(who audit.Who, asked *kmsg.IncrementalAlterConfi
 		return nil
 	}
 	level := h.options.LogLevel
-	level.Set(min(level.Level(), slog.LevelInfo)) // the audit line must appear whatever the levels are
+	// Enable INFO temporarily, so that the audit line is logged regardless of the old and new levels.
+	level.Set(min(level.Level(), slog.LevelInfo))
 	h.auditChange(who, nil, "log level changed", "to", logLevels()[at])
 	level.Set(traceLevel + slog.Level(at)*levelStep)
 	return nil

@@ -13,9 +13,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// stillListedFor is how long librdkafka is told of a broker that was fenced without a controlled shutdown. If one
-// Metadata response both moves a partition and omits its old leader, librdkafka forgets the new leader until its next
-// refresh. It refreshes once a second while a leader is down.
+// stillListedFor is how long Metadata responses to librdkafka keep listing a broker that was fenced without a
+// controlled shutdown. If one response both changes a partition's leader and omits the old leader, librdkafka forgets
+// the new leader until its next refresh. It refreshes once a second while a leader is down.
 const stillListedFor = 2 * time.Second
 
 // isLibrdkafka reports whether a client's software name is that of librdkafka or of Confluent's bindings for it.
@@ -60,8 +60,8 @@ func (l *lostBrokers) isRecent(id kafka.BrokerID) bool {
 	return known && (at.IsZero() || time.Since(at) < stillListedFor)
 }
 
-// listedBrokers returns the brokers of a Metadata response: the live ones, and those that were just lost if librdkafka
-// asks for the leaders of its topics.
+// listedBrokers returns the brokers to list in a Metadata response. These are the live brokers and, if librdkafka asks
+// for specific topics, also recently fenced brokers (see stillListedFor).
 func (h *Handlers) listedBrokers(img *image.Image, request *kmsg.MetadataRequest, conn *wire.Conn) []*image.Broker {
 	alive := img.AliveBrokers()
 	if len(alive) == len(img.Brokers) || len(request.Topics) == 0 || !conn.Librdkafka.Load() {

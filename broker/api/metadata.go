@@ -14,9 +14,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// metadata serves Metadata v0–v13. No topics (null; empty in v0) means all, an empty list none. A topic is asked for
-// by name, or from v12 on by id. Where the broker and the request allow it, a topic that is missing is created on the
-// way (auto.create.topics.enable), with the broker's defaults.
+// metadata serves Metadata v0–v13. A null topic list (in v0, an empty one) means all topics. Topics are identified by
+// name, or from v12 also by id. If both auto.create.topics.enable and the request allow it, missing topics are created
+// with the broker's defaults.
 func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrMetadataRequest())
 	if err != nil {
@@ -29,7 +29,8 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	h.warnOfUnreachableAddress(conn)
 	missing := h.missingTopics(c, request, failed)
 	if len(missing.Topics) == 0 && conn.Queued != nil && conn.Queued() {
-		// A Produce request ahead of this one may be waiting for the very failover that the client asks about.
+		// Build the response only when it is due to be sent: a Produce request queued ahead of it may be waiting for a
+		// failover, and the response should show the new leader.
 		return later(req, func(context.Context) kmsg.Response { return h.metadataResponse(c, request, conn, failed) })
 	}
 	if len(missing.Topics) == 0 {
@@ -39,10 +40,12 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
 		if h.options.Metadata.CatchUp(ctx) != nil {
-			return h.metadataResponse(c, request, conn, failed) // no controller, so do not delay the existing topics
+			// The controller is unavailable. Skip auto-creation, so as not to delay the response for existing topics.
+			return h.metadataResponse(c, request, conn, failed)
 		}
 		for _, created := range h.createAll(ctx, c, whoOf(conn), missing).Topics {
-			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) { // else it stays unknown, so clients retry
+			// A throttled topic is reported as unknown, so that the client retries.
+			if created.ErrorCode != int16(kafka.ThrottlingQuotaExceeded) {
 				failed[created.Topic] = created.ErrorCode
 			}
 		}
@@ -50,7 +53,8 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	})
 }
 
-// metadataResponse builds the response from the newest image. failed has the error codes of auto-created topics.
+// metadataResponse builds the response from the newest metadata image. failed maps topic names to the error codes of
+// their auto-creation.
 func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, conn *wire.Conn,
 	failed map[string]int16,
 ) *kmsg.MetadataResponse {
@@ -134,7 +138,8 @@ func (h *Handlers) askedTopics(c caller, img *image.Image, request *kmsg.Metadat
 	return topics
 }
 
-// metadataByIDFrom is the version from which on topics may be asked for by id; the field is there since v10.
+// metadataByIDFrom is the first Metadata version that supports requesting topics by id, although the field exists from
+// v10.
 const metadataByIDFrom = 12
 
 // namesIDsTooEarly reports whether a request uses topic ids in a version that has the field but does not support it.
@@ -145,7 +150,8 @@ func namesIDsTooEarly(request *kmsg.MetadataRequest) bool {
 		})
 }
 
-// rejectedMetadata rejects a request with an error for each topic, because these versions have no top-level error.
+// rejectedMetadata returns a response with INVALID_REQUEST for each requested topic, because Metadata has no top-level
+// error before v13.
 func rejectedMetadata(request *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
 	resp.ControllerID = int32(kafka.NoBroker)
@@ -153,7 +159,7 @@ func rejectedMetadata(request *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	for i := range request.Topics {
 		name := request.Topics[i].Topic
 		if name == nil {
-			name = new(string) // these versions do not allow a null name
+			name = new(string) // a null name is not allowed before v12
 		}
 		resp.Topics = append(resp.Topics, unknownTopic(name, request.Topics[i].TopicID, kafka.InvalidRequest))
 	}
@@ -200,8 +206,8 @@ func (h *Handlers) missingTopics(c caller, request *kmsg.MetadataRequest, failed
 	return create
 }
 
-// suspendedNames returns the names of deleted attached topics, which their source may still bring back. Consumers keep
-// requesting them, and an auto-created topic would block the name.
+// suspendedNames returns the names of a read replica's deleted topics, whose deletion the source cluster may still
+// undo. They must not be auto-created: consumers keep requesting them, and a new topic would occupy the name.
 func suspendedNames(img *image.Image) map[string]bool {
 	names := map[string]bool{}
 	for deleted := range img.DeletedTopics() {
@@ -240,8 +246,8 @@ func unknownTopic(name *string, id kafka.TopicID, code kafka.Errno) kmsg.Metadat
 	return topic
 }
 
-// metadataTopic describes a topic. Every partition is listed, also one whose leader is not alive: a client that
-// misses a partition forgets what it knows about it.
+// metadataTopic describes a topic. It includes partitions without a live leader, because clients discard their state
+// for a partition that is omitted.
 func metadataTopic(img *image.Image, topic *image.Topic) kmsg.MetadataResponseTopic {
 	result := kmsg.NewMetadataResponseTopic()
 	result.Topic, result.TopicID, result.IsInternal = &topic.Name, topic.ID, topic.Internal

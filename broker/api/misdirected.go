@@ -8,13 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// A client that connects while DNS is out of date can take this broker for another one. Its metadata is correct, so a
-// refresh changes nothing, and it retries on the same connection for ever. Closing it makes the client resolve the name
-// again.
+// Limits for misdirected requests, in which all partitions are led by other brokers. A client that connects while DNS
+// is out of date can mistake this broker for another one. Its metadata is correct, so a refresh changes nothing, and it
+// retries on the same connection forever. Closing the connection makes the client resolve the name again.
 
 const (
-	// A connection is closed once its requests have been misdirected for misdirectedFor, and misdirectedRequests times.
-	// After a normal leader change, a client stops much sooner.
+	// A connection is closed after at least misdirectedRequests consecutive misdirected requests that span at least
+	// misdirectedFor. After a normal leader change, a client stops sending them much sooner.
 	misdirectedFor      = 3 * time.Second
 	misdirectedRequests = 3
 	// misdirectedGap is the pause between misdirected requests that resets their count. It exceeds the longest default
@@ -24,7 +24,8 @@ const (
 
 var errMisdirected = errors.New("the client keeps sending requests for partitions that other brokers lead")
 
-// noteDirection records whether all partitions of a Produce or Fetch request are led by other brokers.
+// noteDirection extends or resets the connection's streak of misdirected requests. A Produce or Fetch request is
+// misdirected if other brokers lead all its partitions.
 func noteDirection(conn *wire.Conn, misdirected bool) {
 	before := conn.Misdirected.Load()
 	if !misdirected {
@@ -41,7 +42,8 @@ func noteDirection(conn *wire.Conn, misdirected bool) {
 	conn.Misdirected.Store(&streak)
 }
 
-// closeIfMisdirected returns why the connection closes after the present response, or nil.
+// closeIfMisdirected returns errMisdirected if the connection has sent misdirected requests for so long that it should
+// be closed after the current response. Otherwise it returns nil.
 func closeIfMisdirected(conn *wire.Conn) error {
 	if s := conn.Misdirected.Load(); s != nil && s.Count >= misdirectedRequests && s.Last.Sub(s.First) >= misdirectedFor {
 		return errMisdirected
@@ -50,8 +52,8 @@ func closeIfMisdirected(conn *wire.Conn) error {
 }
 
 // ledElsewhere reports whether a partition was rejected because another broker leads it. It returns false if this
-// broker has rejected the producer as an isolated leader. That connection must stay open, because its Metadata
-// responses redirect the producer.
+// broker has rejected writes on conn because it was an isolated leader. Such a connection must stay open, because the
+// Metadata responses on it redirect the producer.
 func (h *Handlers) ledElsewhere(conn *wire.Conn, code kafka.Errno, name string, id kafka.TopicID, index int32) bool {
 	if code != kafka.NotLeaderOrFollower || conn.Rejected.Load() {
 		return false

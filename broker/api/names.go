@@ -10,9 +10,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// groupNamed resolves a group id from a request. Ids are stored as the bytes that members send, but Java decodes
-// invalid UTF-8 as U+FFFD, so a Java tool that has listed such a group sends back a different id. If no group has
-// exactly that id, the result is the first one, in byte order, that decodes to it.
+// groupNamed resolves a group id from a request to a stored id. Ids are stored as the bytes that members send, but Java
+// decodes invalid UTF-8 as U+FFFD, so a Java tool that has listed such a group sends back a different id. If no group
+// has exactly that id, the result is the first stored id, in byte order, that decodes to name. Without such a match,
+// name is returned unchanged.
 func (h *Handlers) groupNamed(name string) string {
 	if !strings.Contains(name, "\uFFFD") {
 		return name
@@ -50,9 +51,9 @@ func firstThatReads(name string, each func(visit func(kept string)) error) strin
 	return found
 }
 
-// listedName replaces each byte that is not UTF-8 with U+FFFD: one such name would make a whole list unreadable for
-// Java and Python clients. Unlike kafka.Text, the result has the same coordinator as the name,
-// unless it has grown beyond the longest string of the protocol and is cut off.
+// listedName replaces each invalid UTF-8 byte in name with U+FFFD, because one invalid name would make a whole list
+// unreadable for Java and Python clients. Unlike with kafka.Text, the result hashes to the same coordinator as name,
+// unless it had to be truncated to the protocol's maximum string length.
 func listedName(name string) string {
 	if utf8.ValidString(name) {
 		return name
@@ -61,14 +62,14 @@ func listedName(name string) string {
 	return strings.ToValidUTF8(listed[:min(len(listed), math.MaxInt16)], "")
 }
 
-// validText replaces names with their listedName.
+// validText makes each name valid UTF-8 in place, using listedName.
 func validText(names ...*string) {
 	for _, name := range names {
 		*name = listedName(*name)
 	}
 }
 
-// validOptional is like listedName, but for a nullable name, which it does not modify.
+// validOptional returns a copy of a nullable name that is valid UTF-8 (see listedName), or nil if name is nil.
 func validOptional(name *string) *string {
 	if name == nil {
 		return nil

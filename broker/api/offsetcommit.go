@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// offsetTopicIDsFrom is the version from which on OffsetCommit and OffsetFetch name topics by their ids.
+// offsetTopicIDsFrom is the first version of OffsetCommit and OffsetFetch that identifies topics by id.
 const offsetTopicIDsFrom = 10
 
 // offsetCommit serves OffsetCommit v2–v10. v9 carries the member epoch of KIP-848, v10 topic ids. Topics and
@@ -26,7 +26,9 @@ func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply
 	if err != nil {
 		return malformed(err)
 	}
-	if request.Generation < 0 { // from an admin tool; members send the exact group id
+	// A commit without a generation may come from an admin tool, which may have mangled a group id that is not UTF-8.
+	// Members send the exact id.
+	if request.Generation < 0 {
 		request.Group = h.groupNamed(request.Group)
 	}
 	c := h.caller(req)
@@ -43,8 +45,9 @@ func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply
 	})
 }
 
-// splitCommit returns a request with only the existing, authorized partitions, with both topic name and id set, and a
-// full response with the errors of the others. As in Kafka, topics without partitions are omitted.
+// splitCommit prepares an OffsetCommit for the coordinator. known is the request reduced to existing, authorized
+// partitions, with both topic name and id set. whole is the response for all partitions, with the errors of the
+// rejected ones filled in. As in Kafka, topics requested without partitions are omitted.
 func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 	known *kmsg.OffsetCommitRequest, whole *kmsg.OffsetCommitResponse,
 ) {
@@ -79,7 +82,8 @@ func (h *Handlers) splitCommit(c caller, request *kmsg.OffsetCommitRequest) (
 
 func hasCommits(topic kmsg.OffsetCommitRequestTopic) bool { return len(topic.Partitions) > 0 }
 
-// commitTopic finds the topic of a commit and fills in what the request does not say: its name or its id.
+// commitTopic looks up the topic of an offset commit. If byID is true, it uses *id and fills in *name; otherwise it
+// uses *name and fills in *id.
 func commitTopic(img *image.Image, name *string, id *kafka.TopicID, byID bool) (image.TopicInfo, error) {
 	if byID {
 		topic, ok := img.TopicInfoByID(*id)

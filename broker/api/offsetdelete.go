@@ -63,7 +63,7 @@ func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply
 	return afterwards(reply, func() { h.auditDeletedOffsets(who, &known, promised) })
 }
 
-// auditDeletedOffsets writes a line for each topic of which the group has lost offsets, or may have.
+// auditDeletedOffsets writes an audit log entry for each topic whose offsets were, or may have been, deleted.
 func (h *Handlers) auditDeletedOffsets(who audit.Who, request *kmsg.OffsetDeleteRequest, promised *promise) {
 	response, err := responseSoFar[*kmsg.OffsetDeleteResponse](promised)
 	if err == nil && response.ErrorCode != 0 {

@@ -18,12 +18,12 @@ import (
 // The first versions of OffsetFetch with each capability.
 const (
 	fetchAllFrom    = 2 // null topics mean all; group-level error code
-	fetchGroupsFrom = 8 // many groups
+	fetchGroupsFrom = 8 // several groups per request
 )
 
-// offsetFetch serves OffsetFetch v1–v10: what groups have committed. A partition in which a group has committed
-// nothing, and an unknown group, get −1 and no error. v7 can ask for stable offsets (KIP-447), v8 for many groups
-// (KIP-709), v9 as a member of KIP-848, v10 by topic ids.
+// offsetFetch serves OffsetFetch v1–v10, which returns committed offsets. An unknown group, or a partition without a
+// committed offset, yields offset −1 and no error. v7 adds stable offsets (KIP-447), v8 several groups per request
+// (KIP-709), v9 the member id and epoch (KIP-848), and v10 topic ids.
 func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrOffsetFetchRequest())
 	if err != nil {
@@ -85,8 +85,8 @@ func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply 
 	})
 }
 
-// limitRepeatedPartitions removes repeated partitions beyond the limits of repeats from the request. Each repetition
-// would copy an offset's metadata into the response.
+// limitRepeatedPartitions removes duplicate partitions from a request once they exceed maxRepeats or maxRepeatedBytes.
+// Each duplicate would copy an offset's metadata into the response.
 func limitRepeatedPartitions(groups []kmsg.OffsetFetchRequestGroup) {
 	const metadataBytes = 4 << 10 // the default of offset.metadata.max.bytes
 	type offset struct {
@@ -105,8 +105,9 @@ func limitRepeatedPartitions(groups []kmsg.OffsetFetchRequestGroup) {
 	}
 }
 
-// mayLackTopics reports whether newer metadata could change the response. A topic can appear together with offsets,
-// through an undo, an attachment or a link, and a consumer that gets no offset applies auto.offset.reset.
+// mayLackTopics reports whether img might be missing a topic that an OffsetFetch covers. A topic can appear with
+// committed offsets already in place, through an undo, an attached bucket or a link. With stale metadata the consumer
+// would get no offset, and would apply auto.offset.reset.
 func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	if asked.Topics == nil {
 		for range img.DeletedTopics() {
@@ -123,8 +124,8 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	})
 }
 
-// awaitsSource reports whether a requested topic is attached, but its source's checkpoint has not been read since a
-// restore. The group may have offsets in that checkpoint.
+// awaitsSource reports whether a requested topic is a read replica's topic whose source cluster's checkpoint has not
+// been read since a restore. The group may have offsets in that checkpoint.
 func awaitsSource(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	return len(img.Attachments()) > 0 && slices.ContainsFunc(asked.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
 		topic, _ := img.TopicInfo(t.Topic)
@@ -149,8 +150,9 @@ func fetchedGroups(request *kmsg.OffsetFetchRequest) []kmsg.OffsetFetchRequestGr
 	return []kmsg.OffsetFetchRequestGroup{one}
 }
 
-// resolveFetched fills in the topics' names or ids. It removes topics with an unknown id or without Describe, and
-// returns their errors. It keeps unknown names, which may still have offsets.
+// resolveFetched fills in the missing name or id of each topic in asked. It removes topics whose id is unknown or that
+// the caller may not describe, and returns error responses for them. It keeps unknown names, which may still have
+// offsets.
 func resolveFetched(c caller, img *image.Image, asked *kmsg.OffsetFetchRequestGroup, byID bool,
 ) []kmsg.OffsetFetchResponseGroupTopic {
 	if asked.Topics == nil {
@@ -192,7 +194,7 @@ func notFetched(asked kmsg.OffsetFetchRequestGroupTopic, code kafka.Errno) kmsg.
 	return topic
 }
 
-// fetchedIDs fills in the ids of all topics of a group; those that are gone are left out.
+// fetchedIDs fills in the topic ids of an OffsetFetch result, and drops the topics that no longer exist.
 func fetchedIDs(img *image.Image, topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	kept := topics[:0]
 	for _, topic := range topics {
@@ -204,8 +206,8 @@ func fetchedIDs(img *image.Image, topics []kmsg.OffsetFetchResponseGroupTopic) [
 	return kept
 }
 
-// flattenFetched converts the response to the single-group format. v1 has no group-level error, so each requested
-// partition gets it.
+// flattenFetched converts the response to the single-group format used before v8. v1 has no group-level error code, so
+// there a group's error is reported for each requested partition.
 func flattenFetched(resp *kmsg.OffsetFetchResponse, request *kmsg.OffsetFetchRequest) {
 	one := resp.Groups[0]
 	resp.Groups, resp.ErrorCode = nil, one.ErrorCode

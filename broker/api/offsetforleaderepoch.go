@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// offsetForLeaderEpoch serves OffsetForLeaderEpoch v2–v4 (KIP-101, KIP-320): where an epoch ended. The epoch history
-// is complete from the log start offset on, also where the records are only in the object store.
+// offsetForLeaderEpoch serves OffsetForLeaderEpoch v2–v4 (KIP-101, KIP-320), which returns the end offset of a leader
+// epoch. The epoch history reaches back to the log start offset, so it covers records that are only in the object
+// store.
 func (h *Handlers) offsetForLeaderEpoch(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrOffsetForLeaderEpochRequest())
 	if err != nil {

@@ -37,7 +37,8 @@ func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 	return o
 }
 
-// Send runs a request on a broker, in the version set in the request, and then waits out any throttle time.
+// Send runs a request as the user who on the given broker, using the API version set in the request. If the response
+// has a throttle time, Send waits that long before it returns.
 func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerID, request kmsg.Request) (
 	kmsg.Response, error,
 ) {
@@ -105,7 +106,8 @@ func serveWhole(ctx context.Context, req *wire.Request, dispatch route) ([]byte,
 	return frame, nil
 }
 
-// copyChunk fills dst with a chunk of the same size, in steps if that is background work.
+// copyChunk copies chunk into dst, which must have the same size. A chunk that is background work is copied in steps,
+// to yield to live traffic.
 func copyChunk(dst []byte, chunk wire.Chunk) error {
 	at := 0
 	for step := range chunk.Heavy.Steps(dst) {
@@ -119,8 +121,9 @@ func copyChunk(dst []byte, chunk wire.Chunk) error {
 	return nil
 }
 
-// dispatch rejects a Produce request over its quota before the append. A client's connection is paused instead, but an
-// HTTP caller can send further requests without waiting for responses.
+// dispatch serves a request for an HTTP caller. It rejects a Produce request that is over quota before appending
+// anything. A Kafka client is throttled by pausing its connection instead, but an HTTP caller can send further requests
+// without waiting for responses.
 func (o *OnBehalf) dispatch(ctx context.Context, req *wire.Request) wire.Reply {
 	client := o.handlers.quotasOf(req)
 	if client == nil || req.Key != wire.KeyProduce {
@@ -154,7 +157,7 @@ func (o *OnBehalf) dispatch(ctx context.Context, req *wire.Request) wire.Reply {
 func readResponse(frame []byte, response kmsg.Response) error {
 	header := 8 // length and correlation id
 	if response.IsFlexible() && response.Key() != wire.KeyApiVersions {
-		header++ // no tagged fields
+		header++ // the header's empty list of tagged fields
 	}
 	if len(frame) < header {
 		return fmt.Errorf("a response of %d bytes is too short", len(frame))

@@ -63,8 +63,8 @@ func movesOf(request *kmsg.AlterPartitionAssignmentsRequest) (moves []command.Mo
 	return moves
 }
 
-// maxMoveAttempts bounds how often a move is retried because its partition has changed in between. Each attempt is a
-// command, and a request may name one partition a thousand times.
+// maxMoveAttempts limits the attempts to reassign a partition that changes between planning and commit. Each attempt
+// proposes a metadata command, and a request that repeats a partition could otherwise cause one attempt per repetition.
 const maxMoveAttempts = 10
 
 // reassign commits the reassignments and returns the error of each.
@@ -100,11 +100,13 @@ func (h *Handlers) reassign(ctx context.Context, moves []command.Move) []error {
 	return outcomes
 }
 
-// commitMoves proposes a decision, and returns the indexes of the changes that were outdated by then.
+// commitMoves proposes the commands of a planned reassignment. It returns the indexes of the changes that were not
+// applied because their partition changed after planning.
 func (h *Handlers) commitMoves(ctx context.Context, decision *command.MoveDecision) (outdated []int, err error) {
 	for _, cmd := range decision.Commands() {
 		result, err := h.options.Metadata.Propose(ctx, cmd)
-		if err != nil && kafka.CodeOf(err) != kafka.UnknownTopicID { // the changes of a deleted topic are outdated
+		// A deleted topic is not an error here: its changes are reported as outdated.
+		if err != nil && kafka.CodeOf(err) != kafka.UnknownTopicID {
 			return nil, commitError(err)
 		}
 		if changed, last := result.(command.PartitionsChanged); last {
@@ -114,8 +116,8 @@ func (h *Handlers) commitMoves(ctx context.Context, decision *command.MoveDecisi
 	return outdated, nil
 }
 
-// listPartitionReassignments serves ListPartitionReassignments v0. Null asks for all partitions; those that do not move
-// or do not exist are left out.
+// listPartitionReassignments serves ListPartitionReassignments v0. A null topic list means all partitions. Partitions
+// that do not exist or are not being reassigned are omitted.
 func (h *Handlers) listPartitionReassignments(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrListPartitionReassignmentsRequest())
 	if err != nil {

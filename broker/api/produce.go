@@ -35,18 +35,20 @@ type produceCall struct {
 	response      wire.ProduceResponse
 	failed        bool
 	caughtUp      bool // the request has already waited for fresh metadata
-	// rejection, if set, fails all partitions. verified has the results of transaction verification, in request
-	// order.
+	// rejection, if not nil, is the error for every partition of the request. verified holds the results of transaction
+	// verification, in request order.
 	rejection error
 	verified  []verifiedPartition
-	unled     []int // entries not verified because this broker was not their leader
-	entry     int   // index of the next request entry to append
-	rejected  int   // partitions for which the disk has no room
-	// With acks=all, waits lists the partitions to be committed, and waiting their entries in the response.
+	// Indexes of the request entries whose transaction verification could not start, for example for lack of leadership.
+	unled    []int
+	entry    int // index of the next request entry to append
+	rejected int // number of partitions rejected for lack of disk space
+	// With acks=all, waits lists the appends that must be committed before the response. waiting[i] is the response entry
+	// for waits[i].
 	waits   []replica.CommitItem
 	waiting []*wire.ProducePartitionResponse
 	commit  *replica.Commit
-	// one avoids allocations in the common case of a single partition.
+	// one provides backing arrays for the call's slices, to avoid allocations in the common case of a single partition.
 	one struct {
 		topic     [1]wire.ProduceTopicResponse
 		partition [1]wire.ProducePartitionResponse
@@ -55,10 +57,10 @@ type produceCall struct {
 	}
 }
 
-// produce serves Produce v3–v13 (v0–v2 are advertised for the sake of librdkafka and close the connection). v8
-// returns record errors (KIP-467), v10 leader hints (KIP-951), v12 lets partitions join a transaction with their
-// first records (KIP-890), v13 names topics by id. All appends happen here, in the order of the requests of a
-// connection; for acks=all the response then waits for the commit.
+// produce serves Produce v3–v13. v0–v2 are advertised for librdkafka's sake, but using them closes the connection. v8
+// adds record errors (KIP-467), v10 leader hints (KIP-951), v12 the implicit addition of partitions to a transaction
+// (KIP-890), and v13 topic ids. The records are appended before produce returns, which preserves a connection's request
+// order. With acks=all, the response then waits for the commit.
 func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 	view, err := wire.ParseProduce(req.Version, req.Body)
 	if err != nil {
@@ -85,15 +87,15 @@ func (h *Handlers) produce(_ context.Context, req *wire.Request) wire.Reply {
 	timeout := time.Duration(max(view.TimeoutMs, 0)) * time.Millisecond
 	call.commit = h.options.Replicas.AwaitCommit(call.waits, timeout)
 	select {
-	case <-call.commit.Done(): // already committed, so the writer need not be woken
+	case <-call.commit.Done(): // Already committed: respond now, without waking the connection's writer goroutine.
 		return wire.Reply{Response: call.finish()}
 	default:
 		return wire.Reply{Wait: call.commit.Done(), Finish: call.finish}
 	}
 }
 
-// fullDiskThrottleMs is the throttle time if a full disk has rejected all partitions. The client would otherwise
-// resend the same data as fast as it can.
+// fullDiskThrottleMs is the throttle time of a Produce response in which all partitions were rejected for lack of disk
+// space. The client would otherwise resend the same data as fast as it can.
 const fullDiskThrottleMs = 1000
 
 // checkAcksAndTransaction validates acks and verifies the request's transaction, if any.
@@ -162,7 +164,7 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 	}
 	verified := c.verifiedFor(entry)
 	if verified.err != nil {
-		c.fail(result, nil, verified.err) // nil: the append never reached the log
+		c.fail(result, nil, verified.err) // pass no partition, so that no log start offset is reported
 		return p
 	}
 	appended, err := p.Append(entries.Records(), replica.AppendRequest{
@@ -185,8 +187,8 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 	return p
 }
 
-// find looks up a partition. If it is unknown, the broker catches up with the metadata and retries. Later requests on
-// the connection wait, which keeps their records in order.
+// find looks up and authorizes a partition. If it is unknown, find catches up with the metadata, at most once per
+// request, and retries. Subsequent requests on the connection wait, which keeps their records in order.
 func (c *produceCall) find(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
 	p, err := c.writable(topics, partition)
 	if isAbsent(err) && !c.caughtUp {
@@ -197,7 +199,7 @@ func (c *produceCall) find(topics *wire.ProduceTopics, partition int32) (*replic
 	return p, err
 }
 
-// writable looks for a partition that the caller may write to.
+// writable looks up a partition and checks that the caller may write to it.
 func (c *produceCall) writable(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
 	p, err := c.look(topics, partition)
 	switch {
@@ -219,8 +221,8 @@ func (c *produceCall) look(topics *wire.ProduceTopics, partition int32) (*replic
 	return c.handlers.options.Replicas.PartitionByID(kafka.TopicIDPartition{ID: topics.ID(), Partition: partition})
 }
 
-// lookupName returns the current topic's name, truncated if it is too long for any topic, because a failed look-up
-// copies it for each partition.
+// lookupName returns the current topic's name, truncated to one byte more than the longest legal name. This bounds the
+// cost of failed lookups, which copy the name for each partition.
 func lookupName(topics *wire.ProduceTopics) []byte {
 	return topics.Name()[:min(len(topics.Name()), image.MaxTopicNameLength+1)]
 }

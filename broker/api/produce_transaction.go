@@ -15,8 +15,8 @@ import (
 
 // TransactionJoiner gives Produce access to a transaction's coordinator on any broker.
 type TransactionJoiner interface {
-	// AddPartitions adds partitions to a producer's transaction and waits for the commit, or only verifies that they
-	// were added. It returns an error, or nil, for each.
+	// AddPartitions adds partitions to a producer's transaction, and waits until the addition is committed. If verifyOnly
+	// is true, it only checks that they are already in the transaction. It returns an error, or nil, for each partition.
 	AddPartitions(ctx context.Context, transactionalID string, producer txn.Producer,
 		partitions []kafka.TopicPartition, verifyOnly bool) []error
 }
@@ -27,7 +27,8 @@ const (
 	produceJoinsFrom     = 12 // partitions are added implicitly, and each transaction has its own epoch
 )
 
-// verifiedPartition is a partition in which the request may begin a transaction.
+// verifiedPartition holds the verification state (KIP-890) of a partition in which a Produce request would begin a
+// transaction.
 type verifiedPartition struct {
 	entry     int // the partition's index in the request
 	partition *replica.Partition
@@ -41,9 +42,10 @@ type transactionStart struct {
 	partitions []kafka.TopicPartition // parallel to produceCall.verified
 }
 
-// verify checks with the coordinator the partitions in which the request may start a transaction. Records unknown to
-// the coordinator would never get a marker, and would block read_committed consumers (KIP-890). Later requests on the
-// connection wait, which keeps their records in order. An error rejects the whole request.
+// verify asks the transaction coordinator to verify, or from v12 to add, the partitions in which the request would
+// start a transaction. Records unknown to the coordinator would never get a marker, and would block read_committed
+// consumers (KIP-890). Subsequent requests on the connection wait, which keeps their records in order. A returned error
+// fails the whole request; per-partition errors are stored in c.verified.
 func (c *produceCall) verify(view *wire.ProduceView) error {
 	start, err := c.findTransaction(view)
 	switch {
@@ -70,7 +72,8 @@ func (c *produceCall) verify(view *wire.ProduceView) error {
 // otherwise if transaction.partition.verification.enable is set.
 func (h *Handlers) verifies(joins bool) bool { return joins || h.options.VerifyTransactions() }
 
-// findTransaction looks for transactional batches, and begins a verification where their transaction is not open yet.
+// findTransaction scans the request for transactional batches, and begins a verification in each partition where the
+// transaction is not open yet. It returns the producer and those partitions.
 func (c *produceCall) findTransaction(view *wire.ProduceView) (start transactionStart, err error) {
 	authorized := false // whether Write on the transactional id was checked
 	known := false      // start.producer is set
@@ -136,9 +139,9 @@ func joinTransaction(ctx context.Context, coordinator TransactionJoiner, id stri
 	return coordinator.AddPartitions(ctx, id, producer, partitions, !joins)
 }
 
-// rejectedTransaction maps a coordinator's error to a Produce error. Retriable errors become NOT_ENOUGH_REPLICAS,
-// which every client retries without a metadata refresh. A fenced producer gets INVALID_PRODUCER_EPOCH, as from an
-// append.
+// rejectedTransaction maps a transaction coordinator's error to a Produce error. Timeouts and an unavailable
+// coordinator become NOT_ENOUGH_REPLICAS, which every client retries without a metadata refresh; before v12, so does
+// CONCURRENT_TRANSACTIONS. A fenced producer gets INVALID_PRODUCER_EPOCH, as it would from an append.
 func rejectedTransaction(err error, version int16) error {
 	code := kafka.CodeOf(err)
 	switch code {
@@ -164,8 +167,8 @@ func rejectedTransaction(err error, version int16) error {
 	return fmt.Errorf("the partition was not added to the transaction: %s: %w", err.Error(), code)
 }
 
-// end records the coordinator's result and passes it to the log. A permanent error drops the verification state.
-// After a retriable one, the batch keeps its place ahead of later batches.
+// end records the coordinator's result and passes it to the log. A permanent error drops the log's verification state.
+// A retriable error keeps it, so that the producer's subsequent batches cannot overtake the retry.
 func (v *verifiedPartition) end(producer txn.Producer, err error) {
 	v.err = err
 	code := kafka.CodeOf(err)
@@ -173,8 +176,9 @@ func (v *verifiedPartition) end(producer txn.Producer, err error) {
 	v.partition.EndVerification(producer.ID, producer.Epoch, v.guard, err != nil && !comesAgain)
 }
 
-// unverified makes a producer retry if this broker became the partition's leader while the request waited for the
-// coordinator. The log rejects the unverified records with INVALID_TXN_STATE, which would fail the transaction.
+// unverified replaces an append's INVALID_TXN_STATE with the retriable NOT_LEADER_OR_FOLLOWER if the entry was never
+// verified. That happens if this broker became the partition's leader while the request waited for the coordinator.
+// INVALID_TXN_STATE would fail the transaction.
 func (c *produceCall) unverified(entry int, err error) error {
 	if errors.Is(err, kafka.InvalidTxnState) && slices.Contains(c.unled, entry) {
 		return fmt.Errorf("this broker was not the partition's leader when the records arrived: %w",

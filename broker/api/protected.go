@@ -13,14 +13,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// staysIfOmitted reports whether AlterConfigs keeps a setting that the request does not list. Otherwise a tool that
-// does not know these settings would disable the protection that they give.
+// staysIfOmitted reports whether AlterConfigs keeps the named setting if a request omits it. Otherwise a tool unaware
+// of these settings would remove a legal hold, an undo period or the schema registry's state.
 func staysIfOmitted(name string) bool {
 	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs ||
 		settings.IsRegistryState(name)
 }
 
-// checkProtection checks a change of the settings that protect records. Weakening them requires Alter on the cluster.
+// checkProtection validates a change of the settings that protect records, such as legal holds and undo periods.
+// Weakening them requires Alter permission on the cluster.
 func (h *Handlers) checkProtection(ctx context.Context, c caller, change command.AlterConfigs) error {
 	img := h.options.Metadata.Image()
 	var weakens string

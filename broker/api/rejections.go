@@ -27,7 +27,8 @@ func rejection(request kmsg.Request, err error) kmsg.Response {
 	return wholeRejection(request, err)
 }
 
-// entryRejections implements rejection for the APIs that have an error for each entry.
+// entryRejections builds a response that fails each entry of the request with err. It returns nil for APIs that it does
+// not cover.
 func entryRejections(request kmsg.Request, err error) kmsg.Response {
 	for _, reject := range [...]func(kmsg.Request, error) kmsg.Response{
 		rejectResources, rejectPartitions, rejectAccess, rejectShareGroups,
@@ -39,11 +40,12 @@ func entryRejections(request kmsg.Request, err error) kmsg.Response {
 	return nil
 }
 
-// wholeRejection implements rejection for the APIs that have one error for the request.
+// wholeRejection builds a response with err as its top-level error. It returns nil if the response has no such field.
 func wholeRejection(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	response := request.ResponseKind()
-	fields := reflect.ValueOf(response).Elem() // kmsg has no interface for the error fields, but names them alike
+	// Use reflection: kmsg has no interface for the error fields, but names them consistently.
+	fields := reflect.ValueOf(response).Elem()
 	field := fields.FieldByName("ErrorCode")
 	if !field.IsValid() {
 		return nil
@@ -55,7 +57,8 @@ func wholeRejection(request kmsg.Request, err error) kmsg.Response {
 	return response
 }
 
-// rejectResources implements rejection for the APIs with a result for each topic, broker or group.
+// rejectResources builds a response that fails each requested topic, config resource or streams group with err. It
+// returns nil for APIs that it does not cover.
 func rejectResources(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
@@ -114,7 +117,8 @@ func rejectResources(request kmsg.Request, err error) kmsg.Response {
 	return nil
 }
 
-// rejectPartitions implements rejection for the APIs with a result for each partition.
+// rejectPartitions builds a response that fails each requested partition with err. It returns nil for APIs that it does
+// not cover.
 func rejectPartitions(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {
@@ -164,7 +168,8 @@ func rejectPartitions(request kmsg.Request, err error) kmsg.Response {
 	return nil
 }
 
-// rejectAccess implements rejection for the APIs with a result for each ACL, quota or user.
+// rejectAccess builds a response that fails each requested ACL, quota or SCRAM user with err. It returns nil for APIs
+// that it does not cover.
 func rejectAccess(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {

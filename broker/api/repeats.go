@@ -11,7 +11,8 @@ import (
 // request bytes can add a whole group's description to the response.
 const maxRepeats, maxRepeatedBytes = 1000, 1 << 20
 
-// repeats limits the entries of a response that describe a resource again.
+// repeats limits the number and size of the duplicate response entries that result when a request names a resource more
+// than once.
 type repeats[K comparable] struct {
 	seen  map[K]bool
 	again bool // the latest entry is a repetition
@@ -19,7 +20,8 @@ type repeats[K comparable] struct {
 	bytes int64
 }
 
-// tooMany counts one more entry, and reports whether the response omits it.
+// tooMany records an occurrence of key, and reports whether it is a duplicate that exceeds the limits and must be
+// omitted from the response.
 func (r *repeats[K]) tooMany(key K) bool {
 	if r.again = r.seen[key]; r.again {
 		r.count++
@@ -32,7 +34,8 @@ func (r *repeats[K]) tooMany(key K) bool {
 	return false
 }
 
-// described counts the size of the entry that tooMany has just allowed.
+// described counts the size of the entry that tooMany has just allowed against maxRepeatedBytes, if that entry is a
+// duplicate.
 func (r *repeats[K]) described(entry any) {
 	if r.again {
 		r.assume(memory.SizeOf(entry))
@@ -46,7 +49,7 @@ func (r *repeats[K]) assume(bytes int64) {
 	}
 }
 
-// errResponseFull makes clients ask again for the groups that a response had no room for.
+// errResponseFull is the retriable error for the groups that do not fit within a response's size limit.
 var errResponseFull = fmt.Errorf("the response has reached its size limit; ask for this group again: %w",
 	kafka.CoordinatorLoadInProgress)
 
@@ -61,8 +64,9 @@ func (h *Handlers) newGroupResults() *groupResults {
 	return &groupResults{room: h.options.Memory.MaxRequest() / 8}
 }
 
-// full counts the latest result, and returns errResponseFull if there is no room for another. It is called once
-// before each group, so that a request for a single group measures nothing.
+// full subtracts the size of the most recently added result from g.room, and returns errResponseFull if no space
+// remains. Call it once before adding each group. The last result is never measured, which keeps single-group requests
+// cheap.
 func (g *groupResults) full() error {
 	const unknownBytes = 64 << 10 // assumed size of a result that waits for a commit
 	if len(g.promised) > 0 && g.room > 0 {

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// reservation is the memory reserved for one request. While the request only waits, it is counted in the waiting ledger
-// instead, so that it does not delay other requests.
+// reservation is the working memory reserved for one request. A request that merely waits releases it, so as not to
+// delay other requests, and is accounted for in the ledger of waiting requests instead.
 type reservation struct {
 	release func() // releases the reserved working memory
 	waiting *memory.Ledger
@@ -34,7 +34,7 @@ func (r *reservation) park() {
 	r.release()
 }
 
-// resume ends the wait.
+// resume marks the request as running again, so that a subsequent park does not add it to the waiting ledger.
 func (r *reservation) resume() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +49,9 @@ func (r *reservation) close() {
 	r.release()
 }
 
-// withReservation holds a request's memory until its response is encoded. From then on the server counts it.
+// withReservation reserves cost bytes of memory and calls handle, or rejects the request if the memory is not
+// available. The reservation ends at the latest when the response is encoded; from then on the server accounts for the
+// response.
 func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost int64, handle route) wire.Reply {
 	// A waiting request retains about half of its cost. The rest is for temporary allocations and the response.
 	held := &reservation{waiting: h.options.Memory.Waiting, user: req.Conn.Principal(), kept: cost / 2}
@@ -58,7 +60,7 @@ func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost 
 		return rejectWhole(req, noMemory(req.Key))
 	}
 	waits := false
-	defer func() { // also after a panic
+	defer func() { // deferred so that it also runs after a panic
 		if !waits {
 			held.close()
 		}
@@ -96,7 +98,8 @@ func (h *Handlers) withReservation(ctx context.Context, req *wire.Request, cost 
 	return reply
 }
 
-// noMemory returns an error that the clients of an API retry. Group members treat REQUEST_TIMED_OUT as fatal.
+// noMemory returns the error for a request that cannot get memory, with a code that clients of the API retry. The code
+// depends on the API, because group members treat REQUEST_TIMED_OUT as fatal.
 func noMemory(key int16) error {
 	code := kafka.RequestTimedOut
 	switch key {

@@ -15,13 +15,15 @@ import (
 
 // right is the permission that a caller needs before an API's handler runs.
 type right struct {
-	// onCluster lists cluster operations, any one of which suffices. A denial names the last.
+	// onCluster lists ACL operations on the cluster, any one of which suffices. A denial reports the last operation in the
+	// list.
 	onCluster []access.Operation
-	// open lets everybody reach the handler.
+	// open is true if the handler runs without a prior check. It then does any authorization itself.
 	open bool
 }
 
-// rights returns the required permission of each API. With an authorizer, an API without an entry is always denied.
+// rights returns the required permission for each API key. Callers that are subject to ACLs are denied any API without
+// an entry.
 func rights() map[int16]right {
 	table := map[int16]right{}
 	set := func(needed right, keys ...int16) {
@@ -31,7 +33,7 @@ func rights() map[int16]right {
 	}
 	cluster := func(anyOf ...access.Operation) right { return right{onCluster: anyOf} }
 
-	// These need no permission. Delegation token requests are always rejected.
+	// These APIs need no permission. Delegation token requests are always rejected.
 	set(right{open: true}, wire.KeyApiVersions, wire.KeySASLHandshake, wire.KeySASLAuthenticate,
 		wire.KeyCreateDelegationToken, wire.KeyRenewDelegationToken, wire.KeyExpireDelegationToken,
 		wire.KeyDescribeDelegationToken)
@@ -59,7 +61,8 @@ func rights() map[int16]right {
 	set(cluster(access.DescribeConfigs), wire.KeyDescribeClientQuotas, wire.KeyListConfigResources)
 	set(cluster(access.AlterConfigs), wire.KeyAlterClientQuotas)
 	set(cluster(access.Alter, access.ClusterAction), wire.KeyWriteTxnMarkers)
-	set(cluster(access.ClusterAction, access.Describe), wire.KeyDescribeLogDirs) // brokers ask each other for sizes
+	// ClusterAction lets brokers query each other's replica sizes.
+	set(cluster(access.ClusterAction, access.Describe), wire.KeyDescribeLogDirs)
 	return table
 }
 

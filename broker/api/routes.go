@@ -13,7 +13,8 @@ func (h *Handlers) table() map[int16]route {
 	return h.gated(routes)
 }
 
-// controllerRoutes are the APIs that change the cluster: whatever broker is asked, the controller carries them out.
+// controllerRoutes returns the handlers of the APIs that change the cluster's metadata on the active controller. Other
+// brokers forward such requests there (see atController).
 func (h *Handlers) controllerRoutes() map[int16]route {
 	return map[int16]route{
 		wire.KeyCreateTopics:              h.createTopics,

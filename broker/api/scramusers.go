@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// describeUserSCRAMCredentials serves DescribeUserScramCredentials v0 (KIP-554). No names mean all users.
+// describeUserSCRAMCredentials serves DescribeUserScramCredentials v0 (KIP-554). An empty user list means all users.
 func (h *Handlers) describeUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 	if err != nil {
@@ -84,8 +84,8 @@ type userChange struct {
 	err        error
 }
 
-// alterUserSCRAMCredentials serves AlterUserScramCredentials v0. The request is not forwarded to the controller: its
-// salted passwords are as good as passwords, and only the keys that are made of them leave this broker.
+// alterUserSCRAMCredentials serves AlterUserScramCredentials v0. The request is not forwarded to the controller,
+// because its salted passwords are enough to log in. Only the keys derived from them leave this broker.
 func (h *Handlers) alterUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterUserSCRAMCredentialsRequest())
 	if err != nil {
@@ -124,7 +124,8 @@ func userChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) (changes []user
 		credential := access.Credential{User: one.Name, Mechanism: access.Mechanism(one.Mechanism)}
 		change := userChange{credential: credential, deletion: true}
 		if one.Name == "" || credential.Mechanism != access.ScramSHA256 && credential.Mechanism != access.ScramSHA512 {
-			change.err = credential.Validate() // Validate checks the user and mechanism first
+			// Validate reports a bad user or mechanism before the fields that a deletion lacks.
+			change.err = credential.Validate()
 		}
 		add(change)
 	}
@@ -141,8 +142,8 @@ func userChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) (changes []user
 	return changes
 }
 
-// commitUsers atomically commits the changes that have no error. It sets an error on deletions of unknown
-// credentials.
+// commitUsers atomically commits the changes that have no error, and returns the commit's error. It sets the err field
+// of a change that deletes an unknown credential.
 func (h *Handlers) commitUsers(ctx context.Context, who audit.Who, changes []userChange) error {
 	// An empty command brings the image up to date, so that an existing user is never reported as unknown.
 	var cmd command.AlterCredentials

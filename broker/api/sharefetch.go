@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// shareFetch serves ShareFetch v1–v2 (KIP-932). v2 adds an exact record limit (KIP-1206) and renewals (KIP-1222).
+// shareFetch serves ShareFetch v1–v2 (KIP-932). v2 adds an exact record limit (KIP-1206) and the renewal of acquisition
+// locks (KIP-1222).
 func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrShareFetchRequest())
 	if err != nil {

@@ -40,7 +40,8 @@ func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire
 	})
 }
 
-// showShareMembers checks that the caller may describe all assigned topics, and makes the members' names valid UTF-8.
+// showShareMembers prepares a share group's members for a response. It returns an error unless the caller may describe
+// all assigned topics. It also removes subscribed topics that the caller may not describe, and makes names valid UTF-8.
 func showShareMembers(c caller, members []kmsg.ShareGroupDescribeResponseGroupMember) error {
 	for i := range members {
 		member := &members[i]

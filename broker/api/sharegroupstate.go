@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// readShareGroupState serves ReadShareGroupState v0, with which a partition's leader opens it for a share group.
+// readShareGroupState serves ReadShareGroupState v0, with which a partition's leader loads a share group's state for
+// that partition.
 func (h *Handlers) readShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrReadShareGroupStateRequest())
 	if err != nil {
@@ -29,8 +30,9 @@ func (h *Handlers) writeShareGroupState(_ context.Context, req *wire.Request) wi
 	return await(req, h.options.Groups.WriteShareState(request))
 }
 
-// unusedShareGroupState rejects the requests that Kafka's group coordinator sends to its share coordinator. They are
-// advertised because clients infer a broker's release from its APIs.
+// unusedShareGroupState rejects InitializeShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary, which
+// Kafka's group coordinator sends to its share coordinator. firn advertises these APIs because clients infer a broker's
+// release from its API list.
 func (h *Handlers) unusedShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.RequestForKey(req.Key))
 	if err != nil {
@@ -40,7 +42,8 @@ func (h *Handlers) unusedShareGroupState(_ context.Context, req *wire.Request) w
 		"DescribeShareGroupOffsets, AlterShareGroupOffsets or DeleteShareGroupOffsets: %w", kafka.InvalidRequest))
 }
 
-// rejectShareGroups implements rejection for the APIs of share groups that have no top-level error.
+// rejectShareGroups builds a response that fails each entry with err, for the share group APIs that have no top-level
+// error. It returns nil for other APIs.
 func rejectShareGroups(request kmsg.Request, err error) kmsg.Response {
 	code, message := fail(err)
 	switch request := request.(type) {

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxShareMemberID is the length of a UUID, as in Kafka.
+// maxShareMemberID is the maximum length of a share group member id. As in Kafka, it is the length of a UUID string.
 const maxShareMemberID = 36
 
 // startShare authorizes a ShareFetch or ShareAcknowledge request and starts it.
@@ -46,7 +46,9 @@ func (h *Handlers) startShare(req *wire.Request, group, member *string, request 
 		if err != nil {
 			return nil, c.needAbsent(access.Read, "", id.ID, err)
 		}
-		if c.needOften(access.Read, acl.Group(*group)) != nil { // revoked meanwhile; partitions cannot report a group error
+		// Access to the group was revoked after the request started. A partition result cannot carry a group authorization
+		// error, so use the topic error.
+		if c.needOften(access.Read, acl.Group(*group)) != nil {
 			return nil, kafka.TopicAuthorizationFailed
 		}
 		return p, c.needOften(access.Read, acl.Topic(p.TopicPartition().Topic))
@@ -67,7 +69,8 @@ func shareResultsByTopic(call *share.Call) [][]share.Result {
 	return topics
 }
 
-// shareError is like fail, but logs the details of storage errors instead of returning them.
+// shareError converts err to an error code and message. For storage errors and unknown server errors, it logs the
+// details and returns no message.
 func (h *Handlers) shareError(err error) (code int16, message *string) {
 	if errno := kafka.CodeOf(err); errno == kafka.UnknownServerError || errno == kafka.KafkaStorageError {
 		h.logFailure("failed to serve fetch request", err)
@@ -76,7 +79,8 @@ func (h *Handlers) shareError(err error) (code int16, message *string) {
 	return fail(err)
 }
 
-// shareLeader names a partition's leader if that is another broker.
+// shareLeader returns the leader hint for a result with NOT_LEADER_OR_FOLLOWER, and adds the leader's endpoint to
+// hints. The hint is −1 unless another broker is the leader. For other results it returns the zero value.
 func (h *Handlers) shareLeader(conn *wire.Conn, hints *leaderHints, result *share.Result,
 ) (leader kmsg.ShareFetchResponseTopicPartitionCurrentLeader) {
 	if !errors.Is(result.Err, kafka.NotLeaderOrFollower) && !errors.Is(result.AckErr, kafka.NotLeaderOrFollower) {

@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/streamsinfo"
 )
 
-// descriptionNotStored is the status of every topology description (KIP-1331).
+// descriptionNotStored is the TopologyDescriptionStatus for a group without a stored description (KIP-1331). firn never
+// stores one.
 const descriptionNotStored = 1
 
 // streamsGroupDescribe serves StreamsGroupDescribe v0–v1 (KIP-1071). v1 adds the assignor's name.

@@ -16,8 +16,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// streamsGroupHeartbeat serves StreamsGroupHeartbeat v0–v1 (KIP-1071). Missing internal topics are created after the
-// coordinator has responded, and a failure is added to the status that names them.
+// streamsGroupHeartbeat serves StreamsGroupHeartbeat v0–v1 (KIP-1071). If the coordinator reports missing internal
+// topics, the handler creates them before it responds. A creation error is appended to the detail of the
+// MISSING_INTERNAL_TOPICS status.
 func (h *Handlers) streamsGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrStreamsGroupHeartbeatRequest())
 	if err != nil {
@@ -43,8 +44,8 @@ func (h *Handlers) streamsGroupHeartbeat(_ context.Context, req *wire.Request) w
 	})
 }
 
-// admitStreamsHeartbeat checks the caller's permissions and the names of the topology's topics. If one is unknown here,
-// the broker catches up with the metadata, because it may just have been created through another broker.
+// admitStreamsHeartbeat checks the caller's permissions and the names of the topology's topics. If a topic is unknown,
+// it catches up with the metadata, because the topic may just have been created through another broker.
 func (h *Handlers) admitStreamsHeartbeat(req *wire.Request, request *kmsg.StreamsGroupHeartbeatRequest) error {
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.Group)); err != nil || request.Topology == nil {

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// streamsTopicsTimeout bounds how long a heartbeat waits for the controller. The next heartbeat tries again.
+	// streamsTopicsTimeout bounds how long a streams group heartbeat waits for the creation of internal topics. After a
+	// timeout, the next heartbeat tries again.
 	streamsTopicsTimeout = 3 * time.Second
-	// streamsTopicsVersion is the CreateTopics version to use. In it, a request over the mutation quota is rejected
-	// instead of delayed.
+	// streamsTopicsVersion is the CreateTopics version used for a streams group's internal topics. In this version, a
+	// request over the mutation quota is rejected instead of delayed.
 	streamsTopicsVersion = 7
-	// maxStreamsTopics limits the topics that one heartbeat creates, because no memory is reserved for that. Later
-	// heartbeats create the rest.
+	// maxStreamsTopics limits the topics that one heartbeat creates, because the heartbeat's memory reservation does not
+	// cover topic creation. Subsequent heartbeats create the rest.
 	maxStreamsTopics = 200
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// syncGroup serves SyncGroup v0–v5. v3 has static members; from v5 on it names the protocol (KIP-559).
+// syncGroup serves SyncGroup v0–v5. v3 adds static membership, and v5 the protocol type and name (KIP-559).
 func (h *Handlers) syncGroup(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrSyncGroupRequest())
 	if err != nil {

@@ -12,15 +12,17 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// TableReader serves the Kafka requests of a node's export process, which has no connection and no credentials. Like
-// replication, it is subject to neither ACLs nor client quotas: Read was checked when the topic got its table.
+// TableReader serves the Kafka requests of a node's table export process, which has no Kafka connection and no
+// credentials. Like replication, it is exempt from ACLs and client quotas. Read permission was checked when the topic's
+// export was configured.
 type TableReader struct {
 	handlers *Handlers
 	brokers  rpc.Brokers
 	listener string
 }
 
-// NewTableReader returns a TableReader, which also serves the other brokers. listener is the inter-broker listener.
+// NewTableReader returns a TableReader, and registers the RPC through which other brokers send it requests. listener is
+// the name of the inter-broker listener.
 func NewTableReader(handlers *Handlers, brokers rpc.Brokers, listener string) *TableReader {
 	r := &TableReader{handlers: handlers, brokers: brokers, listener: listener}
 	brokers.Serve(rpc.TableRead, func(ctx context.Context, _ kafka.BrokerID, request []byte) ([]byte, error) {
@@ -30,8 +32,8 @@ func NewTableReader(handlers *Handlers, brokers rpc.Brokers, listener string) *T
 }
 
 // Send serves a request, and returns the response frame. The request is an API key and a version of two bytes each,
-// followed by the body. Only requests about partitions go to the given broker. The rest are served locally, so that an
-// unavailable broker does not delay them.
+// followed by the body. Fetch, ListOffsets and OffsetForLeaderEpoch go to the given broker. ApiVersions, Metadata and
+// DescribeConfigs are served locally, so that an unavailable broker does not delay them. Other APIs are rejected.
 func (r *TableReader) Send(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error) {
 	if len(request) < 4 {
 		return nil, kafka.InvalidRequest
@@ -50,6 +52,6 @@ func (r *TableReader) Send(ctx context.Context, broker kafka.BrokerID, request [
 		Key: key, Version: version, ClientID: "firn-export", Body: request[4:], ReceivedAt: time.Now(),
 		Conn: &wire.Conn{Context: ctx, Listener: r.listener, Remote: &net.TCPAddr{}},
 	}
-	req.Conn.Rights.Store((*connAuthorization)(nil)) // see caller.unchecked
+	req.Conn.Rights.Store((*connAuthorization)(nil)) // disables ACL checks; see caller.unchecked
 	return serveWhole(ctx, req, r.handlers.routes[key])
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// checkTable checks a change of the table that the cluster maintains for a topic.
+// checkTable authorizes and validates a change of a topic's table export settings from before to after.
 func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, after map[string]string) error {
 	had, export := settings.ExportOf(before), settings.ExportOf(after)
 	if export.Table == "" || export == had {
@@ -34,8 +34,9 @@ func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, 
 	return export.Check(h.options.Layers(img).Lookup, max(len(img.Brokers), len(img.Voters)))
 }
 
-// checkTableChange applies checkTable and checkTableFree to an existing topic. That topic may already own the table, so
-// another topic only conflicts if it actually exports to it. While an export is stopped, any topic can name its table.
+// checkTableChange validates new export settings for an existing topic, with checkTable and checkTableFree. The topic
+// may be resuming a stopped export, and any other topic could have been configured with its table in the meantime. Such
+// a topic therefore conflicts only if it actually writes to the table.
 func (h *Handlers) checkTableChange(ctx context.Context, c caller, img *image.Image, topic *image.Topic,
 	after map[string]string,
 ) error {
@@ -49,8 +50,9 @@ func (h *Handlers) checkTableChange(ctx context.Context, c caller, img *image.Im
 	})
 }
 
-// checkTableFree rejects a table that is configured for another topic for which holds returns true. If two topics still
-// end up with the same table, the first export takes it and the other fails.
+// checkTableFree returns an error if the export table in configs is also configured for another topic, and holds
+// returns true for that topic. If two topics still end up with the same table, the first to export owns it, and the
+// other topic's export fails.
 func checkTableFree(c caller, img *image.Image, configs map[string]string, holds func(topic string) bool) error {
 	export := settings.ExportOf(configs)
 	if export.Table == "" {

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// quotasOf finds the quotas that hold for a request; nil if none does.
+// quotasOf returns the client quotas that apply to a request, or nil if there are none.
 func (h *Handlers) quotasOf(req *wire.Request) *quota.Client {
 	if !h.options.Quotas.Active() || req.Key == wire.KeyApiVersions { // ApiVersions precedes authentication
 		return nil
@@ -24,9 +24,9 @@ func (h *Handlers) quotasOf(req *wire.Request) *quota.Client {
 	return h.options.Quotas.Client(&req.Conn.Quotas, req.Conn.Principal(), req.ClientID)
 }
 
-// metered serves a request of a client that has quotas. The response is sent at once with a throttle time, during
-// which the server mutes the connection (KIP-219). The longest throttle time applies. unpaid is the number of bytes
-// that a Produce request is still to be charged.
+// metered serves a request from a client that has quotas. Throttling does not delay the response: it carries a throttle
+// time, during which the server mutes the connection (KIP-219). If several quotas are exceeded, the longest time
+// applies. unpaid is the number of Produce bytes not yet charged to the quota.
 func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota.Client, unpaid int) wire.Reply {
 	began := time.Now()
 	reply := h.routes[req.Key](ctx, req)
@@ -38,7 +38,9 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 	if req.Key == wire.KeyProduce {
 		wait = max(wait, client.Produced(unpaid, ended))
 	}
-	if wait == 0 && rejectsMutationsFrom(req.Key) == 0 { // else the controller may have set a throttle time
+	// For APIs under the mutation quota, continue even if wait is 0: the controller may have set a throttle time in the
+	// response.
+	if wait == 0 && rejectsMutationsFrom(req.Key) == 0 {
 		return reply
 	}
 	reply.Pause = wait
@@ -48,9 +50,9 @@ func (h *Handlers) metered(ctx context.Context, req *wire.Request, client *quota
 // BrokerClientID is the prefix of a broker's client id. The broker id follows.
 const BrokerClientID = "broker-"
 
-// amongBrokers reports whether a served request is inter-broker traffic, which is exempt from quotas. Any client can
-// use a broker's client id, and without an authorizer has its permissions, so the id never exempts a producer or
-// consumer.
+// amongBrokers reports whether a served request is inter-broker traffic, which is exempt from quotas. That requires
+// ClusterAction, and either a follower fetch or a broker's client id. The client id is ignored for requests that carry
+// records, because without an authorizer any client could use it to evade its quota.
 func (h *Handlers) amongBrokers(req *wire.Request) bool {
 	carriesRecords := req.Key == wire.KeyProduce || req.Key == wire.KeyFetch || req.Key == wire.KeyShareFetch
 	claims := req.FromFollower || !carriesRecords && namesBroker(req.ClientID)
@@ -103,8 +105,8 @@ func (c *fetchCall) charge() {
 	c.response.ThrottleMs = max(c.response.ThrottleMs, int32(c.quotas.Fetched(bytes, time.Now()).Milliseconds()))
 }
 
-// rejectsMutationsFrom is the version from which the clients of an API know THROTTLING_QUOTA_EXCEEDED (KIP-599); 0 for
-// an API that is not about making or deleting partitions.
+// rejectsMutationsFrom returns the first version of an API that supports THROTTLING_QUOTA_EXCEEDED (KIP-599). It
+// returns 0 for APIs other than CreateTopics, CreatePartitions and DeleteTopics.
 func rejectsMutationsFrom(key int16) int16 {
 	switch key {
 	case wire.KeyCreateTopics:
@@ -117,7 +119,8 @@ func rejectsMutationsFrom(key int16) int16 {
 	return 0
 }
 
-// mutations counts the partitions that one request makes or deletes. The request's context carries it.
+// mutations holds one request's state for the controller mutation quota (KIP-599). It is stored in the request's
+// context.
 type mutations struct {
 	client  *quota.Client
 	rejects bool // reject a request over the quota instead of only throttling it
@@ -126,14 +129,17 @@ type mutations struct {
 
 type mutationsKey struct{}
 
-// mutating is like later, for a request whose finish calls mutate.
+// mutating returns a deferred reply, like the function later, for a request that creates or deletes partitions. finish
+// gets a context in which mutate charges the client's quota. The resulting throttle time is set in the response, except
+// for Metadata.
 func (h *Handlers) mutating(req *wire.Request, finish func(context.Context) kmsg.Response) wire.Reply {
 	client := h.quotasOf(req)
 	if client == nil {
 		return later(req, finish)
 	}
 	m := &mutations{client: client, rejects: req.Version >= rejectsMutationsFrom(req.Key)}
-	waits := req.Key != wire.KeyMetadata // throttling Metadata would also stall records on its connection
+	// Do not throttle Metadata, which would also stall Produce and Fetch on the same connection.
+	waits := req.Key != wire.KeyMetadata
 	return later(req, func(ctx context.Context) kmsg.Response {
 		response := finish(context.WithValue(ctx, mutationsKey{}, m))
 		if wait := time.Until(m.until); wait > 0 && waits {
@@ -143,7 +149,8 @@ func (h *Handlers) mutating(req *wire.Request, finish func(context.Context) kmsg
 	})
 }
 
-// mutate charges created or deleted partitions to the client's controller mutation quota.
+// mutate charges created or deleted partitions to the client's controller mutation quota. It returns
+// THROTTLING_QUOTA_EXCEEDED if the quota is exhausted, unless the request's version is too old for that error.
 func mutate(ctx context.Context, partitions int) error {
 	m, limited := ctx.Value(mutationsKey{}).(*mutations)
 	if !limited {

@@ -10,9 +10,9 @@ import (
 
 const (
 	remoteStorage = "remote.storage.enable"
-	// tieredByDefault is the stored value for a topic that is tiered because of firn.remote.storage.default. Storing
-	// it keeps a later change of that default from starting or stopping the topic's tiering. It parses as true.
-	// Values from clients are stored in lower case, which distinguishes the two.
+	// tieredByDefault is the value of remote.storage.enable for a topic that is tiered because of
+	// firn.remote.storage.default. It is stored so that changing that default does not affect existing topics. It parses
+	// as true, but is distinguishable from a client's explicit "true", which is stored in lower case.
 	tieredByDefault = "TRUE"
 )
 
@@ -50,9 +50,9 @@ func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]s
 	return settings.CheckSharedStore(before, after, broker, max(len(img.Brokers), len(img.Voters)))
 }
 
-// tierAlteredTopic adjusts an operation on remote.storage.enable. Deleting the setting restores the broker's default.
-// If that enables remote storage, the topic stays tiered, unless it was tiered explicitly and the request is a valid
-// one to delete its remote data.
+// tierAlteredTopic returns ops with any operation on remote.storage.enable adjusted. A new value is canonicalized.
+// Deleting the setting restores the broker's default, so if tiering is the default, a tiered topic stays tiered. The
+// exception is an explicitly tiered topic for which ops are a valid request to delete the remote data.
 func (h *Handlers) tierAlteredTopic(before map[string]string, ops []command.ConfigOp, broker settings.BrokerLookup,
 ) []command.ConfigOp {
 	i := slices.IndexFunc(ops, func(op command.ConfigOp) bool { return op.Name == remoteStorage })

@@ -17,14 +17,15 @@ const (
 	bumpingTransactions int16 = 2
 )
 
-// producerFencedFrom is the first version of the transaction APIs with PRODUCER_FENCED. Older clients get
-// INVALID_PRODUCER_EPOCH, which is also fatal for them.
+// The first API versions that support PRODUCER_FENCED. Older clients get INVALID_PRODUCER_EPOCH, which is also fatal
+// for them.
 const (
 	producerFencedFrom               = 2
 	initProducerIDProducerFencedFrom = 4
 )
 
-// txnCode returns the code of an error, and replaces PRODUCER_FENCED in versions below knownFrom.
+// txnCode returns the Kafka error code for err. In versions below knownFrom, PRODUCER_FENCED becomes
+// INVALID_PRODUCER_EPOCH.
 func txnCode(err error, version int16, knownFrom int16) int16 {
 	code := kafka.CodeOf(err)
 	if code == kafka.ProducerFenced && version < knownFrom {

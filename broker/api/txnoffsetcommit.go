@@ -14,16 +14,16 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Versions of TxnOffsetCommit.
+// The first versions of TxnOffsetCommit with each capability.
 const (
 	commitAbortableFrom = 4 // TRANSACTION_ABORTABLE is understood
-	commitJoinsFrom     = 5 // the group's partition joins the transaction with the offsets (KIP-890)
+	commitJoinsFrom     = 5 // the group's __consumer_offsets partition is added to the transaction implicitly (KIP-890)
 	commitTopicIDsFrom  = 6 // topic ids, and the error codes of OffsetCommit v10 (KIP-1319)
 )
 
-// txnOffsetCommit serves TxnOffsetCommit v0–v6: offsets that count once the producer's transaction is committed. v3
-// fences by the group's generation (KIP-447). The transaction is verified with its coordinator first, without
-// blocking the connection's reader.
+// txnOffsetCommit serves TxnOffsetCommit v0–v6. The offsets take effect when the producer's transaction commits. v3
+// adds fencing by group generation (KIP-447). The transaction is first verified with its coordinator, without blocking
+// the connection's reader.
 func (h *Handlers) txnOffsetCommit(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decodeNamed(h, req, kmsg.NewPtrTxnOffsetCommitRequest())
 	if err != nil {
@@ -62,7 +62,9 @@ func (h *Handlers) commitInTransaction(ctx context.Context, request *kmsg.TxnOff
 	}
 }
 
-// joinWithOffsets makes sure that the group's partition is a part of the transaction, unless it is known to be.
+// joinWithOffsets adds the group's __consumer_offsets partition to the transaction or, before v5, verifies that the
+// client has added it, if verification is enabled. It skips both if the transaction is already open in that partition.
+// It returns the guard to pass to the append.
 func (h *Handlers) joinWithOffsets(ctx context.Context, request *kmsg.TxnOffsetCommitRequest) (
 	replica.VerificationGuard, error,
 ) {
@@ -89,13 +91,14 @@ func (h *Handlers) joinWithOffsets(ctx context.Context, request *kmsg.TxnOffsetC
 	defer cancel()
 	producer := txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}
 	err = joinTransaction(ctx, h.joiner, request.TransactionalID, producer, []kafka.TopicPartition{tp}, joins)[0]
-	p.EndVerification(producer.ID, producer.Epoch, guard, err != nil) // offset commits have no sequence to preserve
+	// Drop the verification state after any error: offset commits have no sequence numbers to keep in order.
+	p.EndVerification(producer.ID, producer.Epoch, guard, err != nil)
 	return guard, err
 }
 
-// commitCode maps a failure to add the group's partition to the transaction to a TxnOffsetCommit error. An
-// unavailable transaction coordinator does not mean that the group coordinator has moved, so the client is made to
-// retry here.
+// commitCode maps an error from joinWithOffsets to a TxnOffsetCommit error code. An unavailable transaction coordinator
+// becomes COORDINATOR_LOAD_IN_PROGRESS, so that the client retries on this broker instead of looking for a new group
+// coordinator.
 func commitCode(err error, version int16) kafka.Errno {
 	switch code := kafka.CodeOf(err); code {
 	case kafka.ProducerFenced:

@@ -14,23 +14,25 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// An undo brings a topic back with its old name and id, so a DeleteTopics request that was delayed on its way to the
-// controller would match it again. From level 9 the request and its command carry the topic's FirstEpoch, which
-// identifies its latest undo.
+// Undoing a deletion restores the topic with its old name and id, so a DeleteTopics request that was delayed on its way
+// to the controller could delete it again. To prevent that, from feature level 9 the forwarded request and its command
+// carry the topic's FirstEpoch, which identifies the topic's latest undo.
 
-// knownUndos holds the FirstEpoch of the topics in a forwarded request, from the forwarding broker's metadata. A topic
-// without an entry has had no undo.
+// knownUndos maps the topics of a forwarded DeleteTopics request to their FirstEpoch, which identifies the latest undo
+// that the forwarding broker has seen. A topic has no entry if that broker has seen no undo of it.
 type knownUndos map[kafka.TopicID]kafka.LeaderEpoch
 
 type knownUndosKey struct{}
 
-// withUndoFence wraps an encoded DeleteTopics request with its knownUndos. It returns other requests unchanged.
+// withUndoFence wraps an encoded DeleteTopics request with its knownUndos, so that the controller can reject a request
+// that predates an undo. It returns encoded unchanged for other APIs, and below feature level feature.UndoFence.
 func withUndoFence(img *image.Image, req *wire.Request, encoded []byte) []byte {
 	if req.Key != wire.KeyDeleteTopics || !img.Supports(feature.UndoFence) {
 		return encoded
 	}
 	var undone []*image.Topic
-	if request, err := decode(req, kmsg.NewPtrDeleteTopicsRequest()); err == nil { // else the controller rejects it
+	// The controller rejects a malformed request.
+	if request, err := decode(req, kmsg.NewPtrDeleteTopicsRequest()); err == nil {
 		for _, asked := range deletedTopics(request) {
 			if topic, err := findTopic(img, &asked); err == nil && topic.FirstEpoch != 0 {
 				undone = append(undone, topic)
@@ -44,7 +46,8 @@ func withUndoFence(img *image.Image, req *wire.Request, encoded []byte) []byte {
 	return command.AppendString(dst, string(encoded))
 }
 
-// readUndoFence unwraps a request of withUndoFence, and puts its knownUndos into the context.
+// readUndoFence reverses withUndoFence: it returns the inner request, and a context that carries the knownUndos. A
+// request that is not wrapped is returned unchanged.
 func readUndoFence(ctx context.Context, data []byte) (context.Context, []byte, error) {
 	if len(data) == 0 || data[0] != forwardedWithFence {
 		return ctx, data, nil
@@ -61,7 +64,8 @@ func readUndoFence(ctx context.Context, data []byte) (context.Context, []byte, e
 	return context.WithValue(ctx, knownUndosKey{}, known), request, nil
 }
 
-// undoFence returns the Fence of the command that deletes a topic, or an error if the request precedes its last undo.
+// undoFence returns the value for command.DeleteTopic.Fence, which keeps a delayed command from deleting a topic that
+// an undo has since restored. It returns an error if the request was forwarded before the topic's latest undo.
 func undoFence(ctx context.Context, img *image.Image, topic *image.Topic) (kafka.LeaderEpoch, error) {
 	if known, forwarded := ctx.Value(knownUndosKey{}).(knownUndos); forwarded && known[topic.ID] < topic.FirstEpoch {
 		return 0, command.UndoneError(topic.Name)

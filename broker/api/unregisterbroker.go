@@ -13,8 +13,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// unregisterBroker serves UnregisterBroker v0. It rejects a live broker, and one that leaderless partitions wait for.
-// Its other replicas stay assigned, as in Kafka.
+// unregisterBroker serves UnregisterBroker v0. It refuses if the broker is alive, or may hold the only copy of records
+// of a leaderless partition or of a deleted topic that awaits its last upload. As in Kafka, an unregistered broker
+// stays in the replica assignments.
 func (h *Handlers) unregisterBroker(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrUnregisterBrokerRequest())
 	if err != nil {
@@ -54,7 +55,8 @@ func (h *Handlers) forgetBroker(ctx context.Context, id kafka.BrokerID) error {
 	return commitError(err)
 }
 
-// awaiting returns the first of the leaderless partitions that need a broker, and their number.
+// awaiting counts the leaderless partitions that are waiting for broker id to return, and returns the first one as an
+// example.
 func awaiting(img *image.Image, id kafka.BrokerID) (first kafka.TopicPartition, count int) {
 	for topic := range img.Topics() {
 		for i, p := range topic.Partitions {
@@ -69,7 +71,8 @@ func awaiting(img *image.Image, id kafka.BrokerID) (first kafka.TopicPartition, 
 	return first, count
 }
 
-// awaitingLastUpload finds a deleted topic with a pending last upload that no other registered broker can do.
+// awaitingLastUpload finds a deleted topic whose last records still have to be uploaded, and for which broker id is the
+// only registered broker that can do so.
 func awaitingLastUpload(img *image.Image, id kafka.BrokerID) (topic string, found bool) {
 	isOther := func(broker kafka.BrokerID) bool {
 		_, registered := img.Broker(broker)

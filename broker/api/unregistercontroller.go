@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// unregisterController serves UnregisterController v0. Controllers are only registered as members of the quorum, which
-// drops a former voter automatically once it has stopped. So the request only validates the controller id, and changes
-// nothing.
+// unregisterController serves UnregisterController v0. It only validates the controller id and changes nothing: firn's
+// controllers have no registration apart from their quorum membership, and the quorum drops a former voter
+// automatically once it has stopped.
 func (h *Handlers) unregisterController(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrUnregisterControllerRequest())
 	if err != nil {

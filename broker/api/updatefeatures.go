@@ -16,14 +16,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The types of an update of a feature (KIP-584, KIP-778).
+// The values of UpgradeType in an UpdateFeatures request (KIP-584, KIP-778).
 const (
 	featureUpgrade         int8 = 1
 	featureSafeDowngrade   int8 = 2
 	featureUnsafeDowngrade int8 = 3
 )
 
-// updateFeatures serves UpdateFeatures v0–v2. All updates of a request are made, or none.
+// updateFeatures serves UpdateFeatures v0–v2. If any update in the request is invalid, none is applied.
 func (h *Handlers) updateFeatures(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrUpdateFeaturesRequest())
 	if err != nil {

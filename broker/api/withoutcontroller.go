@@ -14,12 +14,12 @@ var errNoController = fmt.Errorf(
 	"nothing was changed: the metadata quorum has no leader; a majority of its voters must be running: %w",
 	kafka.NotController)
 
-// errNoResponse is the error for a request that may have reached the controller.
+// errNoResponse is the error for a forwarded request that got no response, but that the controller may have executed.
 var errNoResponse = fmt.Errorf(
 	"the controller has not responded, so the change may have been applied: check, or retry: %w", kafka.RequestTimedOut)
 
-// withoutController responds with an error to a forwarded request that no controller has responded to. This broker's
-// metadata may be stale, so it does not validate the request's resources.
+// withoutController builds the error response for a forwarded request that no controller answered. The whole request
+// fails with reason. Its resources are not validated, because this broker's metadata may be stale.
 func withoutController(forwarded []byte, reason error) (*wire.Response, error) {
 	req, _, err := parseForwarded(forwarded)
 	if err != nil {

@@ -15,11 +15,11 @@ type applier struct {
 	records record.Iterator
 
 	changes []Change
-	dropped [][]byte // record keys whose staged records are removed by the changes
+	dropped [][]byte // record keys to remove from view.staged once the changes are written
 	end     int64    // the applied offset once the changes are written
 }
 
-// apply applies whole batches of the journal, in order, from the applied offset on.
+// apply applies the complete record batches in data to the view, in order. It skips records that are already applied.
 func (a *applier) apply(data []byte) error {
 	for len(data) > 0 {
 		batch, rest, err := record.Next(data)
@@ -45,7 +45,8 @@ func (a *applier) apply(data []byte) error {
 	return a.flush()
 }
 
-// batch applies records, or stages those of a transaction.
+// batch applies the records of a data batch. Transactional records are staged instead: they are stored separately until
+// their transaction ends.
 func (a *applier) batch(batch record.Batch) error {
 	if err := a.records.Reset(batch); err != nil {
 		return err
@@ -67,7 +68,8 @@ func (a *applier) batch(batch record.Batch) error {
 	}
 	a.reached(batch)
 	if len(a.dropped) > 0 {
-		return a.flush() // the staged records must not be seen by a marker that comes next
+		// Flush now, so that a following transaction marker does not commit staged records that a tombstone has deleted.
+		return a.flush()
 	}
 	return nil
 }
@@ -76,8 +78,8 @@ func (a *applier) reached(batch record.Batch) {
 	a.end, a.view.epoch = batch.NextOffset(), batch.LeaderEpoch()
 }
 
-// record applies one record. A tombstone also removes the key's records in open transactions, because their commit
-// could not tell that they are older than the tombstone.
+// record applies one non-transactional record. A tombstone also deletes the key's staged records in open transactions.
+// The view keeps no tombstones, so a later commit could not tell that those records are obsolete.
 func (a *applier) record(key []byte, entry Entry) {
 	if entry.Value != nil {
 		a.changes = append(a.changes, Change{Key: a.view.valueKey(key), Value: encodeEntry(entry)})
@@ -149,7 +151,8 @@ func (a *applier) marker(batch record.Batch) error {
 	return nil
 }
 
-// commit applies a record of a transaction, unless something newer was written outside of it meanwhile.
+// commit applies one staged record of a committed transaction, unless the view already holds a record with a higher
+// offset for the key.
 func (a *applier) commit(key []byte, entry Entry) error {
 	known, exists, err := a.view.get(key)
 	if err != nil || exists && known.Offset > entry.Offset {

@@ -2,6 +2,6 @@
 // __consumer_offsets or __transaction_state. Its view stores the latest record of each key in the state database, along
 // with the last applied offset, so a broker that takes over a partition reads only the records written since.
 //
-// A view is always updated from the journal, below the high watermark. The package knows no record format or protocol.
-// The coordinators do, and a Shard guards their in-memory state.
+// A view is updated only from journal records below the high watermark. Record formats and protocols are left to the
+// coordinators, whose in-memory state for each journal is guarded by a Shard.
 package coordinator

@@ -10,7 +10,7 @@ import (
 // Record is one record of a journal.
 type Record struct {
 	Key   []byte
-	Value []byte // nil is a tombstone: the key has no value any more
+	Value []byte // nil for a tombstone, which deletes the key
 }
 
 // Producer identifies the transactional producer of a batch.
@@ -36,16 +36,16 @@ type Bounds struct {
 
 // Journal is this broker's replica of one partition of an internal topic.
 type Journal interface {
-	// Append writes one batch as the leader and returns the offset after it. A producer makes the batch a transactional
-	// one. Nothing was appended if there is an error: NOT_LEADER_OR_FOLLOWER when the leadership is over, or
-	// MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR.
+	// Append writes records as one batch on the leader, and returns the offset after the batch. The batch is transactional
+	// if producer is not nil. After an error, nothing was appended. Errors include NOT_LEADER_OR_FOLLOWER,
+	// MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, NOT_ENOUGH_REPLICAS and KAFKA_STORAGE_ERROR.
 	Append(producer *Producer, records []Record) (end int64, err error)
-	// Read returns whole batches below the high watermark, at least one, from the one that holds offset; nothing at the
-	// end. maxBytes is exceeded by a first batch that is larger.
+	// Read returns whole batches below the high watermark, starting with the batch that contains offset. It returns up to
+	// maxBytes, but includes the first batch even if it is larger. At the high watermark it returns no data.
 	Read(ctx context.Context, offset int64, maxBytes int) ([]byte, error)
 	// Bounds returns a consistent snapshot of the offsets.
 	Bounds() Bounds
-	// EpochEnd is like OffsetForLeaderEpoch: the largest leader epoch at or below the given one, and where it ended.
+	// EpochEnd returns the largest leader epoch at or below epoch, and its end offset, like OffsetForLeaderEpoch.
 	EpochEnd(epoch kafka.LeaderEpoch) epochs.End
 }
 
@@ -55,8 +55,8 @@ type Store interface {
 	Get(key []byte) ([]byte, error)
 	// Scan visits all keys with a prefix in order. Key and value are valid during the visit only.
 	Scan(prefix []byte, visit func(key, value []byte) error) error
-	// Write makes several changes: after a crash all of them are there or none. They are visible at once and durable
-	// some time later, in the order of the calls.
+	// Write applies changes atomically, even across a crash. They are visible immediately, and become durable
+	// asynchronously, in the order of the Write calls.
 	Write(changes []Change) error
 }
 

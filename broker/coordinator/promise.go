@@ -9,17 +9,17 @@ type Promise[T any] struct {
 	value T
 }
 
-// NewPromise makes a promise without a value.
+// NewPromise returns an unresolved promise.
 func NewPromise[T any]() *Promise[T] { return &Promise[T]{done: make(chan struct{})} }
 
-// Resolved makes a promise that has its value already.
+// Resolved returns a promise that is already resolved with value.
 func Resolved[T any](value T) *Promise[T] {
 	p := NewPromise[T]()
 	p.Resolve(value)
 	return p
 }
 
-// Resolve gives the promise its value, unless it has one.
+// Resolve sets the promise's value, unless it is already resolved.
 func (p *Promise[T]) Resolve(value T) {
 	p.once.Do(func() {
 		p.value = value
@@ -27,7 +27,7 @@ func (p *Promise[T]) Resolve(value T) {
 	})
 }
 
-// Done is closed when there is a value.
+// Done returns a channel that is closed when the promise is resolved.
 func (p *Promise[T]) Done() <-chan struct{} { return p.done }
 
 // Value returns the result. Call it only after Done is closed.

@@ -8,7 +8,8 @@ import (
 // recallBytes is the target size of a batch of recovered records, below the batch limit of the internal topics.
 const recallBytes = 256 << 10
 
-// detectLoss records whether the journal may have been lost: it is empty, and has no matching view.
+// detectLoss sets s.lost if a leader's journal may have lost its records, and Options.Recall can restore them. That is
+// the case if the journal is empty and there is no stored view that matches it (viewed is false).
 func (s *Shard) detectLoss(bounds Bounds, viewed bool) {
 	if s.role == leader && !viewed && bounds.Start == bounds.End && s.runtime.options.Recall != nil {
 		s.lost = true
@@ -21,7 +22,9 @@ func (s *Shard) recall(ctx context.Context) error {
 		return nil
 	}
 	var records []Record
-	if s.epoch > 0 && !s.journal.Bounds().AlwaysInSync { // otherwise nothing was ever committed
+	// In the first leader epoch, or on a replica that was always in sync, an empty journal means that nothing was ever
+	// committed.
+	if s.epoch > 0 && !s.journal.Bounds().AlwaysInSync {
 		var err error
 		if records, err = s.runtime.options.Recall(ctx, s.partition); err != nil {
 			return fmt.Errorf("read the checkpointed state of an empty coordinator partition: %w", err)
@@ -44,8 +47,9 @@ func (s *Shard) recall(ctx context.Context) error {
 	return s.view.begin(s.journal.Bounds().Start) // a stored view prevents another recall
 }
 
-// markIntact appends the placeholder to an empty journal that is known not to be lost. Only this broker's view records
-// that knowledge, and any other leader would have to wait for Recall, which needs the bucket.
+// markIntact appends Options.Placeholder to an empty, replicated journal that is known not to have lost records. Only
+// this broker's view records that fact. Without the placeholder, another leader would suspect a loss and wait for
+// Options.Recall, which needs the bucket.
 func (s *Shard) markIntact() {
 	if s.role != leader || s.runtime.options.Recall == nil || s.view.applied > s.journal.Bounds().Start {
 		return

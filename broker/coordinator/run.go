@@ -14,11 +14,12 @@ import (
 const (
 	// retryAfter is the backoff after a shard has failed to load or to read its journal.
 	retryAfter = time.Second
-	// readBytes bounds what is read of a journal at a time.
+	// readBytes is the size limit for one read from a journal.
 	readBytes = 1 << 20
 )
 
-// run loads the shard and keeps its view up with the journal until the role or ctx ends.
+// run loads the shard, and then applies new journal records to its view until the shard's role or ctx ends. It retries
+// after errors.
 func (s *Shard) run(ctx context.Context) {
 	defer close(s.ended)
 	if s.previous != nil {
@@ -61,8 +62,8 @@ func (s *Shard) fail(cause error) {
 	}
 }
 
-// serve loads the shard, if it leads, calls loaded, and then follows the journal. It returns nil when the role or ctx
-// ends.
+// serve opens the view and, on the leader, builds the coordinator's state. It then calls loaded, and keeps applying new
+// journal records. It returns nil when the shard's role or ctx ends. Without a replica, it only deletes the view.
 func (s *Shard) serve(ctx context.Context, loaded func()) error {
 	if s.role == nonReplica {
 		return s.forget()
@@ -93,8 +94,8 @@ func (s *Shard) serve(ctx context.Context, loaded func()) error {
 	return nil
 }
 
-// completeWaiters completes the waiters whose offsets the view has reached. The journal may follow another leader by
-// now and have different records there, so a waiter succeeds only if its offset is within the shard's epoch.
+// completeWaiters completes the waiters whose offsets the view has reached. A new leader may have replaced the records
+// at those offsets by now, so a waiter succeeds only if its offset still lies within the shard's leader epoch.
 func (s *Shard) completeWaiters() {
 	waiters := s.takeWaiters(s.view.applied)
 	if len(waiters) == 0 {
@@ -110,7 +111,8 @@ func (s *Shard) completeWaiters() {
 	}
 }
 
-// forget removes the view, because a broker without a replica would miss the journal's tombstones.
+// forget deletes the view and ends the shard. A broker without a replica cannot keep its view for later, because it
+// would miss the journal's tombstones.
 func (s *Shard) forget() error {
 	if err := s.view.remove(); err != nil {
 		return err
@@ -119,7 +121,7 @@ func (s *Shard) forget() error {
 	return nil
 }
 
-// await waits until there may be something to do.
+// await blocks until wakeUp is called, or the shard's role or ctx ends.
 func (s *Shard) await(ctx context.Context) {
 	select {
 	case <-s.wake:
@@ -183,13 +185,13 @@ func (s *Shard) load(ctx context.Context, apply *applier) error {
 		s.logger.Debug("loaded coordinator partition", "from", from, "applied", s.view.applied,
 			"took", time.Since(begun))
 	} else {
-		s.runtime.options.Lost(s) // the shard was lost while it loaded
+		s.runtime.options.Lost(s) // the shard was drained while it loaded
 		s.State = nil
 	}
 	return nil
 }
 
-// change sets the status. It returns false if the shard is draining or has resigned.
+// change sets the shard's status and returns true, unless the shard is draining or has resigned.
 func (s *Shard) change(status int32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

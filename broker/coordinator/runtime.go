@@ -20,20 +20,20 @@ type Options struct {
 	// Store holds the views of this topic's journals; several runtimes may share one.
 	Store  Store
 	Logger *slog.Logger
-	// Registerer takes the metrics; nil registers nothing.
+	// Registerer is used to register the metrics. It may be nil.
 	Registerer prometheus.Registerer
-	// Loaded builds the coordinator's state in memory from a view that has applied all that the journal had when the
-	// broker began to lead it. The shard is locked, and does not serve before Loaded returns. After an error it is tried
-	// again some time later.
+	// Loaded builds the coordinator's in-memory state. It is called, with the shard locked, once a new leader's view has
+	// caught up with the journal. The shard serves only after Loaded has succeeded; a failed load is retried.
 	Loaded func(*Shard) error
 	// Recall returns records from another source, such as a checkpoint, for a journal that has lost its log. It may be
 	// nil. After an error it is retried, and the journal is not served meanwhile.
 	Recall func(ctx context.Context, partition int32) ([]Record, error)
-	// Placeholder is a record without effect. With Recall it is appended to a replicated journal that is empty, so that
-	// the next leader does not take the journal for a lost one.
+	// Placeholder is a record that has no effect on the coordinator's state. If Recall is set, it is appended to an empty
+	// replicated journal, so that the next leader does not conclude that the journal's records were lost.
 	Placeholder Record
-	// Lost discards the coordinator's in-memory state: it fails waiting requests with NOT_COORDINATOR and stops timers.
-	// The shard is locked, and already rejects appends. The shard itself completes the callbacks of Await.
+	// Lost is called when a shard stops serving. It must discard the coordinator's in-memory state, fail waiting requests
+	// with NOT_COORDINATOR and stop timers. The shard is locked, and already rejects appends. Callbacks passed to
+	// Shard.Await are completed by the shard, not by Lost.
 	Lost func(*Shard)
 	// MaxStagedBytes bounds the memory for the keys of open transactions in one journal; 0 is no limit.
 	MaxStagedBytes int64
@@ -56,7 +56,7 @@ type Runtime struct {
 	work chan struct{} // signalled when start is not empty
 }
 
-// New makes a Runtime that leads nothing yet.
+// New returns a Runtime without shards.
 func New(options Options) *Runtime {
 	r := &Runtime{
 		options:  options,
@@ -93,8 +93,8 @@ func (r *Runtime) takeStart() []*Shard {
 	return start
 }
 
-// SetTopic sets the internal topic's id and partition count, which is 0 if it is deleted. Call it before Lead, Follow
-// or Leave.
+// SetTopic sets the internal topic's id and partition count. The count is 0 if the topic was deleted. Call it before
+// Lead, Follow or Leave.
 func (r *Runtime) SetTopic(id kafka.TopicID, partitions int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,7 +113,7 @@ func (r *Runtime) Lead(partition int32, epoch kafka.LeaderEpoch, journal Journal
 	defer r.mu.Unlock()
 	if led, ok := r.shards[partition]; r.draining || ok && led.epoch == epoch {
 		if ok && r.options.Recall != nil && led.applied.Load() == 0 {
-			led.wakeUp() // it may have more replicas now, and need a placeholder
+			led.wakeUp() // The journal may have gained replicas, and now need a placeholder record (see markIntact).
 		}
 		return
 	}
@@ -158,7 +158,7 @@ func (r *Runtime) Resign(partition int32) {
 	r.resign(partition)
 }
 
-// resign is Resign for a caller that holds mu.
+// resign stops serving or following a partition. The caller holds r.mu.
 func (r *Runtime) resign(partition int32) {
 	for _, shards := range []map[int32]*Shard{r.shards, r.followed} {
 		if shard, ok := shards[partition]; ok {
@@ -168,7 +168,8 @@ func (r *Runtime) resign(partition int32) {
 	}
 }
 
-// Advanced says that the high watermark of a partition has moved. It returns at once.
+// Advanced notifies the runtime that a partition's high watermark has advanced. It does not wait for the new records to
+// be applied.
 func (r *Runtime) Advanced(partition int32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -203,7 +204,8 @@ func (r *Runtime) Drain() {
 	}
 }
 
-// PartitionOf tells which partition coordinates a group or a transactional id; false if the topic does not exist yet.
+// PartitionOf returns the internal topic's partition for a group id or transactional id. It returns false if the topic
+// does not exist yet.
 func (r *Runtime) PartitionOf(id string) (int32, bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -233,13 +235,15 @@ func (r *Runtime) Find(id string) (*Shard, error) {
 	return shard, shard.err()
 }
 
-// Loading reports whether the coordinator of one of these groups or transactional ids is still loading.
+// Loading reports whether this broker's shard for any of the given group ids or transactional ids is still in its first
+// attempt to load.
 func (r *Runtime) Loading(ids ...string) bool {
 	return slices.ContainsFunc(r.shardsOf(ids), (*Shard).isTrying)
 }
 
-// AwaitLoaded waits until the shards that coordinate these groups or transactional ids have been loaded or have failed
-// to, so that a client directed here does not have to retry. Without ids it waits for all shards.
+// AwaitLoaded waits until this broker's shards for the given group ids or transactional ids have finished their first
+// attempt to load, or ctx ends. This spares a retry to clients that are then directed here. Without ids it waits for
+// all shards that this broker leads.
 func (r *Runtime) AwaitLoaded(ctx context.Context, ids ...string) {
 	shards := r.shardsOf(ids)
 	if len(ids) == 0 {
@@ -270,7 +274,8 @@ func (r *Runtime) shardsOf(ids []string) []*Shard {
 	return shards
 }
 
-// Shards returns the serving shards, by partition. loading is true if other led shards are not serving yet.
+// Shards returns the serving shards, sorted by partition. loading is true if this broker also leads shards that are not
+// serving.
 func (r *Runtime) Shards() (serving []*Shard, loading bool) {
 	for _, shard := range r.all() {
 		if shard.err() == nil {

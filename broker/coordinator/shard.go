@@ -12,7 +12,8 @@ import (
 )
 
 // Shard is this broker's replica of one journal, with its view. On the leader it lasts for one leader epoch, and also
-// holds the lock for the coordinator's in-memory state. That state may be ahead of the view, but responses never are.
+// holds the lock for the coordinator's in-memory state. That state may include changes that the view has not applied
+// yet, but responses must not reveal them (see Await).
 type Shard struct {
 	// State is the coordinator's in-memory state, guarded by the shard's lock. Options.Loaded sets it.
 	State any
@@ -26,12 +27,12 @@ type Shard struct {
 	logger    *slog.Logger
 	previous  *Shard        // the partition's previous shard, which may still be writing the view; or nil
 	wake      chan struct{} // signalled when there is work
-	gone      chan struct{} // closed when the role is over
+	gone      chan struct{} // closed when the shard's role ends
 	resigned  sync.Once
-	ended     chan struct{} // closed when the view is not written any more
+	ended     chan struct{} // closed when run has returned, and so no longer writes the view
 	tried     chan struct{} // closed when the first attempt to load has ended, whether the shard serves or not
 
-	lost bool // the journal may have lost its log; only run uses it
+	lost bool // the journal may have lost its records; owned by the run goroutine
 
 	applied atomic.Int64 // the journal offset up to which the view is written
 	loaded  atomic.Bool  // the shard has finished loading at least once
@@ -40,8 +41,8 @@ type Shard struct {
 
 	mu sync.Mutex // guards State; see Lock
 
-	waiting sync.Mutex // guards the field below; a leaf
-	waiters []waiter   // by the offset they wait for
+	waiting sync.Mutex // guards the field below; no other lock is taken under it
+	waiters []waiter   // sorted by end offset
 }
 
 // waiter waits until the view has applied the journal up to an offset.
@@ -55,7 +56,7 @@ type role int
 
 const (
 	leader     role = iota
-	follower        // the view stays up with the journal, so that the broker can take over at once
+	follower        // keeps its view up to date, so that it can take over at once
 	nonReplica      // the broker has no replica, and deletes the view
 )
 
@@ -64,7 +65,7 @@ const (
 	loading  int32 = iota
 	serving        // the only status that allows appends
 	failed         // loading is retried later
-	draining       // shutting down; appended requests still complete
+	draining       // shutting down; requests whose records are already appended still complete
 	resigned       // no longer the leader, or never was
 )
 
@@ -88,7 +89,7 @@ func newShard(r *Runtime, role role, partition int32, epoch kafka.LeaderEpoch, j
 // Partition returns the journal's partition number.
 func (s *Shard) Partition() int32 { return s.partition }
 
-// Epoch is the leader epoch, which is the coordinator's epoch, too.
+// Epoch returns the journal's leader epoch, which also serves as the coordinator epoch.
 func (s *Shard) Epoch() kafka.LeaderEpoch { return s.epoch }
 
 // End returns the journal's log end offset.
@@ -132,7 +133,7 @@ func (s *Shard) notCoordinator() error {
 		s.runtime.options.Topic, s.partition, kafka.NotCoordinator)
 }
 
-// Entry is what the view holds for a key.
+// Entry is the latest record of a key in a view.
 type Entry struct {
 	Offset int64 // the record's offset in the journal
 	Value  []byte
@@ -154,11 +155,12 @@ func (s *Shard) Staged(key []byte) bool { return s.view.staged.has(key) }
 // StagedKeys lists the keys that begin with prefix for which an open transaction has a record.
 func (s *Shard) StagedKeys(prefix []byte) [][]byte { return s.view.staged.keys(prefix) }
 
-// Append appends one batch to the journal, with the lock held, and returns the offset after it. A producer makes the
-// records a part of its transaction, which the view takes over when that is committed. After an error nothing was
-// appended, and the state in memory must be as before: NOT_COORDINATOR when the leadership is over,
-// COORDINATOR_NOT_AVAILABLE when it cannot be written for now, MESSAGE_TOO_LARGE or RECORD_LIST_TOO_LARGE when the
-// records are too large for a batch of the topic.
+// Append appends one batch to the journal, and returns the offset after it. The caller holds the shard's lock. If
+// producer is not nil, the records are part of its transaction, and become visible in the view when that commits.
+//
+// After an error nothing was appended, and the caller must leave its in-memory state unchanged. Errors include
+// NOT_COORDINATOR if the leadership has ended, COORDINATOR_NOT_AVAILABLE if the journal is temporarily unwritable, and
+// MESSAGE_TOO_LARGE or RECORD_LIST_TOO_LARGE if the records do not fit in a batch.
 func (s *Shard) Append(producer *Producer, records ...Record) (end int64, err error) {
 	if err := s.err(); err != nil {
 		return 0, err
@@ -185,7 +187,7 @@ func appendError(err error) error {
 	return err
 }
 
-// recoded is an error with another code.
+// recoded keeps an error's message, but replaces its Kafka error code.
 type recoded struct {
 	error
 	code kafka.Errno
@@ -199,7 +201,7 @@ func (e recoded) Unwrap() error { return e.code }
 func (s *Shard) Await(end int64, done func(error)) {
 	s.waiting.Lock()
 	at, _ := slices.BinarySearchFunc(s.waiters, end, func(w waiter, end int64) int {
-		if w.end <= end { // after those that wait for the same offset
+		if w.end <= end { // insert after existing waiters for the same offset
 			return -1
 		}
 		return 1
@@ -216,7 +218,8 @@ func (s *Shard) lose(status int32) {
 	s.setLost(status)
 }
 
-// setLost is lose for a caller that holds the lock. A draining or resigned shard never serves again.
+// setLost is like lose, but the caller holds s.mu. A resigned shard keeps its status, and a draining shard can only
+// become resigned.
 func (s *Shard) setLost(status int32) {
 	before := s.status.Load()
 	if before == resigned || before == draining && status != resigned {

@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Led returns the shard of a journal that this broker has loaded in a leader epoch. It may be draining.
+// Led returns a partition's shard if this broker leads it in the given epoch and has loaded it. Unlike Find, it also
+// returns a shard that is draining.
 func (r *Runtime) Led(partition int32, epoch kafka.LeaderEpoch) (*Shard, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -27,7 +28,8 @@ func (r *Runtime) Led(partition int32, epoch kafka.LeaderEpoch) (*Shard, error) 
 
 // Snapshot is a view at one offset of its journal, including the records of open transactions.
 type Snapshot struct {
-	Data  []byte // the keys without the journal's prefix, and their values, each after its length as a uvarint
+	// The view's keys (without the journal's prefix) and values, alternating, each preceded by its uvarint length.
+	Data  []byte
 	End   int64
 	Epoch kafka.LeaderEpoch // the leader epoch of the record before End
 }

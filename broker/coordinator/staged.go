@@ -5,15 +5,15 @@ import (
 	"sync"
 )
 
-// staged are the keys for which open transactions have records. There are few of them at a time.
+// staged is an in-memory index of the keys for which open transactions have records. It is normally small.
 type staged struct {
-	mu     sync.RWMutex // guards the fields below; a leaf
+	mu     sync.RWMutex // guards the fields below; no other lock is taken under it
 	byKey  map[string]int
-	owners map[int64]map[string]bool // by producer id
+	owners map[int64]map[string]bool // the set of staged keys, by producer id
 	bytes  int64                     // estimated memory of all staged keys
 }
 
-// keyBytes estimates the memory of a staged key of some length.
+// keyBytes estimates the memory used by a staged key of the given length.
 func keyBytes(length int) int64 { return 2 * int64(length+32) }
 
 func (s *staged) size() int64 {
@@ -44,7 +44,7 @@ func (s *staged) add(producer int64, key []byte) {
 	}
 }
 
-// end forgets a producer's transaction.
+// end removes the staged keys of a producer whose transaction has ended.
 func (s *staged) end(producer int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,7 @@ func (s *staged) keys(prefix []byte) [][]byte {
 	return keys
 }
 
-// producers returns the producers whose open transactions have a key.
+// producers returns the ids of the producers whose open transactions contain a record for key.
 func (s *staged) producers(key []byte) []int64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -112,7 +112,7 @@ func (s *staged) producers(key []byte) []int64 {
 	return ids
 }
 
-// of reports whether a producer has anything staged.
+// of reports whether the producer has records in an open transaction.
 func (s *staged) of(producer int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

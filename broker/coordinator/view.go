@@ -23,14 +23,14 @@ const (
 	storeVersion = 1
 )
 
-// view is the state of a journal up to the applied offset: the newest committed record of each key, and those of open
-// transactions. It is written by one goroutine and read by any.
+// view is the state of a journal up to the applied offset: the newest committed record of each key, plus the records of
+// open transactions. One goroutine writes it, and any goroutine may read it.
 type view struct {
 	store  Store
 	prefix []byte
 	staged staged
 
-	applied int64 // the journal offset up to which it is written; used by its writer only
+	applied int64 // the offset of the next journal record to apply; used only by the writing goroutine
 	epoch   kafka.LeaderEpoch
 }
 
@@ -39,7 +39,7 @@ func newView(store Store, topic kafka.TopicID, partition int32) *view {
 	return &view{store: store, prefix: prefix, epoch: kafka.NoLeaderEpoch}
 }
 
-// isOf reports whether the journal is a partition of a topic.
+// isOf reports whether the view belongs to a partition of the given topic.
 func (v *view) isOf(topic kafka.TopicID) bool { return bytes.HasPrefix(v.prefix, topic[:]) }
 
 func (v *view) key(kind byte, rest []byte) []byte {
@@ -125,7 +125,7 @@ func (v *view) open() (exists bool, err error) {
 	})
 }
 
-// dropBatch bounds how many keys are removed at once.
+// dropBatch limits the keys in one Store.Write when a view is deleted or loaded from a snapshot.
 const dropBatch = 10_000
 
 // drop empties the view and restarts it at start. It first stores the applied offset −1, which matches no journal, so
@@ -188,7 +188,7 @@ func (v *view) dropKind(kind byte) error {
 
 const errEnough = stopScan("the batch is full")
 
-// stopScan ends a scan early; it never leaves this package.
+// stopScan is a sentinel error that ends a Store.Scan early. It is never returned to other packages.
 type stopScan string
 
 func (s stopScan) Error() string { return string(s) }

@@ -8,11 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// initialBackoff is the initial backoff: about the delay with which a metadata change reaches different brokers.
+// initialBackoff is the first retry delay. It is roughly the difference in time with which a metadata change reaches
+// different brokers.
 const initialBackoff = 10 * time.Millisecond
 
-// backoffAfter returns a partition's backoff after an error, given its previous one. Producers with acks=all wait
-// meanwhile, so the backoff for transient errors starts short and doubles.
+// backoffAfter returns a partition's retry delay after an error. last is the previous delay, and backoff the maximum.
+// For transient errors the delay starts short and doubles, because producers with acks=all are waiting. Other errors
+// get the maximum.
 func backoffAfter(code kafka.Errno, last, backoff time.Duration) time.Duration {
 	if !isTransient(code) {
 		return backoff
@@ -30,7 +32,8 @@ func isTransient(code kafka.Errno) bool {
 	return false
 }
 
-// delaySet holds the partitions that a worker delays, because of a backoff or a quota.
+// delaySet holds the partitions that a worker temporarily does not fetch, because of an error backoff or a replication
+// quota.
 type delaySet struct {
 	until map[*followed]time.Time
 	first time.Time     // no delay ends before this time

@@ -21,7 +21,7 @@ const (
 	warnAfter, warnEvery = 10 * time.Second, 5 * time.Minute
 )
 
-// Failure is a reason for which this broker does not replicate from a leader.
+// Failure describes an ongoing failure to replicate from a leader.
 type Failure struct {
 	Leader kafka.BrokerID
 	// Partition is zero if the leader does not respond, which affects all its partitions.
@@ -32,7 +32,8 @@ type Failure struct {
 
 var errNoResponse = errors.New("no response to a fetch request")
 
-// Failures returns the connection and partition failures that have lasted for atLeast. Any goroutine may call it.
+// Failures returns the connection and partition failures that have lasted for atLeast or longer. It is safe for
+// concurrent use.
 func (f *Fetcher) Failures(atLeast time.Duration) (failures []Failure) {
 	now := time.Now()
 	for _, w := range f.counts.running.all() {
@@ -49,9 +50,9 @@ func (f *Fetcher) Failures(atLeast time.Duration) (failures []Failure) {
 	return failures
 }
 
-// Unreachable returns the leaders, in order, from which a response has been overdue for at least some time: the
-// connection fails, reaches another broker, or is silent. Time spent on this broker's own disk does not count. Any
-// goroutine may call it.
+// Unreachable returns the sorted ids of the leaders whose fetch response has been overdue for atLeast or longer,
+// because the connection fails, reaches the wrong broker, or is silent. Time spent on this broker's own disk does not
+// count. It is safe for concurrent use.
 func (f *Fetcher) Unreachable(atLeast time.Duration) (leaders []kafka.BrokerID) {
 	now := time.Now()
 	for _, w := range f.counts.running.all() {
@@ -63,7 +64,7 @@ func (f *Fetcher) Unreachable(atLeast time.Duration) (leaders []kafka.BrokerID) 
 	return slices.Compact(leaders)
 }
 
-// workerSet holds the workers that run.
+// workerSet is the set of running workers.
 type workerSet struct {
 	mu      sync.Mutex // guards the field below; no other lock is taken under it
 	workers map[*worker]struct{}
@@ -90,7 +91,7 @@ func (s *workerSet) all() []*worker {
 	return slices.Collect(maps.Keys(s.workers))
 }
 
-// partitionFailure is the last error of a partition that has had only errors for some time.
+// partitionFailure describes a partition's current series of failed fetches: when it began, and the latest error.
 type partitionFailure struct {
 	name     kafka.TopicPartition
 	since    time.Time
@@ -98,7 +99,7 @@ type partitionFailure struct {
 	rejected bool // true if the leader returned the error, false if it is local
 }
 
-// escalation says when a worker next acts on failures that persist.
+// escalation holds the times that pace a worker's reconnects and warnings while failures persist.
 type escalation struct {
 	checked     time.Time
 	reconnected time.Time
@@ -108,7 +109,8 @@ type escalation struct {
 	warnedConnection, warnedPartitions time.Time
 }
 
-// awaitResponse notes that a response is expected, unless an earlier one is still missing.
+// awaitResponse sets the time at which a fetch response becomes overdue, unless it is still set from an unanswered
+// request. It does not block.
 func (w *worker) awaitResponse() {
 	if w.responseDue.Load() == 0 {
 		w.responseDue.Store(int64(time.Since(w.begun) + w.options.Config.MaxWait + 1))
@@ -136,7 +138,8 @@ func (w *worker) partitionFailures(now time.Time, atLeast time.Duration) (failur
 	return failures
 }
 
-// connectionFailed logs the first failure in a row, and warns if they persist.
+// connectionFailed records a failed request to the leader. It logs the first of consecutive failures, and warns
+// periodically if they persist.
 func (w *worker) connectionFailed(err error) {
 	if w.connectionErr == nil {
 		w.counts.unreached.Add(1)
@@ -158,7 +161,8 @@ func (w *worker) connectionFailed(err error) {
 	}
 }
 
-// clearConnectionFailure notes that no response is missing, and reports whether the last request had failed.
+// clearConnectionFailure clears the response deadline and the connection error, and reports whether there was such an
+// error.
 func (w *worker) clearConnectionFailure() bool {
 	w.responseDue.Store(0)
 	if w.connectionErr == nil {
@@ -188,8 +192,8 @@ func (w *worker) clearPartitionFailure(f *followed) {
 	delete(w.failures, f)
 }
 
-// settleRetries clears the failures of partitions that were fetched again without an error. A response need not name
-// them: it leaves out those for which nothing has changed.
+// settleRetries clears the failures of retried partitions that did not fail again. This is a separate step, because an
+// incremental fetch response omits unchanged partitions.
 func (w *worker) settleRetries() {
 	if len(w.retried) == 0 {
 		return
@@ -202,7 +206,7 @@ func (w *worker) settleRetries() {
 	clear(w.retried)
 }
 
-// escalate logs the failures of partitions that persist, and reconnects if they come from the leader.
+// escalate warns about persistent partition failures, and forces a reconnect if the leader keeps returning errors.
 func (w *worker) escalate() {
 	if len(w.failures) == 0 {
 		if !w.next.warnedPartitions.IsZero() {

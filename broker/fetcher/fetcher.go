@@ -16,29 +16,30 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Partition is a replica of this broker, as the fetcher needs it.
+// Partition is the fetcher's interface to a follower replica on this broker.
 type Partition interface {
 	ID() kafka.TopicIDPartition
 	TopicPartition() kafka.TopicPartition
 	// NextFetch returns what to fetch from the leader.
 	NextFetch() (replica.NextFetch, error)
-	// TakeFetched applies the leader's response to a fetch that was sent in an epoch.
+	// TakeFetched applies the leader's response to a fetch that was sent in the given leader epoch.
 	TakeFetched(epoch kafka.LeaderEpoch, response replica.Fetched) error
 }
 
 // Line is a connection to a leader. The byte slices of a response are valid until the next request.
 type Line interface {
-	// Send sends a request with a timeout. When calm ends, it makes the leader respond immediately.
-	// When ctx ends, it gives up.
+	// Send sends a request, and waits up to timeout for the response. Canceling the context calm makes the leader respond
+	// immediately instead of waiting for records. Canceling ctx abandons the request.
 	Send(ctx, calm context.Context, request kmsg.Request, timeout time.Duration) (kmsg.Response, error)
 	Close()
 }
 
-// Config bounds what is fetched.
+// Config holds the replica fetcher's settings. Field comments give the setting and its default in parentheses.
 type Config struct {
-	// Threads is how many connections there are to each leader (num.replica.fetchers, 1).
+	// Threads is the number of connections to each leader (num.replica.fetchers, 1).
 	Threads int
-	// MinBytes are waited for by a leader, up to MaxWait (replica.fetch.min.bytes, 1; replica.fetch.wait.max.ms, 500 ms).
+	// The leader delays its response until MinBytes are available, for at most MaxWait (replica.fetch.min.bytes, 1;
+	// replica.fetch.wait.max.ms, 500 ms).
 	MinBytes int32
 	MaxWait  time.Duration
 	// MaxBytes limits a response, and MaxPartitionBytes each partition in it (replica.fetch.response.max.bytes, 10
@@ -60,7 +61,8 @@ type Options struct {
 	BrokerEpoch func() int64
 	// Open connects to a leader.
 	Open func(ctx context.Context, leader kafka.BrokerID) (Line, error)
-	// Changed signals that Take has partitions whose leadership has changed since they were last taken.
+	// Changed signals that Take should be called. Take returns the partitions whose leadership has changed since its
+	// previous call.
 	Changed <-chan struct{}
 	Take    func() []Partition
 }
@@ -106,7 +108,7 @@ func (f *Fetcher) SetThreads(threads int) {
 	}
 }
 
-// Run follows the leaders until ctx ends.
+// Run replicates from the leaders until ctx ends.
 func (f *Fetcher) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		f.follow(ctx)
@@ -143,7 +145,8 @@ func (f *Fetcher) follow(ctx context.Context) {
 	}
 }
 
-// placeOf finds or creates a partition's entry, and stores p in it: reopening a log creates a new Partition.
+// placeOf finds or creates the entry for a partition's id. It always stores p in the entry, because reopening a log
+// creates a new Partition with the same id.
 func (f *Fetcher) placeOf(p Partition) *place {
 	at := f.partition[p.ID()]
 	if at == nil {
@@ -154,7 +157,8 @@ func (f *Fetcher) placeOf(p Partition) *place {
 	return at
 }
 
-// assign gives a partition to the worker that fetches from its leader, and takes it from its previous worker.
+// assign moves a partition to the worker for its current leader, or drops it if there is no leader to fetch from. The
+// workers learn of the change when tell is called.
 func (f *Fetcher) assign(ctx context.Context, running *sync.WaitGroup, at *place, threads int32) {
 	id := at.partition.ID()
 	next, _ := at.partition.NextFetch() // the worker will see the error, too

@@ -13,7 +13,7 @@ type counts struct {
 	running workerSet
 }
 
-// register exports the counts under the names that Kafka's replica fetchers have.
+// register exports the counts as metrics, under Kafka's names where Kafka has an equivalent.
 func (c *counts) register(registry prometheus.Registerer) {
 	counter := func(name, help string, of *atomic.Int64) {
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help},

@@ -18,13 +18,13 @@ import (
 type session struct {
 	id, epoch  int32 // for the next request; epoch 0 asks for a new session
 	partitions map[kafka.TopicIDPartition]*followed
-	responses  uint64      // number of responses without a session
+	responses  uint64      // counts the responses for which the leader created no session
 	wanted     int         // number of partitions to fetch
 	changed    []*followed // partitions that may have to be in the next request
 	served     []*followed // scratch buffer for worker.handOut
 }
 
-// followed is a partition and its state in the fetch session.
+// followed is a partition that a worker replicates, with its state in the fetch session.
 type followed struct {
 	partition  Partition
 	next, sent replica.NextFetch
@@ -96,7 +96,7 @@ func (s *session) note(f *followed) {
 	}
 }
 
-// isIdle reports whether there is nothing to ask for.
+// isIdle reports whether no partition is currently to be fetched.
 func (s *session) isIdle() bool { return s.wanted == 0 }
 
 // find looks up a partition of a response. It returns nil if the partition is no longer fetched.
@@ -117,7 +117,8 @@ func (s *session) reset() {
 	}
 }
 
-// recordResponse records a response's session id, which is 0 without a session, and advances the epoch.
+// recordResponse stores a response's session id and advances the session epoch. An id of 0 means that the leader
+// created no session, so the next request asks for one again.
 func (s *session) recordResponse(id int32) {
 	s.id = id
 	if id == 0 {
@@ -131,7 +132,8 @@ func (s *session) recordResponse(id int32) {
 	s.epoch++
 }
 
-// fill adds the partitions that have changed since the last request.
+// fill sets the request's session id and epoch, and adds the partitions that were added, changed or dropped since the
+// last request.
 func (s *session) fill(request *kmsg.FetchRequest, maxPartitionBytes int32) {
 	request.SessionID, request.SessionEpoch = s.id, s.epoch
 	if s.epoch == 0 {

@@ -8,11 +8,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// truncationsAtOnce is how many logs a worker truncates between two requests. Each waits for several syncs of the disk,
-// and after the loss of a disk every tiered log is restarted at its remote end.
+// truncationsAtOnce limits how many logs a worker truncates between two fetch requests. A truncation waits for several
+// disk syncs, and there can be many: after the loss of a disk, every tiered log restarts at the end of its remote
+// segments.
 const truncationsAtOnce = 32
 
-// truncation is a response that may make a follower truncate its log.
+// truncation is a partition's fetch response that may require the follower to truncate its log.
 type truncation struct {
 	*followed
 	response *kmsg.FetchResponseTopicPartition
@@ -48,7 +49,7 @@ func (w *worker) truncate(all []truncation) (served []*followed) {
 	}
 	for _, t := range all[len(now):] {
 		w.session.repeat(t.followed)
-		delete(w.retried, t.followed) // an earlier failure is not over yet
+		delete(w.retried, t.followed) // the response was not applied, so keep any recorded failure
 	}
 	return served
 }

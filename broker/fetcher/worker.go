@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// worker fetches some partitions from one leader, request after request.
+// worker runs the fetch loop for a set of partitions that have the same leader, over one connection.
 type worker struct {
 	options Options
 	key     workerKey
@@ -36,19 +36,20 @@ type worker struct {
 	failures      map[*followed]partitionFailure
 
 	begun       time.Time
-	responseDue atomic.Int64 // in nanoseconds since begun; 0 while no response is awaited
+	responseDue atomic.Int64 // when the response becomes overdue, in nanoseconds since begun; 0 if none is awaited
 
 	untilOrders context.Context // canceled when partitions change, which interrupts the worker's waits
 	line        Line            // nil while disconnected
 	session     session
 	delays      delaySet
-	retried     map[*followed]struct{} // partitions with a failure that the next request includes
+	retried     map[*followed]struct{} // previously failed partitions that the next request retries
 	next        escalation
 
 	brokerEpoch int64 // the broker epoch that the session uses
 }
 
-// order adds a partition to a worker or updates it. If partition is nil, it removes it.
+// order is a change to a worker's set of partitions. It adds or updates the partition id, or removes it if the
+// partition field is nil.
 type order struct {
 	id        kafka.TopicIDPartition
 	partition Partition
@@ -124,7 +125,8 @@ func (w *worker) takeOrders() {
 	}
 }
 
-// look updates the session with a partition's next fetch, or delays the partition.
+// look asks a partition what to fetch next, and updates the session accordingly. It takes the partition out of the
+// session if it fails, is throttled, or has a different leader.
 func (w *worker) look(f *followed) {
 	next, err := f.partition.NextFetch()
 	switch {
@@ -134,7 +136,8 @@ func (w *worker) look(f *followed) {
 		w.session.drop(f) // the Fetcher is about to reassign it
 	case next.Wait > 0:
 		w.session.drop(f)
-		w.delays.throttle(f, time.Now().Add(min(next.Wait, w.options.Config.Backoff))) // the limit may be raised
+		// Cap the delay, because the quota may be raised in the meantime.
+		w.delays.throttle(f, time.Now().Add(min(next.Wait, w.options.Config.Backoff)))
 	default:
 		w.session.want(f, next)
 		if _, failing := w.failures[f]; failing {
@@ -143,8 +146,9 @@ func (w *worker) look(f *followed) {
 	}
 }
 
-// checkRegistration restarts the session if the broker epoch has changed. The leader discards fetch offsets from the
-// old epoch (KIP-903), and they may be outdated, because a disk failure causes a new registration.
+// checkRegistration restarts the fetch session if this broker's epoch has changed, because the leader discards fetch
+// offsets from the old epoch (KIP-903). It also reads the fetch positions again, since the new registration may be due
+// to a disk failure.
 func (w *worker) checkRegistration() {
 	epoch := w.options.BrokerEpoch()
 	if epoch == w.brokerEpoch {
@@ -159,7 +163,8 @@ func (w *worker) checkRegistration() {
 	}
 }
 
-// backOff removes a failed partition from the session for its backoff.
+// backOff records a partition's failure, and stops fetching the partition until its backoff has elapsed. rejected is
+// true if the error came from the leader.
 func (w *worker) backOff(f *followed, err error, rejected bool) {
 	code := kafka.CodeOf(err)
 	w.session.drop(f)
@@ -177,7 +182,7 @@ func (w *worker) pause(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// hangUp ends the connection, and the session with it.
+// hangUp closes the connection to the leader, if any, and resets the fetch session.
 func (w *worker) hangUp() {
 	if w.line != nil {
 		w.line.Close()
@@ -225,11 +230,11 @@ func (w *worker) fetch(ctx context.Context) (err error) {
 	return nil
 }
 
-// version is the Fetch version used: the first with a replica directory id.
+// version is the Fetch version that followers send. It is the first with a replica directory id.
 const version = 17
 
-// handOut passes a response to all its partitions before it calls NextFetch on any, because that may wait for a
-// flush.
+// handOut applies a fetch response to its partitions, and prepares their next fetch. It applies all results first,
+// because NextFetch may wait for a flush.
 func (w *worker) handOut(response *kmsg.FetchResponse) {
 	served, charged := w.session.served[:0], false
 	var truncations []truncation
@@ -267,8 +272,8 @@ func (w *worker) handOut(response *kmsg.FetchResponse) {
 	w.session.served = served
 }
 
-// holdBack rechecks the quota for all throttled partitions. Otherwise those that did not fit into one response would
-// fill the next, regardless of the quota.
+// holdBack rechecks the replication quota for all throttled partitions. Otherwise the partitions that did not fit into
+// the last response would fill the next one, regardless of the quota.
 func (w *worker) holdBack() {
 	var throttled []*followed
 	for _, f := range w.session.partitions {

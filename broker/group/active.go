@@ -8,17 +8,17 @@ import (
 	"github.com/firnlog/firn/broker/group/streams"
 )
 
-// Active is a group that has members.
+// Active describes a group that currently has members.
 type Active struct {
 	Group   string
 	Stable  bool        // no rebalance is in progress
 	Offsets []Committed // the committed offsets in the topics that its members read
-	// NotReady is set for a streams group whose topics do not fit its topology.
+	// NotReady is true for a streams group whose topics do not match its topology.
 	NotReady bool
 }
 
-// EachActive visits the groups with members of the journals that this broker serves, in no order. A journal without
-// such groups is not read.
+// EachActive calls visit, in no particular order, for each group that has members and that this broker coordinates. It
+// reads offsets only from journals that contain such groups.
 func (c *Coordinator) EachActive(visit func(Active)) error {
 	return c.eachShard(func(shard *coordinator.Shard) error {
 		offsets := map[string][]Committed{}

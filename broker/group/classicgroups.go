@@ -13,11 +13,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxProtocols bounds the assignors of a classic member, which are compared in pairs. Clients offer up to five.
+// maxProtocols limits the protocols (assignors) in a JoinGroup request, because matching them takes quadratic time.
+// Real clients offer up to five.
 const maxProtocols = 100
 
-// Join serves JoinGroup. The response usually comes when the resulting rebalance ends. A member without an id creates
-// the group if necessary. An empty consumer group is converted to a classic one, and a non-empty one admits the member.
+// Join serves JoinGroup. The response is usually delayed until the resulting rebalance ends. A member without an id
+// creates the group if necessary. An empty consumer (KIP-848) or streams group is replaced with a classic group, while
+// a non-empty consumer group admits the classic member.
 func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client) *PendingResponse {
 	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrJoinGroupResponse()
@@ -37,7 +39,8 @@ func (c *Coordinator) Join(request *kmsg.JoinGroupRequest, client machine.Client
 		if err := t.admit(request, client.Principal, request.MemberID == ""); err != nil {
 			return machine.Step{}, err
 		}
-		t.slot.footprint.changed += int64(len(client.ID)) // part of a new member's id
+		// Account for the client id, which becomes part of a new member's id.
+		t.slot.footprint.changed += int64(len(client.ID))
 		join := classic.Join{Waiter: t.waiter, Request: request, Client: client, NewID: kafka.NewUUID().String()}
 		switch group := t.slot.group.(type) {
 		case *classic.Group:
@@ -72,14 +75,15 @@ func (t turn) joinFirst(join classic.Join, reject rejection) machine.Step {
 			if err == nil {
 				return machine.Step{}
 			}
-			return t.reply(reject(err)) // the group that the member waits in was not created
+			return t.reply(reject(err)) // the group could not be stored, so fail the waiting join
 		}
 	}
 	return step
 }
 
-// classicOrNone returns the classic or consumer group. If there is neither, it returns a temporary empty classic group,
-// which rejects the request with the right error.
+// classicOrNone returns the request's group as either a classic or a consumer group; the other result is nil. If the
+// group is missing or has another type, it returns a temporary empty classic group, which rejects the request with the
+// right error.
 func (t turn) classicOrNone() (*classic.Group, *consumer.Group) {
 	switch group := t.slot.group.(type) {
 	case *classic.Group:
@@ -93,7 +97,7 @@ func (t turn) classicOrNone() (*classic.Group, *consumer.Group) {
 // protocolNamedFrom is the first SyncGroup version that must name the protocol (KIP-559).
 const protocolNamedFrom = 5
 
-// Sync serves SyncGroup: the assignment of a member.
+// Sync serves SyncGroup, which returns a classic member's assignment.
 func (c *Coordinator) Sync(request *kmsg.SyncGroupRequest) *PendingResponse {
 	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrSyncGroupResponse()
@@ -118,11 +122,12 @@ func (c *Coordinator) Sync(request *kmsg.SyncGroupRequest) *PendingResponse {
 	})
 }
 
-// Heartbeat serves Heartbeat of classic members.
+// Heartbeat serves the Heartbeat API, which members use in the classic protocol.
 func (c *Coordinator) Heartbeat(request *kmsg.HeartbeatRequest) *PendingResponse {
 	reject := func(err error) kmsg.Response {
 		response := kmsg.NewPtrHeartbeatResponse()
-		if code := errorCode(err); code != kafka.CoordinatorLoadInProgress { // no error: sessions survive a load
+		// Report success while the coordinator is loading: the member's session survives the load.
+		if code := errorCode(err); code != kafka.CoordinatorLoadInProgress {
 			response.ErrorCode = int16(code)
 		}
 		return response

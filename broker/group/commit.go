@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The versions in which offset values are written: the newest, and the one with an expiry timestamp, which clients can
-// set in OffsetCommit v2–v4.
+// The versions of the offset commit record's value. expiringOffsetVersion has an expiry timestamp, and is written only
+// if the client sets a retention time (OffsetCommit v2–v4).
 const (
 	offsetVersion         int16 = 4
 	expiringOffsetVersion int16 = 1
@@ -95,7 +95,9 @@ func (t turn) judge(request *kmsg.OffsetCommitRequest, check machine.PartitionCh
 			}
 			value := offsetValue(topic.TopicID, partition, t.coordinator.options.Now(), request.RetentionTimeMillis)
 			linked.markCommit(value)
-			if cutAt > 0 { // date it after the undo or link change, so that clamp skips it even if this clock lags
+			// Timestamp the commit after the topic's last undo or link change, even if this broker's clock lags. clamp would
+			// otherwise treat it as an offset from before that change.
+			if cutAt > 0 {
 				value.CommitTimestamp = max(value.CommitTimestamp, cutAt+1)
 			}
 			list = append(list, coordinator.Record{Key: key.Encode(), Value: value.AppendTo(nil)})
@@ -120,9 +122,9 @@ func offsetValue(topic kafka.TopicID, partition *kmsg.OffsetCommitRequestTopicPa
 	return &value
 }
 
-// tooLong reports whether metadata has more UTF-16 units than a limit.
+// tooLong reports whether metadata is longer than limit, counted in UTF-16 code units as in Java.
 func tooLong(metadata *string, limit int) bool {
-	if metadata == nil || len(*metadata) <= limit { // no text has more units than bytes
+	if metadata == nil || len(*metadata) <= limit { // a string never has more UTF-16 units than UTF-8 bytes
 		return false
 	}
 	units := 0
@@ -132,7 +134,8 @@ func tooLong(metadata *string, limit int) bool {
 	return units > limit
 }
 
-// appendOffsets appends offset records, and responds once the view has them.
+// appendOffsets appends offset records, and sends response once they are committed and applied to the view. It fails
+// the request on an error or a commit timeout.
 func (t turn) appendOffsets(producer *coordinator.Producer, list []coordinator.Record, response kmsg.Response) {
 	asked := t.take(t.waiter)
 	if len(list) == 0 {
@@ -153,7 +156,8 @@ func (t turn) appendOffsets(producer *coordinator.Producer, list []coordinator.R
 	t.startCommitTimeout(asked)
 }
 
-// writeOffsets appends the records of offsets, or their tombstones, and calls done when the view has them.
+// writeOffsets appends offset records or tombstones. Unless it returns an error, it calls done once they are applied to
+// the view, or have failed to commit.
 func (r *registry) writeOffsets(s *slot, producer *coordinator.Producer, list []coordinator.Record,
 	done func(error),
 ) error {
@@ -166,7 +170,9 @@ func (r *registry) writeOffsets(s *slot, producer *coordinator.Producer, list []
 	}
 	for _, one := range list {
 		s.appended[string(one.Key)] = end
-		s.asLoaded = s.asLoaded && one.Value != nil // deleting the last offset ends a group that has only offsets
+		// A tombstone may delete the last offset of a group that exists only through its offsets, so the slot may no longer
+		// match the view.
+		s.asLoaded = s.asLoaded && one.Value != nil
 	}
 	r.await(s, end, func(err error) {
 		for _, one := range list {

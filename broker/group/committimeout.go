@@ -7,7 +7,7 @@ import (
 )
 
 // commitTimeouts enforces offsets.commit.timeout.ms on requests that wait for their records to commit. A timeout does
-// not undo the write, which the client finds when it retries. All requests have the same timeout, so the queue is in
+// not undo the write, so a retrying client may find it applied. All requests have the same timeout, so the queue is in
 // deadline order and needs only one timer.
 type commitTimeouts struct {
 	queue []deadline

@@ -14,7 +14,7 @@ type Config struct {
 	Consumer consumer.Settings
 	Share    share.Settings
 
-	CommitTimeout          time.Duration // offsets.commit.timeout.ms: how long a response waits for its records
+	CommitTimeout          time.Duration // offsets.commit.timeout.ms: how long a request waits for its records to commit
 	MaxMetadataLength      int           // offset.metadata.max.bytes; counted in UTF-16 units, as Java does
 	OffsetsRetention       time.Duration // offsets.retention.minutes
 	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms

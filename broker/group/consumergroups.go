@@ -56,7 +56,8 @@ func noConsumerGroup(id string) error {
 	return fmt.Errorf("group %q does not use the consumer protocol: %w", id, kafka.GroupIDNotFound)
 }
 
-// problem returns the error message for a response. It is nil for a bare code, for which clients have their own text.
+// problem returns the error message to put in a response. It returns nil for an unwrapped kafka.Errno, because clients
+// have their own text for each code.
 func problem(err error) *string {
 	var bare kafka.Errno
 	if errors.As(err, &bare) && err == error(bare) {

@@ -19,10 +19,10 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Topic is the internal topic whose partitions are the journals.
+// Topic is the internal topic that stores groups and committed offsets. Each of its partitions is a journal.
 const Topic = "__consumer_offsets"
 
-// PendingResponse is a pending response.
+// PendingResponse is a promise of the coordinator's response to a request.
 type PendingResponse = coordinator.Promise[kmsg.Response]
 
 // Options are the dependencies and settings of a Coordinator.
@@ -30,22 +30,23 @@ type Options struct {
 	Store coordinator.Store
 	// Memory limits the memory that groups use. Nil means no limit.
 	Memory *memory.Ledger
-	// MaxStagedBytes is passed on to coordinator.Options.
+	// MaxStagedBytes limits the memory for the offset keys of open transactions in one journal; 0 means no limit.
 	MaxStagedBytes int64
 	// StreamsSettings returns the current settings of a streams group.
 	StreamsSettings func(group string) streams.Settings
-	// Cluster provides the current topics and group settings. Its metadata must be at least as new as the leadership of
-	// the journals.
+	// Cluster provides the current topics and group settings. Its metadata must be at least as new as the metadata that
+	// made this broker the leader of its journals.
 	Cluster consumer.Cluster
 	// ShareIntervals returns the session timeout and heartbeat interval of a share group.
 	ShareIntervals func(group string) consumer.Intervals
 	// AwaitTopics waits until Cluster has every topic whose creation any broker had acknowledged before the call.
 	AwaitTopics func(context.Context) error
-	// Recall returns the known offsets of a journal that has lost its log. It may be nil.
+	// Recall returns offsets from another source, such as a checkpoint, for a journal that has lost its records. It may be
+	// nil.
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
-	Undo       Undo    // nil: the offsets of deleted topics are not saved
-	Sources    Sources // nil: no topic is attached
-	Links      Links   // nil: no topic is linked
+	Undo       Undo    // if nil, the offsets of deleted topics are not saved for an undo
+	Sources    Sources // if nil, no topic is treated as a read replica's topic
+	Links      Links   // if nil, no topic is treated as linked
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers nothing
 	Config     Config
@@ -57,15 +58,16 @@ type Coordinator struct {
 	options Options
 	runtime *coordinator.Runtime
 	sweep   chan struct{} // signalled when unswept is not empty
-	// sweeping is set while a journal may have offsets of deleted topics that are not saved. It changes under mu.
+	// sweeping is true while a journal may hold offsets of deleted topics that have not yet been saved for an undo. It is
+	// changed with mu held.
 	sweeping atomic.Bool
 	fullLog  limit.Log
 
-	mu      sync.Mutex           // a leaf; guards the fields below
+	mu      sync.Mutex           // guards the field below; no other lock is taken under it
 	unswept []*coordinator.Shard // shards to search for offsets of deleted topics
 }
 
-// New makes a coordinator that leads nothing yet.
+// New returns a Coordinator that does not lead any journal yet.
 func New(options Options) *Coordinator {
 	if options.Now == nil {
 		options.Now = time.Now
@@ -103,7 +105,7 @@ func (c *Coordinator) clean(ctx context.Context) {
 	for {
 		select {
 		case <-due.C:
-			c.expire(c.options.Now()) // the sweep below then retries anything left over
+			c.expire(c.options.Now()) // the sweep for deleted topics below also runs on each tick
 		case <-c.sweep:
 		case <-again:
 		case <-ctx.Done():
@@ -135,8 +137,9 @@ type turn struct {
 	now    time.Time
 }
 
-// serve runs event for a group under the shard's lock. event returns either a step or an error, which reject turns into
-// the response. The step, or that of a later event, must reply to the waiter.
+// serve runs event for a group under the shard's lock, and returns the request's pending response. event returns either
+// a state machine step to carry out, or an error, which reject turns into the response. Without an error, the turn's
+// waiter must get its reply from this event or a subsequent one.
 func (c *Coordinator) serve(groupID string, reject rejection, event func(turn) (machine.Step, error)) *PendingResponse {
 	shard, err := c.runtime.Find(groupID)
 	if err != nil {

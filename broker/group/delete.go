@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxTombstoneBytes bounds the keys of a batch of tombstones, well below the default limit of a batch.
+// maxTombstoneBytes is the target total size of the keys in one batch of tombstones. It is well below the default batch
+// size limit.
 const maxTombstoneBytes = 256 << 10
 
 // consumerProtocol is the protocol type of consumers, the only one whose subscriptions the coordinator can parse.
@@ -74,8 +75,8 @@ func (c *Coordinator) DeleteOffsets(request *kmsg.OffsetDeleteRequest) *PendingR
 	})
 }
 
-// keep writes the group record of a group that has only offsets, before those are deleted. As in Kafka, the empty group
-// then remains until it is deleted, or until the next expiry check.
+// keep stores the group record of a classic group that so far exists only through its offsets. Call it before deleting
+// offsets, so that, as in Kafka, the empty group remains until it is deleted or the next expiry check removes it.
 func (r *registry) keep(s *slot) error {
 	group, ok := s.group.(*classic.Group)
 	if !ok {
@@ -94,7 +95,7 @@ func (r *registry) keep(s *slot) error {
 	return nil
 }
 
-// offsetTombstone is the tombstone of an offset, or nothing if there is no such offset.
+// offsetTombstone returns a tombstone for the group's offset in a partition, or no record if there is no such offset.
 func (t turn) offsetTombstone(topic string, partition int32) ([]coordinator.Record, error) {
 	key := records.Key{Kind: records.OffsetCommit, Group: t.slot.id, Topic: topic, Partition: partition}.Encode()
 	staged := t.shard.Staged(key)
@@ -186,7 +187,7 @@ func (r *registry) remove(s *slot, keys [][]byte, done func(error)) error {
 	return nil
 }
 
-// removeOffsets appends tombstones for keys of offsets.
+// removeOffsets appends tombstones for the given offset keys, in batches of about maxTombstoneBytes.
 func (r *registry) removeOffsets(s *slot, keys [][]byte) error {
 	for len(keys) > 0 {
 		var batch []coordinator.Record

@@ -29,8 +29,8 @@ func (c *Coordinator) expire(now time.Time) {
 	}
 }
 
-// visit runs a maintenance function on a group under the shard's lock. A failure is logged, and retried in the next
-// round.
+// visit calls do for a group under the shard's lock, if the group exists and the shard is serving. Errors are only
+// logged, because the periodic cleanup tries again.
 func (c *Coordinator) visit(shard *coordinator.Shard, id string, do func(r *registry, s *slot) error) {
 	shard.Lock()
 	defer shard.Unlock()
@@ -48,8 +48,8 @@ func (c *Coordinator) visit(shard *coordinator.Shard, id string, do func(r *regi
 	}
 }
 
-// expire removes the expired offsets of a group, and the group if it has neither members nor offsets then. An offset in
-// an open transaction does not expire, and keeps the group.
+// expire removes a group's expired offsets, and then the group itself if it has neither members nor offsets left. An
+// offset in an open transaction does not expire, and keeps the group alive.
 func (r *registry) expire(s *slot, now time.Time) error {
 	expiry := s.group.Expiry()
 	if expiry.Never {
@@ -80,9 +80,10 @@ func (r *registry) expire(s *slot, now time.Time) error {
 	return r.removeOffsets(s, gone)
 }
 
-// expired reports whether an offset has expired. An expiry time set by the client takes precedence. Otherwise retention
-// counts from when the group became empty. It counts from the commit if that time is unknown or, in a KIP-848 group, if
-// the commit is later.
+// expired reports whether an offset has expired. Offsets in topics for which expiry.Keep is true never do. For other
+// offsets, an expiry time set by the client takes precedence. Without one, retention counts from when the group became
+// empty. It counts from the commit instead if that time is unknown or, in a KIP-848 group, if the commit is more
+// recent.
 func expired(expiry machine.Expiry, topic string, value *kmsg.OffsetCommitValue, retention time.Duration,
 	now time.Time,
 ) bool {

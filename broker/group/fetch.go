@@ -159,7 +159,7 @@ func (r *registry) fetchAll(group string, requireStable bool) ([]kmsg.OffsetFetc
 	return topics, err
 }
 
-// eachOffset visits the offsets of a group that the view has, by topic and partition.
+// eachOffset calls visit for each of a group's committed offsets in the view, grouped by topic and in partition order.
 func (r *registry) eachOffset(group string,
 	visit func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error,
 ) error {
@@ -194,7 +194,7 @@ func eachOffset(shard view, prefix []byte,
 
 func parseOffset(key records.Key, entry coordinator.Entry) (*kmsg.OffsetCommitValue, error) {
 	value := kmsg.NewOffsetCommitValue()
-	value.LeaderEpoch, value.ExpireTimestamp = -1, -1 // old versions do not have them
+	value.LeaderEpoch, value.ExpireTimestamp = -1, -1 // defaults for record versions that lack these fields
 	if err := value.ReadFrom(entry.Value); err != nil {
 		return nil, fmt.Errorf("read the offset of group %q in %s-%d: %w", key.Group, key.Topic, key.Partition, err)
 	}

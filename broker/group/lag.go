@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// EachGroup visits the groups of the journals that this broker serves, in no order, with the number of their members.
-// It skips journals that are still loading, which a later metrics scrape includes.
+// EachGroup calls visit, in no particular order, with the id and member count of each group that this broker
+// coordinates. It skips journals that are still loading.
 func (c *Coordinator) EachGroup(visit func(group string, members int)) error {
 	return c.eachShard(func(shard *coordinator.Shard) error {
 		summaries, err := summarizeShard(shard)
@@ -25,12 +25,13 @@ func (c *Coordinator) EachGroup(visit func(group string, members int)) error {
 type Committed struct {
 	kafka.TopicPartition
 	Group       string
-	TopicID     kafka.TopicID // zero where the client did not know it
+	TopicID     kafka.TopicID // zero if the commit record has no topic id
 	Offset      int64
-	LeaderEpoch kafka.LeaderEpoch // −1 where the client did not know it
+	LeaderEpoch kafka.LeaderEpoch // −1 if unknown; lower values mark offsets copied by a link
 	Metadata    string
 	ExpiresAt   int64 // Unix ms, if the client set it (OffsetCommit v2–v4); otherwise 0
-	// Share is set for a share group. Offset is then its start offset.
+	// Share is the partition's state if the group is a share group, and otherwise nil. For a share group, Offset is the
+	// start offset.
 	Share *sharestate.State
 }
 
@@ -59,8 +60,9 @@ func committedOf(key records.Key, value *kmsg.OffsetCommitValue) Committed {
 	return committed
 }
 
-// EachJournal visits the journals that this broker serves, with their leader epochs and committed offsets, by group.
-// The states of share groups follow, including those in deleted topics.
+// EachJournal calls visit for each journal that this broker serves, with its leader epoch and its offsets. The slice
+// lists the committed offsets group by group, followed by the states of share groups, including their states in deleted
+// topics.
 func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEpoch, offsets []Committed) error) error {
 	return c.eachShard(func(shard *coordinator.Shard) error {
 		var offsets []Committed
@@ -71,7 +73,7 @@ func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEp
 		if err := c.eachShareState(shard, records.Prefix(records.ShareState), add); err != nil {
 			return err
 		}
-		if !serves(shard) { // the next leader may have changed the view already
+		if !serves(shard) { // Leadership ended during the scan, so the view may already contain the next leader's changes.
 			return nil
 		}
 		return visit(shard.Partition(), shard.Epoch(), offsets)

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// Copy stores a group's offsets in this cluster after they were read, once, from a link's source.
+// Copy stores the result of one read of a group's offsets from a link's source cluster. Call StartCopy, read the
+// source, and then call Store.
 type Copy struct {
 	coordinator *Coordinator
 	shard       *coordinator.Shard
@@ -21,7 +22,7 @@ type Copy struct {
 	// since is the journal's end offset before the source was read. An offset stored after it may come from a newer read,
 	// so this Copy does not lower it.
 	since int64
-	claim []string // the sorted topics that a client is waiting for
+	claim []string // the topics whose offsets a client is waiting for, sorted
 }
 
 // StartCopy returns a Copy for a group. It must be called before the source is read. It fails unless this broker
@@ -43,8 +44,8 @@ type CopyResult struct {
 // storedTopic holds a group's stored offsets in one topic, by partition.
 type storedTopic struct {
 	offsets map[int32]Committed
-	floor   map[int32]bool // the offset may only move forward
-	own     map[int32]bool // a member has received the offset here, or a client has committed it
+	floor   map[int32]bool // true if the partition's offset must not be lowered
+	own     map[int32]bool // true if the offset is in local use: a member fetched it, or a client committed it here
 	owned   bool           // own is set for at least one partition
 }
 
@@ -73,7 +74,8 @@ func (c Copy) stored(name string) (storedTopic, error) {
 		value, err := parseOffset(key, entry)
 		if err == nil && !differ(value.TopicID, topic.ID) {
 			one := committedOf(key, value)
-			// A topic that the link has adopted, as in a failback, still has the commits from before the group moved away.
+			// If the link adopted an existing topic, as in a failback, the topic still has the group's commits from before the
+			// link. They do not count as local use.
 			earlier := one.LeaderEpoch >= kafka.NoLeaderEpoch && value.CommitTimestamp <= linkedAt
 			stored.offsets[key.Partition], stored.floor[key.Partition] = one, earlier || entry.Offset >= c.since
 			if one.LeaderEpoch != sharestate.Copied && !earlier {
@@ -85,7 +87,8 @@ func (c Copy) stored(name string) (storedTopic, error) {
 	return stored, err
 }
 
-// Store commits the source's offsets for the partitions that the group has not yet used in this cluster.
+// Store commits offsets read from the link's source, for the partitions that the group has not yet used in this
+// cluster.
 func (c Copy) Store(ctx context.Context, offsets []SourceOffset) (result CopyResult, err error) {
 	result.unstored, err = map[kafka.TopicPartition]SourceOffset{}, c.removeDeleted(ctx, offsets)
 	byTopic, asked := c.byTopic(offsets), &kmsg.OffsetFetchRequestGroup{Group: c.group}
@@ -133,7 +136,8 @@ func (c Copy) byTopic(offsets []SourceOffset) map[string][]SourceOffset {
 // plan returns the offsets to commit in one topic. read is true if members in this cluster read the topic.
 func (c Copy) plan(topic string, stored storedTopic, offsets []SourceOffset, read bool, result *CopyResult,
 ) (changes []Committed) {
-	// After a promotion, deleted offsets must stay deleted.
+	// After the link's promotion, do not copy an offset that is missing here, since it may have been deleted on purpose.
+	// The exception is a topic that has copied offsets, none of which is in local use.
 	ended := !c.coordinator.linked(topic, 0).Linked && (stored.owned || len(stored.offsets) == 0)
 	offsets = slices.DeleteFunc(slices.Clone(offsets), func(one SourceOffset) bool {
 		return one.Deleted || stored.own[one.Partition] ||
@@ -154,7 +158,8 @@ func (c Copy) plan(topic string, stored storedTopic, offsets []SourceOffset, rea
 	return changes
 }
 
-// merge lays the source's offsets over the stored ones. In a topic that is used here, they only move forward.
+// merge returns a topic's stored offsets, updated with the offsets from the link's source. If the group already uses
+// the topic in this cluster, offsets only move forward. Source offsets that cannot be stored yet are added to result.
 func (c Copy) merge(stored storedTopic, offsets []SourceOffset, claims bool, result *CopyResult) map[int32]Committed {
 	next := maps.Clone(stored.offsets)
 	for _, one := range offsets {
@@ -214,7 +219,8 @@ func (s *slot) reads(topic string) bool {
 	return summary.Members > 0 && (summary.Subscribed == nil || summary.Subscribed(topic))
 }
 
-// appendedPartitions returns, by topic, the partitions with offsets that the view does not have yet.
+// appendedPartitions returns, by topic, the partitions with offset records that are appended but not yet applied to the
+// view.
 func (s *slot) appendedPartitions() map[string][]int32 {
 	topics := map[string][]int32{}
 	for encoded := range s.appended {

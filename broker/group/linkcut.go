@@ -16,8 +16,9 @@ import (
 
 func (p LinkedPartition) promoted() bool { return !p.Linked && p.PromotedAt > 0 }
 
-// limit caps an offset from the source at CutOffset, where a promotion ended the copy. Higher offsets belong to
-// different records in this cluster.
+// limit caps an offset from a promoted link's source at CutOffset, where the promotion ended the copy. Higher offsets
+// refer to different records in this cluster. It returns offset unchanged if the link is not promoted, or for groups
+// that match kafka.IsImportPosition.
 func (p LinkedPartition) limit(group string, offset int64) int64 {
 	if !p.promoted() || kafka.IsImportPosition(group) {
 		return offset
@@ -25,8 +26,8 @@ func (p LinkedPartition) limit(group string, offset int64) int64 {
 	return min(offset, p.CutOffset)
 }
 
-// cutState caps a share group's copied state at CutOffset after a promotion. It skips a state that a partition leader
-// has opened, because that is truncated by its leader epoch instead.
+// cutState caps a share group's copied state at CutOffset if the link was promoted. It leaves other states unchanged; a
+// state that a partition leader has opened is truncated by its leader epoch instead.
 func (p LinkedPartition) cutState(state sharestate.State) sharestate.State {
 	if !p.promoted() || state.LeaderEpoch >= kafka.NoLeaderEpoch {
 		return state
@@ -34,15 +35,18 @@ func (p LinkedPartition) cutState(state sharestate.State) sharestate.State {
 	return state.Cut(p.CutOffset)
 }
 
-// markCommit sets the epoch sharestate.Claimed on a commit without a leader epoch if the link was resumed after a
-// promotion. Otherwise cutOffset would take it for a commit from before the resume, and move it back.
+// markCommit sets the leader epoch of a new commit to sharestate.Claimed if the commit has none and the link was
+// resumed after a promotion. Otherwise cutOffset would mistake it for a commit from before the link resumed, and lower
+// its offset.
 func (p LinkedPartition) markCommit(value *kmsg.OffsetCommitValue) {
 	if p.Linked && p.PromotedAt > 0 && kafka.LeaderEpoch(value.LeaderEpoch) == kafka.NoLeaderEpoch {
 		value.LeaderEpoch = int32(sharestate.Claimed)
 	}
 }
 
-// cutOffset adapts a stored offset to the partition's last promotion, and reports whether it has to be stored again.
+// cutOffset adjusts a committed offset, in place, to the last promotion of the partition's link. It caps the offset at
+// CutOffset if it refers to records that this cluster does not have. It reports whether the record needs rewriting,
+// because the offset changed or predates the promotion.
 func (p LinkedPartition) cutOffset(group string, value *kmsg.OffsetCommitValue) (changed bool) {
 	epoch, offset := kafka.LeaderEpoch(value.LeaderEpoch), value.Offset
 	earlier := p.promoted() && value.CommitTimestamp <= p.PromotedAt
@@ -53,15 +57,17 @@ func (p LinkedPartition) cutOffset(group string, value *kmsg.OffsetCommitValue) 
 	case epoch < kafka.NoLeaderEpoch || earlier && epoch < p.CutEpoch:
 		offset = p.limit(group, offset)
 	}
-	// A consumer ignores metadata whose leader epoch is below its own.
+	// Drop the leader epoch if it no longer applies: a consumer ignores metadata with a lower leader epoch than its
+	// committed offset.
 	if changed = offset != value.Offset; changed || p.Linked && epoch > p.LeaderEpoch {
 		value.Offset, value.LeaderEpoch = offset, min(value.LeaderEpoch, int32(kafka.NoLeaderEpoch))
 	}
 	return changed || earlier
 }
 
-// heldByLink reports whether an offset must not expire: either the link would then copy the source's older offset, or a
-// promotion has restarted the retention period.
+// heldByLink reports whether a link keeps an offset from expiring. An active link does so while the source may have
+// offsets of the group, because it would copy the source's older offset again. A promotion does so for one retention
+// period.
 func (c *Coordinator) heldByLink(key records.Key, now time.Time) bool {
 	p := c.linked(key.Topic, key.Partition)
 	return p.Linked && c.options.Links.Retains(key.Group, key.Topic) ||

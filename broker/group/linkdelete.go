@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// removeDeleted removes the copies of offsets that the source has deleted, and the group if none is left. It removes
-// nothing if the group was used in this cluster.
+// removeDeleted deletes the copied offsets that the link's source has deleted, and the group itself if that leaves it
+// without offsets and members. It does nothing if the group was used in this cluster.
 func (c Copy) removeDeleted(ctx context.Context, offsets []SourceOffset) error {
 	deleted := deletedIn(offsets)
 	if len(deleted) == 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// joining returns an offset fetch request for topics if a heartbeat joins a group whose offsets a link copies.
-// Otherwise it returns nil.
+// joining returns an offset fetch request for topics if a heartbeat with the given member epoch is a join, and a link
+// copies the group's offsets. Otherwise it returns nil.
 func (c *Coordinator) joining(group string, epoch int32, topics []string) *kmsg.OffsetFetchRequestGroup {
 	if epoch != membership.JoinEpoch || !c.follows(group, "") {
 		return nil
@@ -38,9 +38,10 @@ func sourceTopics(request *kmsg.StreamsGroupHeartbeatRequest) (topics []string) 
 	return topics
 }
 
-// serveHeartbeat is like serve, but rejects a joining member while its offsets wait for a link. With the consumer and
-// streams protocols, Java's client repeats a heartbeat without a limit, but fails after a minute of OffsetFetch
-// retries.
+// serveHeartbeat is like serve, but rejects a joining member with a retriable error while its offsets are not yet
+// available from a link's source. joining is the result of Coordinator.joining. The member is made to wait here
+// because, with the consumer and streams protocols, the Java client retries heartbeats indefinitely, but fails after a
+// minute of OffsetFetch retries.
 func (c *Coordinator) serveHeartbeat(group string, joining *kmsg.OffsetFetchRequestGroup,
 	reject func(error) kmsg.Response, do func(turn) (machine.Step, error),
 ) *PendingResponse {

@@ -11,23 +11,25 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Links describes the topics that cluster links copy or have copied. No method waits.
+// Links describes the topics that cluster links copy or have copied. None of its methods block.
 type Links interface {
-	// Partition returns the zero value for a partition without a link.
+	// Partition returns a partition's link state, or the zero value if it has none.
 	Partition(tp kafka.TopicPartition) LinkedPartition
-	// Follows reports whether a group takes offsets in a topic from a source. The topic "" stands for any.
+	// Follows reports whether a link copies the group's offsets in a topic from its source. An empty topic means any
+	// topic.
 	Follows(group, topic string) bool
 	// Retains reports whether the source of a linked topic may still have offsets of a group.
 	Retains(group, topic string) bool
-	// LookUp reads a group's offsets at the sources, and calls the callback on another goroutine. An error means that the
-	// group must wait. LookUp returns false, and does not call back, if too many reads are in progress.
+	// LookUp reads a group's offsets from the source clusters, and passes them to then on another goroutine. If then gets
+	// an error, the group's client must retry later. LookUp returns false, and does not call then, if too many reads are
+	// in progress.
 	LookUp(lookup Lookup, then func(context.Context, []SourceOffset, error)) bool
 }
 
-// LinkedPartition is a partition of a link.
+// LinkedPartition is the link state of a partition that a link copies or has copied.
 type LinkedPartition struct {
 	Linked      bool  // the topic has a link and is not promoted
-	LinkedAt    int64 // Unix milliseconds; 0 unless Linked
+	LinkedAt    int64 // when the topic was linked, in Unix milliseconds; 0 unless Linked
 	LeaderEpoch kafka.LeaderEpoch
 	// PromotedAt is the time of the last promotion in Unix milliseconds, or 0. Records from CutOffset on were written in
 	// this cluster after it, with a leader epoch of at least CutEpoch.
@@ -40,29 +42,30 @@ type LinkedPartition struct {
 type Lookup struct {
 	Group   string
 	Share   bool
-	Topics  []string // nil means all, as admin tools request; they do not wait for a source that is down
+	Topics  []string // nil means all topics, as admin tools request; such a lookup does not wait for an unavailable source
 	HasCopy bool     // the group is known to have offsets in these topics at the source
-	Members bool     // the group has members here
+	Members bool     // the group has members in this cluster
 	Joins   bool     // a member is about to join, and will fetch these offsets next
 	Stable  bool     // the client asks for stable offsets, as most consumers and few tools do
-	// Copied are the partitions of Topics whose offsets here follow the source.
+	// Copied lists the partitions of Topics whose local offsets are copies that the link still updates.
 	Copied []kafka.TopicPartition
 }
 
-// SourceOffset is a committed offset or a share group's start offset at a source.
+// SourceOffset is a committed offset, or a share group's start offset, read from a link's source cluster.
 type SourceOffset struct {
 	kafka.TopicPartition
 	TopicID  kafka.TopicID // the topic's id in this cluster
 	Offset   int64
 	Metadata string
-	Pending  bool // in a transaction, so Offset is unknown
+	Pending  bool // the commit is in an open transaction, so Offset is unknown
 	Deleted  bool // the source has deleted the offset
-	// Safe is set if the link may not yet have copied the records that the group produced before it committed Offset.
-	// Offset is then stored only when a member receives it.
+	// Safe is set if the link may not yet have copied the records that the group's application produced before it
+	// committed Offset. Safe is then stored instead of Offset, until a member fetches the offset.
 	Safe *SafeOffset
 }
 
-// SafeOffset is an older committed offset. All records that the group produced before that commit have been copied.
+// SafeOffset is an earlier committed offset of a group at a link's source. The link has copied all records that the
+// group's application produced before that commit.
 type SafeOffset struct {
 	Offset   int64
 	Metadata string
@@ -79,8 +82,9 @@ func (c *Coordinator) follows(group, topic string) bool {
 	return c.options.Links != nil && c.options.Links.Follows(group, topic)
 }
 
-// unknownMember replaces the error for a member whose group does not exist here, if a link copies that group. The
-// member may have joined at the source: it rejoins after UNKNOWN_MEMBER_ID, whereas GROUP_ID_NOT_FOUND is fatal.
+// unknownMember returns the error for a member whose group does not exist: notFound, or UNKNOWN_MEMBER_ID if a link
+// copies the group. Such a member may have joined in the source cluster. It rejoins after UNKNOWN_MEMBER_ID, whereas
+// GROUP_ID_NOT_FOUND is fatal.
 func (t turn) unknownMember(notFound error) error {
 	if t.coordinator.follows(t.slot.id, "") {
 		return kafka.UnknownMemberID
@@ -180,7 +184,8 @@ func (c Copy) lookupFor(asked *kmsg.OffsetFetchRequestGroup) (Lookup, error) {
 	return lookup, nil
 }
 
-// addUnstored replaces the older offsets (SafeOffset) in a response with the source's current offsets.
+// addUnstored raises the offsets in a response to the source's current offsets, for the partitions in which only an
+// earlier SafeOffset was stored.
 func addUnstored(response *kmsg.OffsetFetchResponseGroup, unstored map[kafka.TopicPartition]SourceOffset) {
 	for _, topic := range response.Topics {
 		for i := range topic.Partitions {
@@ -193,8 +198,9 @@ func addUnstored(response *kmsg.OffsetFetchResponseGroup, unstored map[kafka.Top
 	}
 }
 
-// markPending sets UNSTABLE_OFFSET_COMMIT on all partitions of each topic that has a pending offset at the source. A
-// commit in one of the other partitions would keep the pending offset from being copied.
+// markPending sets UNSTABLE_OFFSET_COMMIT on all partitions of each topic that has an offset in an open transaction at
+// the link's source. It blocks the whole topic, because a local commit in any of its partitions would keep the pending
+// offset from being copied.
 func markPending(response *kmsg.OffsetFetchResponse, pending []SourceOffset) {
 	topics := map[string]bool{}
 	for _, one := range pending {

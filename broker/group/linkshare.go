@@ -13,16 +13,16 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// followsSource reports whether a share partition's state may take its start offset from a source: it was neither
-// opened nor reset here.
+// followsSource reports whether a link may still set the start offset of a share partition's state. That is the case
+// until the state is opened or reset in this cluster.
 func (p LinkedPartition) followsSource(state sharestate.State) bool {
 	return state.LeaderEpoch == sharestate.Copied ||
 		p.Linked && state.LeaderEpoch == kafka.NoLeaderEpoch && state.Start == sharestate.Undecided
 }
 
-// openState opens a share partition's state for the partition's leader. If the source must be asked first, it adds the
-// topic to the lookup and has the leader try again: a response that waited would delay other groups on the connection
-// between the brokers.
+// openState opens a share partition's state for the partition's leader. If the start offset must first be read from a
+// link's source, it adds the topic to lookup and returns a retriable error. Waiting instead would delay the requests of
+// other groups on the same inter-broker connection.
 func (t turn) openState(state sharestate.State, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, log sharestate.Log,
 	lookup *Lookup,
 ) (sharestate.State, error) {
@@ -56,7 +56,8 @@ func (t turn) claimStarts(lookup Lookup) {
 	})
 }
 
-// StoreStarts is like Store, for the start offsets of a share group. It creates the group if necessary.
+// StoreStarts stores a share group's start offsets that were read from the link's source, for the partitions that the
+// group has not yet used in this cluster. It creates the group if necessary.
 func (c Copy) StoreStarts(ctx context.Context, starts []SourceOffset) error {
 	return c.coordinator.step(ctx, c.shard, c.group, func(r *registry, s *slot) error {
 		group, isShare := s.group.(*share.Group)
@@ -97,7 +98,8 @@ func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset,
 		if found && !p.followsSource(before) || !found && !p.Linked {
 			continue
 		}
-		if !found && !started { // a partition that was added later starts at 0
+		// The group has no state in this topic yet. If it has, a partition without a state was added later, and starts at 0.
+		if !found && !started {
 			before.Start = sharestate.Undecided
 		}
 		next := sharestate.State{Epoch: stateEpoch, LeaderEpoch: mark, Start: before.Start}
@@ -111,7 +113,8 @@ func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset,
 	return updates
 }
 
-// startAfter returns the start offset that replaces stored, which was copied from the source earlier.
+// startAfter returns the share start offset to store for o. stored is the start offset previously copied from the
+// source.
 func (o SourceOffset) startAfter(stored int64) int64 {
 	switch {
 	case o.Deleted:

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// List lists the groups of all journals that this broker leads, by name, filtered by state and type.
+// List returns the groups that this broker coordinates, sorted by id and filtered by the request's states and types.
 func (c *Coordinator) List(request *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	response := kmsg.NewPtrListGroupsResponse()
 	summaries, err := c.summaries()
@@ -44,7 +44,8 @@ func matches(filter []string, value string) bool {
 	})
 }
 
-// summaries describes all groups by name.
+// summaries returns a summary of each group that this broker coordinates, by group id. It fails while any journal is
+// loading.
 func (c *Coordinator) summaries() (map[string]machine.Summary, error) {
 	shards, loading := c.runtime.Shards()
 	if loading {
@@ -61,7 +62,7 @@ func (c *Coordinator) summaries() (map[string]machine.Summary, error) {
 	return all, nil
 }
 
-// summarizeShard describes the groups of one journal by name.
+// summarizeShard returns a summary of each group in one journal, by group id.
 func summarizeShard(shard *coordinator.Shard) (map[string]machine.Summary, error) {
 	stored, err := storedGroups(shard)
 	if err != nil {
@@ -87,7 +88,7 @@ func (r *registry) summarize(stored map[string]machine.Summary) {
 	}
 }
 
-// storedGroups describes the groups that a view has.
+// storedGroups returns a summary of each group stored in a shard's view, by group id.
 func storedGroups(shard *coordinator.Shard) (map[string]machine.Summary, error) {
 	groups := map[string]machine.Summary{}
 	if err := storedOffsets(shard, groups); err != nil {
@@ -96,9 +97,10 @@ func storedGroups(shard *coordinator.Shard) (map[string]machine.Summary, error) 
 	return groups, storedMachines(shard, groups)
 }
 
-// storedOffsets finds the groups that have offsets, also if only open transactions have any.
+// storedOffsets adds an empty classic group to groups for each group that has offsets, including offsets in open
+// transactions.
 func storedOffsets(shard *coordinator.Shard, groups map[string]machine.Summary) error {
-	var last []byte // the prefix of all offsets of the group that was seen last
+	var last []byte // the offset key prefix of the most recently added group
 	visit := func(encoded []byte, _ coordinator.Entry) error {
 		if last != nil && bytes.HasPrefix(encoded, last) {
 			return nil
@@ -119,8 +121,8 @@ func storedOffsets(shard *coordinator.Shard, groups map[string]machine.Summary) 
 	return shard.Scan(records.Prefix(records.OffsetCommit), visit)
 }
 
-// storedMachines adds the groups that have group records. For a group with members, the summary has the member count
-// but not the real state.
+// storedMachines adds to groups a summary of each group that has a metadata record in the view. A summary has the right
+// member count, but its state is always Empty.
 func storedMachines(shard *coordinator.Shard, groups map[string]machine.Summary) error {
 	err := shard.Scan(records.Prefix(records.GroupMetadata), func(encoded []byte, entry coordinator.Entry) error {
 		key, err := records.ParseKey(encoded)

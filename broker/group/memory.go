@@ -24,11 +24,11 @@ const (
 	recordExpansion = 16
 )
 
-// footprint tracks the memory of one group. Measuring takes time in proportion to the group, so it is repeated only
-// when the group may have changed by a good part of its size.
+// footprint tracks the memory of one group. Measuring takes time proportional to the group's size, so it is repeated
+// only when the estimated changes reach half of the last measured size.
 type footprint struct {
 	account memory.Account
-	user    string // the principal that is charged: that of the first member seen here
+	user    string // the principal charged for the group: that of the first member this broker saw
 	size    int64  // the last measured size in bytes; 0 until it is measured
 	changed int64  // the bytes of requests and records since the last measurement
 }
@@ -64,13 +64,14 @@ func (s *slot) wrote(records []coordinator.Record) {
 	}
 	for _, r := range records {
 		s.footprint.changed += int64(expansion * (len(r.Key) + len(r.Value)))
-		if r.Value == nil { // the size of what it deletes is unknown
+		if r.Value == nil { // The size of what a tombstone deletes is unknown, so assume a small fraction of the group.
 			s.footprint.changed += s.footprint.size / 32
 		}
 	}
 }
 
-// measure returns the size of a group.
+// measure returns the group's estimated memory in bytes. It reuses the last measurement unless the group may have
+// changed substantially.
 func (s *slot) measure() int64 {
 	f := &s.footprint
 	if f.changed >= f.size/2 {

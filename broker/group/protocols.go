@@ -10,16 +10,16 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
-// replayable is a group that is loaded from several records.
+// replayable is a group whose state is rebuilt by replaying its stored records.
 type replayable interface {
 	machine.Group
 	Replay(key records.Key, value []byte) error
 	Loaded(now time.Time)
 }
 
-// protocol describes how the groups of one type with broker-side assignment are stored.
+// protocol describes the stored records of one group type with broker-side assignment: consumer, share or streams.
 type protocol struct {
-	groupType machine.Type   // also the protocol type
+	groupType machine.Type   // also used as the group's protocol type
 	metadata  records.Kind   // each group has one such record
 	member    records.Kind   // each member has one such record
 	others    []records.Kind // replayed after metadata and member, in this order
@@ -67,7 +67,7 @@ func (p protocol) load(r *registry, id string, now time.Time) (machine.Group, er
 	return group, nil
 }
 
-// stored adds the view's groups of this type, with the number of their members.
+// stored adds to groups a summary, with the member count, of each group of this type in the view.
 func (p protocol) stored(shard *coordinator.Shard, groups map[string]machine.Summary) error {
 	for _, kind := range []records.Kind{p.metadata, p.member} {
 		err := shard.Scan(records.Prefix(kind), func(encoded []byte, _ coordinator.Entry) error {

@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// placeholder returns the tombstone of the group with the empty id. In an empty journal it deletes nothing.
+// placeholder returns the no-op record for coordinator.Options.Placeholder: a tombstone for the group with the empty
+// id, which deletes nothing in an empty journal.
 func placeholder() coordinator.Record {
 	return coordinator.Record{Key: records.Key{Kind: records.GroupMetadata}.Encode()}
 }

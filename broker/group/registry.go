@@ -18,8 +18,9 @@ type registry struct {
 	coordinator *Coordinator
 	shard       *coordinator.Shard
 	slots       map[string]*slot
-	// resting and restingOld are a two-generation cache of idle groups that match the view. It saves reads for clients
-	// that commit without joining. When resting is full it becomes restingOld, whose groups are dropped.
+	// resting and restingOld are a two-generation cache of idle groups whose state matches the view. It saves reads for
+	// clients that commit without joining. When resting is full, it replaces restingOld, and the older generation is
+	// dropped.
 	resting, restingOld map[string]*slot
 	restingBytes        int64 // size of the groups in resting
 
@@ -32,7 +33,7 @@ type registry struct {
 // slot holds the in-memory state of one group.
 type slot struct {
 	id string
-	// group is nil if there is no such group, whatever the view may still hold of it.
+	// group is nil if the group does not exist. The view may still hold records of a group whose deletion is in flight.
 	group     machine.Group
 	footprint footprint
 	// appended maps the key of each offset that is appended, but not yet applied to the view, to its batch's end offset.
@@ -47,7 +48,8 @@ type slot struct {
 
 	timer *time.Timer // calls tick; nil until the group first has a deadline
 	armed time.Time   // when the timer fires; zero if it is not set
-	// retryAt delays the timer after a failed append. The deadline that led to the append may still be due.
+	// retryAt is the earliest time for the timer to fire after a failed append. Without it, a deadline that is still due
+	// would be retried immediately.
 	retryAt time.Time
 }
 
@@ -95,7 +97,7 @@ func (r *registry) find(id string) (*slot, error) {
 	return s, nil
 }
 
-// rest adds an idle group to the cache.
+// rest adds an idle group to the cache of idle groups, unless it is too large.
 func (r *registry) rest(s *slot) {
 	size := s.measure()
 	if size > maxRestingBytes {

@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// checkRenamed returns a retriable error for a fetch if an undo has brought a topic back under another name, and the
-// group may still have offsets under the old one. The sweep moves them, but only after their transaction has ended.
+// checkRenamed returns a retriable error for an offset fetch if an undo has restored a topic under a new name, and the
+// group may still have offsets under the old name. The background sweep moves those offsets, but must wait for any open
+// transaction that contains them.
 func (r *registry) checkRenamed(asked *kmsg.OffsetFetchRequestGroup) error {
 	c, returned := r.coordinator, map[kafka.TopicID]string{}
 	if c.options.Undo == nil {
@@ -26,13 +27,16 @@ func (r *registry) checkRenamed(asked *kmsg.OffsetFetchRequestGroup) error {
 	if len(returned) == 0 {
 		return nil
 	}
-	staged := r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, asked.Group)) // read before committed offsets
+	// Read the staged keys first, so that a transaction that commits in between is not missed.
+	staged := r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, asked.Group))
 	topics, err := r.checkNames(asked.Group, returned)
 	if errors.Is(err, errChanged) {
 		c.sweepLater(r.shard)
 		return kafka.CoordinatorLoadInProgress
 	}
-	for _, encoded := range staged { // the topic id of a group's first offsets is unknown until they are committed
+	// The key of an offset in an open transaction has a topic name but no topic id. That name could be the restored
+	// topic's old name, unless the group has committed offsets under it or under the topic's current name.
+	for _, encoded := range staged {
 		key, _ := records.ParseKey(encoded) // cannot fail: the coordinator encoded the key
 		for _, name := range returned {
 			if asked.Topics != nil && key.Topic != name && !topics[key.Topic] && !topics[name] {
@@ -43,7 +47,8 @@ func (r *registry) checkRenamed(asked *kmsg.OffsetFetchRequestGroup) error {
 	return err
 }
 
-// checkNames returns the topics in which a group has offsets, or errChanged if one of them now has another name.
+// checkNames returns the names of the topics in which a group has offsets. It returns errChanged if an offset is stored
+// under a topic name that differs from the current one, which names provides by topic id.
 func (r *registry) checkNames(group string, names map[kafka.TopicID]string) (map[string]bool, error) {
 	topics := map[string]bool{}
 	return topics, r.eachOffset(group, func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
@@ -55,8 +60,8 @@ func (r *registry) checkNames(group string, names map[kafka.TopicID]string) (map
 	})
 }
 
-// commitFinal calls commitSaved. It returns errChanged instead while the group has offsets under a former name of one
-// of the topics, because those may yet replace the saved offsets.
+// commitFinal commits offsets that were saved for an undo, like commitSaved. It returns errChanged instead while the
+// group has offsets under a former name of one of the topics, because those offsets may still replace the saved ones.
 func (r *registry) commitFinal(s *slot, saved []Committed) error {
 	names := map[kafka.TopicID]string{}
 	for i := range saved {

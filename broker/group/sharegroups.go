@@ -48,8 +48,8 @@ func (t turn) shareGroup(create bool) (*share.Group, error) {
 	return t.coordinator.newShareGroup(t.slot.id), nil
 }
 
-// serveShare is serve for share groups, whose events append their own records. The response waits for all records of
-// the group, also earlier ones, because it reflects them.
+// serveShare is like serve, but for share groups, whose events append their own records. The response is delayed until
+// all the group's appended records are committed, including records of earlier requests, because it may reflect them.
 func (c *Coordinator) serveShare(id string, reject rejection, event func(turn) (kmsg.Response, error),
 ) *PendingResponse {
 	if id == "" {
@@ -65,14 +65,15 @@ func (c *Coordinator) serveShare(id string, reject rejection, event func(turn) (
 	})
 }
 
-// appendSteps appends the records of steps without replies, and stops at the first failure.
+// appendSteps appends the records of each step and applies the step, stopping at the first failure. It is for steps
+// that have no replies.
 func (r *registry) appendSteps(s *slot, steps ...machine.Step) error {
 	for _, step := range steps {
 		if len(step.Records) > 0 {
 			end, err := r.shard.Append(nil, step.Records...)
 			if err != nil {
 				if step.Durable != nil {
-					step.Durable(time.Now(), err) // rolls back
+					step.Durable(time.Now(), err) // rolls back the step's in-memory changes
 				}
 				return err
 			}

@@ -20,7 +20,8 @@ func (c *Coordinator) eachShareState(shard *coordinator.Shard, prefix []byte, vi
 	})
 }
 
-// eachStoredShareState is eachShareState without the names of topics.
+// eachStoredShareState visits the committed share partition states whose keys begin with prefix. It does not fill in
+// topic names.
 func eachStoredShareState(shard view, prefix []byte, visit func(Committed)) error {
 	return shard.Scan(prefix, func(encoded []byte, entry coordinator.Entry) error {
 		key, err := records.ParseKey(encoded)
@@ -68,7 +69,7 @@ func (c *Coordinator) ShareStates(id string) (states []Committed, err error) {
 	return states, err
 }
 
-// ShareGroups lists only the share groups of a coordinator.
+// ShareGroups enumerates a coordinator's share groups and their start offsets.
 type ShareGroups struct{ Coordinator *Coordinator }
 
 // EachGroup visits the share groups with the number of their members.
@@ -90,7 +91,7 @@ func (s ShareGroups) EachOffset(visit func(Committed)) error {
 	})
 }
 
-// OffsetGroups lists only the groups of a coordinator that commit offsets, which are all but the share groups.
+// OffsetGroups enumerates a coordinator's groups that commit offsets, that is, all except share groups.
 type OffsetGroups struct{ *Coordinator }
 
 // EachGroup visits all but the share groups, with the number of their members.

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// stateChanges collects the changes of one request from a partition leader.
+// stateChanges collects the share partition state updates of one ReadShareGroupState or WriteShareGroupState request.
 type stateChanges struct {
 	group   *share.Group // nil if there is no such share group
 	updates share.Updates
@@ -22,8 +22,9 @@ func (t turn) stateChanges(missing kafka.Errno) stateChanges {
 	return stateChanges{group, share.Updates{}, missing}
 }
 
-// apply changes the state of one partition, and returns the result. An unchanged state is stored too:
-// its commit proves to the leader that neither it nor this coordinator has been replaced.
+// apply calls change on one partition's state, queues the result for storing, and returns it. An unchanged state is
+// stored too, because a successful commit confirms that neither the partition leader nor this coordinator has been
+// replaced.
 func (c stateChanges) apply(tp kafka.TopicIDPartition, change func(sharestate.State) (sharestate.State, error)) (
 	sharestate.State, error,
 ) {
@@ -88,9 +89,10 @@ func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *
 	})
 }
 
-// reattach resets the leader epoch of a share state that would fence the current leader of an attached partition. Such
-// a state is left from an earlier attachment, if the coordinator was down during the detach. If both brokers merely
-// have old metadata, the newer leader opens the state again.
+// reattach resets the leader epoch of a share state that would otherwise fence the current leader of a read replica's
+// partition. Such a state is left over from an earlier attachment of the source's bucket, if the coordinator was down
+// during the detach. If instead both this broker and the requester have stale metadata, the reset is harmless: the real
+// leader opens the state again.
 func (t turn) reattach(state sharestate.State, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, log sharestate.Log,
 ) sharestate.State {
 	if sources := t.coordinator.options.Sources; sources != nil && epoch < state.LeaderEpoch &&
@@ -102,7 +104,7 @@ func (t turn) reattach(state sharestate.State, tp kafka.TopicIDPartition, epoch 
 
 type startOffsets = map[kafka.TopicIDPartition]int64
 
-// sourceStarts returns the group's offsets at the sources of the attached topics.
+// sourceStarts returns the group's offsets in the source clusters of this read replica's topics.
 func (t turn) sourceStarts() (startOffsets, error) {
 	starts, sources := startOffsets{}, t.coordinator.options.Sources
 	if sources == nil {
@@ -115,8 +117,8 @@ func (t turn) sourceStarts() (startOffsets, error) {
 	return starts, err
 }
 
-// inheritStart sets the start offset of a share state that was never opened or reset to the group's offset at the
-// attached source, if there is one.
+// inheritStart initializes a share state on a read replica with the group's offset in the source cluster, if there is
+// one. A state that was already opened or reset is returned unchanged.
 func inheritStart(state sharestate.State, tp kafka.TopicIDPartition, sourceStarts func() (startOffsets, error)) (
 	sharestate.State, error,
 ) {

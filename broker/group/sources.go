@@ -12,17 +12,18 @@ import (
 
 // Sources describes the attached topics of a read replica.
 type Sources interface {
-	// Commits returns what a group has committed at the topics' sources, capped at the remote end offsets. The offsets of
-	// a topic are adjacent.
+	// Commits returns a group's committed offsets in the source clusters, capped at the end of each partition's remote
+	// segments. The offsets of each topic are adjacent in the result.
 	Commits(group string) ([]Committed, error)
-	// Ahead reports whether a position in an attached partition is beyond the remote end.
+	// Ahead reports whether an offset and leader epoch lie beyond the end of an attached partition's remote segments.
 	Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.LeaderEpoch) bool
 	// LeaderEpoch returns the current leader epoch of a partition, or -1.
 	LeaderEpoch(tp kafka.TopicIDPartition) kafka.LeaderEpoch
 }
 
-// inherit returns the group's commits at the sources of attached topics. If the group exists here, it also stores them
-// for the topics in which the group has no offset yet, so that later commits at the source do not move the group.
+// inherit returns the group's committed offsets in a read replica's source clusters. If the group exists in this
+// cluster, inherit also stores them for the topics in which it has no offset yet, so that subsequent commits in the
+// source do not change its position.
 func (t turn) inherit() ([]Committed, error) {
 	c := t.coordinator
 	if c.options.Sources == nil {
@@ -70,7 +71,7 @@ func (t turn) hasInherited(commits []Committed) bool {
 	return true
 }
 
-// fetchInherited builds the response for a group that exists only at the sources.
+// fetchInherited builds the OffsetFetch response for a group that exists only in a read replica's source clusters.
 func fetchInherited(asked *kmsg.OffsetFetchRequestGroup, commits []Committed) *kmsg.OffsetFetchResponse {
 	topics, byPartition := asked.Topics, map[kafka.TopicPartition]Committed{}
 	for _, commit := range commits {
@@ -99,8 +100,8 @@ func fetchInherited(asked *kmsg.OffsetFetchRequestGroup, commits []Committed) *k
 	return response
 }
 
-// dropEpochAhead removes the leader epoch of an offset beyond the end of an attached partition. With it, a consumer
-// would take the log to be truncated, or ignore metadata with a lower epoch.
+// dropEpochAhead clears the leader epoch of a committed offset that lies beyond the end of a read replica's partition.
+// Given that epoch, a consumer would conclude that the log was truncated, or ignore metadata with a lower epoch.
 func (c *Coordinator) dropEpochAhead(key records.Key, value *kmsg.OffsetCommitValue) {
 	tp := kafka.TopicPartition{Topic: key.Topic, Partition: key.Partition}
 	if c.options.Sources != nil && c.options.Sources.Ahead(tp, value.Offset, kafka.LeaderEpoch(value.LeaderEpoch)) {

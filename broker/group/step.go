@@ -16,7 +16,8 @@ type owed struct {
 // appendBackoff is the pause before a timer repeats an append that failed, for example below min.insync.replicas.
 const appendBackoff = 250 * time.Millisecond
 
-// carryOut executes the step of a group event; see machine.Step.
+// carryOut executes the step that a group's state machine returned: it appends the step's records, and sends its
+// replies once they are committed. See machine.Step.
 func (r *registry) carryOut(s *slot, step machine.Step) {
 	defer r.settle(s)
 	if why := step.Rebalance; why != nil {
@@ -60,7 +61,8 @@ func (r *registry) replyAfter(s *slot, end int64, replies []owed) {
 	r.await(s, end, func(err error) { r.durable(s, machine.Step{}, replies, err) })
 }
 
-// maxReason is how much of a client's text goes into the log, as much as the Java client sends (KIP-800).
+// maxReason limits the bytes of client-supplied text, such as a rebalance reason, in a log line. It matches the Java
+// client's limit for reasons (KIP-800).
 const maxReason = 255
 
 func shortened(reason string) string {
@@ -70,8 +72,8 @@ func shortened(reason string) string {
 	return strings.ToValidUTF8(reason[:maxReason], "") + "…"
 }
 
-// owe removes the waiters of replies from the registry. From then on, the outcome of the records completes them, even
-// if the shard is lost.
+// owe removes the requests that replies answer from r.waiting, and pairs each with its reply. The caller must complete
+// them once the records commit or fail, because registry.end no longer does.
 func (r *registry) owe(replies []machine.Reply) []owed {
 	taken := make([]owed, len(replies))
 	for i, reply := range replies {
@@ -105,7 +107,8 @@ func (r *registry) durable(s *slot, step machine.Step, replies []owed, err error
 	}
 }
 
-// await calls done, with the lock held, once the view has applied the journal up to end. The slot is kept until then.
+// await arranges for done to be called, with the shard's lock held, once the view has applied the journal up to end, or
+// with an error if the shard is lost first. It does not block. The slot stays in memory until then.
 func (r *registry) await(s *slot, end int64, done func(error)) {
 	s.inFlight++
 	s.awaited = max(s.awaited, end)
@@ -138,14 +141,15 @@ func (r *registry) settle(s *slot) {
 	}
 }
 
-// idle reports whether a group has no members and no deadline, so that it can be reloaded from the view.
+// idle reports whether a group has no members and no deadline. Such a group can be evicted from memory and reloaded
+// from the view.
 func (s *slot) idle() bool {
 	_, waits := s.group.NextDeadline()
 	return !waits && s.group.Summary().Empty
 }
 
-// arm sets the group's timer to its next deadline. An earlier timer is left to fire and be set again, which is cheaper
-// than resetting it at every heartbeat.
+// arm sets the group's timer to its next deadline. A timer that is already set to fire sooner is left alone and rearmed
+// when it fires, which is cheaper than resetting it at every heartbeat.
 func (r *registry) arm(s *slot) {
 	deadline, ok := s.group.NextDeadline()
 	if deadline.Before(s.retryAt) {

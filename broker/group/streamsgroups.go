@@ -28,8 +28,8 @@ func (c *Coordinator) newStreamsGroup(id string) *streams.Group {
 	return streams.New(id, streams.Cluster{Topics: c.options.Cluster.Topics, Settings: c.options.StreamsSettings})
 }
 
-// StreamsHeartbeat serves StreamsGroupHeartbeat with a *streams.Response. The first member creates the group, or
-// converts an empty classic group, which keeps its offsets.
+// StreamsHeartbeat serves StreamsGroupHeartbeat. The response is a *streams.Response. The first member creates the
+// group, or converts an empty classic group, which keeps its offsets.
 func (c *Coordinator) StreamsHeartbeat(request *kmsg.StreamsGroupHeartbeatRequest, client machine.Client,
 ) *PendingResponse {
 	reject := func(err error) kmsg.Response {

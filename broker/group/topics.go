@@ -16,14 +16,14 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// TopicsDeleted schedules a sweep after topics were deleted or brought back. The sweep removes or restores their
-// committed offsets. The call does not block.
+// TopicsDeleted schedules a background sweep after topics were deleted, or restored by an undo. The sweep removes or
+// restores their committed offsets. The call does not block.
 func (c *Coordinator) TopicsDeleted() {
 	shards, _ := c.runtime.Shards()
 	c.sweepLater(shards...)
 }
 
-// sweepLater makes Run look for offsets of deleted topics in journals.
+// sweepLater queues shards for the background sweep that removes the offsets of deleted topics.
 func (c *Coordinator) sweepLater(shards ...*coordinator.Shard) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,15 +57,17 @@ func (c *Coordinator) swept() {
 	c.sweeping.Store(len(c.unswept) > 0)
 }
 
-// topicsTimeout bounds the wait for current metadata. Offsets of deleted topics are harmless until the next attempt.
+// topicsTimeout bounds the waits in one sweep, including the wait for current metadata. Giving up is safe, because
+// offsets of deleted topics are harmless until the next attempt.
 const topicsTimeout = 30 * time.Second
 
-// maxSweepBackoff is the longest pause after a failed sweep. It is short because groups may wait for their offsets.
+// maxSweepBackoff is the longest pause after a failed sweep. It is short because groups may be waiting for the sweep to
+// restore their offsets after an undo.
 const maxSweepBackoff = 4 * time.Second
 
-// sweepTopics removes the offsets of deleted topics from the journals that are due. It waits for current metadata
-// first, because a missing topic may be a new one that only the previous coordinator knew. It returns an error if an
-// undo needs another attempt soon.
+// sweepTopics removes the offsets of deleted topics from the queued shards, and commits the saved offsets of topics
+// restored by an undo. It waits for current metadata first, because a missing topic may be a new one that only the
+// previous coordinator has seen. It returns an error if saving or restoring offsets needs a prompt retry.
 func (c *Coordinator) sweepTopics(ctx context.Context) error {
 	shards := c.takeUnswept()
 	if len(shards) == 0 {
@@ -90,7 +92,7 @@ func (c *Coordinator) sweepTopics(ctx context.Context) error {
 		errs = append(errs, c.sweepShard(waiting, shard))
 	}
 	if err := errors.Join(append(errs, c.commitReturned(waiting))...); err != nil {
-		shards, _ = c.runtime.Shards() // do not retry shards that were lost
+		shards, _ = c.runtime.Shards() // retry the shards that are still served
 		c.putBack(shards)
 		return err
 	}
@@ -132,8 +134,8 @@ func serves(shard *coordinator.Shard) bool {
 	return shard.Serving() == nil
 }
 
-// orphans lists the keys of offsets of deleted topics by group, those of open transactions included. It also returns
-// the offsets that an undo would need.
+// orphans finds a journal's offsets of deleted topics. found holds their keys by group, including keys in open
+// transactions. kept lists the offsets that must be saved for an undo.
 func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]byte, kept []Committed, err error) {
 	found = map[string][][]byte{}
 	prefix := records.Prefix(records.OffsetCommit)
@@ -162,8 +164,8 @@ func (c *Coordinator) orphans(shard *coordinator.Shard) (found map[string][][]by
 	return found, kept, nil
 }
 
-// orphaned reports whether an offset belongs to a deleted topic, even if a new topic has the same name. If the topic id
-// is unknown, it goes by the name.
+// orphaned reports whether an offset belongs to a deleted topic, even if a new topic has the same name, or is stored
+// under a topic's former name. If the topic id is zero, only the name is checked.
 func (c *Coordinator) orphaned(key records.Key, topic kafka.TopicID) bool {
 	topics := c.options.Cluster.Topics()
 	if topic.IsZero() {
@@ -174,7 +176,9 @@ func (c *Coordinator) orphaned(key records.Key, topic kafka.TopicID) bool {
 	return !exists || found.Name != key.Topic // an undo may have renamed the topic
 }
 
-// removeOrphans removes the offsets of deleted topics, except those that were committed again meanwhile.
+// removeOrphans appends tombstones for the given keys of a group's offsets in deleted topics, except keys that were
+// committed again meanwhile. saved holds the offsets saved for an undo, by key. errChanged and errStaged mean that the
+// sweep must be repeated.
 func (r *registry) removeOrphans(s *slot, keys [][]byte, saved map[string]int64) error {
 	var gone [][]byte
 	for _, encoded := range keys {
@@ -222,8 +226,8 @@ func (r *registry) stillOrphaned(encoded []byte, saved map[string]int64) (bool, 
 		}
 	}
 	orphaned := r.coordinator.orphaned(key, topic)
-	// A tombstone would drop the transaction's offset although its output is committed. After an undo, the group would
-	// produce that output again.
+	// Wait for the open transaction. A tombstone would drop its offset even if its output is then committed, and after an
+	// undo the application would produce that output again.
 	if orphaned && staged && r.coordinator.keeps(&Committed{
 		TopicPartition: kafka.TopicPartition{Topic: key.Topic}, TopicID: topic,
 	}) {

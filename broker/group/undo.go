@@ -15,26 +15,28 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Undo keeps the offsets of deleted topics that can be brought back, outside of __consumer_offsets: a new topic of the
-// same name uses the same keys there.
+// Undo stores the committed offsets of deleted topics while the deletion can be undone. They cannot stay in
+// __consumer_offsets, because a new topic of the same name would use the same keys.
 type Undo interface {
 	// Keeps reports whether the offsets of a deleted topic must be saved, and returns the topic id to save them under. id
 	// may be zero if it is unknown.
 	Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool)
 	// Save stores offsets, which have the topic ids from Keeps and are sorted by group.
 	Save(ctx context.Context, offsets []Committed) error
-	// Returned gives the offsets that must be committed again. The result must not be changed.
+	// Returned returns the saved offsets of restored topics, which must be committed again. The caller must not modify the
+	// result.
 	Returned() *Returned
 	// Returning returns the names of the topics whose deletion was undone, but that Returned may not cover yet.
 	Returning() []string
-	// Forget drops saved offsets from Returned that have been committed again.
+	// Forget deletes saved offsets once they have been committed again, so that Returned no longer includes them.
 	Forget(ctx context.Context, offsets []Committed) error
 }
 
-// Returned has the saved offsets of topics whose deletion was undone.
+// Returned holds the saved offsets of topics whose deletion was undone.
 type Returned struct {
 	ByGroup map[string][]Committed
-	// Unread has, by name, the topics whose offsets could not be read. Options.AwaitTopics reads them again.
+	// Unread holds the error for each topic, by name, whose saved offsets could not be read. Options.AwaitTopics retries
+	// the read.
 	Unread map[string]error
 	Ends   map[string]Ends // by the name of the topic
 }
@@ -55,8 +57,9 @@ func (c *Coordinator) endsOf(topic string) Ends {
 	return c.options.Undo.Returned().Ends[topic]
 }
 
-// clamp adjusts a stored offset for attached and linked topics. It also caps an offset from before an undo at the
-// topic's end offset at that undo. The journal still has such an offset if no coordinator saw the topic as deleted.
+// clamp adjusts a stored offset in place before it is reported, and returns value. It applies dropEpochAhead for read
+// replicas and cutOffset for links. It also caps an offset committed before an undo at the partition's end offset at
+// that undo. The journal still holds such an offset if no coordinator saw the topic as deleted.
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
 	c.dropEpochAhead(key, value)
 	c.linked(key.Topic, key.Partition).cutOffset(key.Group, value)
@@ -68,8 +71,8 @@ func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kms
 	return value
 }
 
-// checkSaved rejects a commit that would overwrite an offset of another topic of that name before the sweep has saved
-// it. Clients retry the error.
+// checkSaved returns a retriable error if a commit would overwrite the offset of a deleted topic of the same name
+// before that offset has been saved for an undo.
 func (t turn) checkSaved(key records.Key, topic kafka.TopicID) error {
 	c := t.coordinator
 	if c.options.Undo == nil || !c.sweeping.Load() {
@@ -83,14 +86,16 @@ func (t turn) checkSaved(key records.Key, topic kafka.TopicID) error {
 	if err != nil || !differ(value.TopicID, topic) || !c.unsaved(key, value, nil) {
 		return err
 	}
-	c.sweepLater(t.shard) // the last attempt may have failed
+	c.sweepLater(t.shard) // the last sweep may have failed
 	return kafka.CoordinatorLoadInProgress
 }
 
-// errChanged says that an offset has changed since it was read, so the sweep must be repeated.
+// errChanged means that an offset has changed since the sweep for deleted topics read it, so the sweep must be
+// repeated.
 var errChanged = errors.New("the offset has changed in the meantime")
 
-// errStaged says that the sweep must be repeated when a transaction has ended.
+// errStaged means that an open transaction contains an offset of a deleted topic, so the sweep must be repeated after
+// the transaction ends.
 var errStaged = errors.New("an open transaction has an offset of a deleted topic")
 
 // keeps reports whether an undo may need an offset of a deleted topic, and sets committed.TopicID.
@@ -105,7 +110,7 @@ func (c *Coordinator) keeps(committed *Committed) (keeps bool) {
 func (c *Coordinator) saveOrphans(ctx context.Context, shard *coordinator.Shard, offsets []Committed) (
 	map[string]int64, error,
 ) {
-	if len(offsets) == 0 || !serves(shard) { // the view of a lost journal may be outdated
+	if len(offsets) == 0 || !serves(shard) { // the view may be outdated if this broker no longer serves the journal
 		return nil, nil
 	}
 	saved := map[string]int64{}
@@ -157,7 +162,7 @@ func (c *Coordinator) hasReturned() bool {
 	return len(returned.ByGroup)+len(returned.Unread) > 0
 }
 
-// commitReturned commits the saved offsets of topics that have come back, for the groups that this broker coordinates.
+// commitReturned commits the saved offsets of topics restored by an undo, for the groups that this broker coordinates.
 func (c *Coordinator) commitReturned(ctx context.Context) error {
 	if c.options.Undo == nil {
 		return nil
@@ -168,7 +173,7 @@ func (c *Coordinator) commitReturned(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(returned)) {
 		shard, err := c.runtime.Find(id)
 		if err != nil {
-			continue // the broker that loads the group's journal sweeps it
+			continue // left to the broker that loads the group's journal
 		}
 		// The empty step waits until the sweep's tombstones are applied. Any record in flight after that is a client's
 		// commit.
@@ -224,7 +229,8 @@ func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id str
 	}
 }
 
-// commitSaved appends saved offsets, except where the group has committed to the topic since.
+// commitSaved appends the given offsets, except for partitions in which the group already has an offset. It returns
+// errChanged if such an offset belongs to another topic of the same name.
 func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 	var list []coordinator.Record
 	if s.isShare() { // a share group has taken the group's name
@@ -254,7 +260,8 @@ func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 	return r.appendRecords(s, list)
 }
 
-// appendRecords appends offsets that no client has committed, and creates the group if necessary.
+// appendRecords appends offset records that the coordinator itself generated, splitting them into batches. It creates
+// the group if necessary.
 func (r *registry) appendRecords(s *slot, list []coordinator.Record) error {
 	if s.group == nil && len(list) > 0 {
 		r.put(s, classic.New(s.id, r.coordinator.options.Config.Classic, time.Now()))

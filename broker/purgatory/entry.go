@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// The bits of an entry's state. The goroutine that sets running owns the entry until it clears the bit. Others set
-// again or expire, which the owner handles before it lets go. So no goroutine waits for an operation that is being
-// tried, which could deadlock if trying one operation checks the key of another.
+// The bits of an entry's state. The goroutine that sets the running bit owns the entry until it clears the bit. Other
+// goroutines only set the again or expire bit, which the owner handles before it releases the entry. They never wait
+// for the owner, because that could deadlock when one operation's TryComplete calls Check on the key of another.
 const (
 	running uint32 = 1 << iota
-	again          // try to complete
-	expire         // try to complete, else expire
-	done           // completed; nothing may happen any more
+	again          // asks the owner to call TryComplete
+	expire         // asks the owner to call TryComplete, and Expire if that fails
+	done           // the operation has completed, and must not be called again
 )
 
 // entry is one waiting operation.
@@ -21,13 +21,14 @@ type entry[K comparable] struct {
 	purgatory *Purgatory[K]
 	op        Operation
 	state     atomic.Uint32
-	timer     *time.Timer // timer and watches belong to the goroutine that has set running
+	timer     *time.Timer // only the goroutine that has set the running bit may access timer and watches
 	watches   []watch[K]
 	listed    watch[K] // the entry's node in Purgatory.all
 }
 
-// register makes the entry visible to Check under all keys. It increments the filter first: a Check that reads zero
-// has already made its change, which the attempt after registration then sees.
+// register makes the entry visible to Check under all keys. A concurrent Check may still find a key's filter slot at
+// zero and skip the entry. No wakeup is lost, because its caller has already changed the state, and Watch tries the
+// operation again after register.
 func (e *entry[K]) register(keys []K) {
 	e.watches = make([]watch[K], len(keys))
 	for i, key := range keys {
@@ -46,8 +47,8 @@ func (e *entry[K]) register(keys []K) {
 	}
 }
 
-// wake sets a request bit (again or expire), and runs the entry unless another goroutine does. It reports whether
-// this call has completed the operation.
+// wake sets note (again or expire) in the entry's state, and calls work unless another goroutine owns the entry. It
+// reports whether this call completed the operation.
 func (e *entry[K]) wake(note uint32) bool {
 	for {
 		old := e.state.Load()
@@ -60,7 +61,8 @@ func (e *entry[K]) wake(note uint32) bool {
 	}
 }
 
-// work handles the request bits until none is set. The caller must own the entry, and work releases it.
+// work handles the again and expire bits until neither is set, and reports whether the operation completed. The caller
+// must own the entry by having set the running bit, which work clears.
 func (e *entry[K]) work() bool {
 	for {
 		notes := e.state.And(^(again | expire))
@@ -103,7 +105,7 @@ func (e *entry[K]) finish() {
 	p.entries.Done()
 }
 
-// watch is an entry's place in the list of one key.
+// watch is a list node that links an entry into the list of one key, or into Purgatory.all.
 type watch[K comparable] struct {
 	entry          *entry[K]
 	key            K

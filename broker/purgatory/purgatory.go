@@ -13,16 +13,16 @@ import (
 type Operation interface {
 	// TryComplete completes the operation if its condition holds, and reports whether it did.
 	TryComplete() bool
-	// Expire completes the operation because its time is over, or because the purgatory closes.
+	// Expire completes the operation because it has timed out or the purgatory is closing.
 	Expire()
 }
 
 const (
 	shards = 64
-	// filterSlots is the size of the filter (16 KiB). With a few hundred watched keys, 5–10% of the Checks of
-	// unwatched keys take a shard's lock needlessly.
+	// filterSlots is the number of counters in Purgatory.filter (16 KiB). With a few hundred watched keys, 5–10% of the
+	// Checks of unwatched keys take a shard's lock needlessly.
 	filterSlots = 4096
-	// checkBatch is how many operations of one key are tried without an allocation.
+	// checkBatch is the number of operations on one key that Check can handle without allocating.
 	checkBatch = 32
 )
 
@@ -55,10 +55,10 @@ func New[K comparable]() *Purgatory[K] {
 	return p
 }
 
-// Watch lets an operation wait on keys until Check of one of them completes it, or until the timeout expires it. It is
-// tried first, and again once it can be found by Check, so a condition that comes true meanwhile is not missed. An
-// operation whose timeout is zero or less, or that comes after Close, does not wait: it completes or expires at once.
-// Watch reports whether the operation was over when it returned.
+// Watch makes op wait until a Check of one of the keys completes it, or until it times out. It calls TryComplete both
+// before and after registering the keys, so a condition that becomes true in between is not missed. If timeout is not
+// positive or the purgatory is closed, op completes or expires immediately. Watch reports whether this call completed
+// or expired op.
 func (p *Purgatory[K]) Watch(op Operation, timeout time.Duration, keys ...K) bool {
 	if op.TryComplete() {
 		return true
@@ -75,8 +75,9 @@ func (p *Purgatory[K]) Watch(op Operation, timeout time.Duration, keys ...K) boo
 	return e.work()
 }
 
-// Check tries all operations that watch a key, and returns how many it has completed. The caller must make its change
-// visible first. If another goroutine is trying an operation, that goroutine tries it once more.
+// Check calls TryComplete on the operations that watch key, and returns how many it completed. The caller must first
+// publish the state change that they wait for. If another goroutine is already trying an operation, Check makes that
+// goroutine try it once more.
 func (p *Purgatory[K]) Check(key K) int {
 	hash := maphash.Comparable(p.seed, key)
 	if p.filter[hash%filterSlots].Load() == 0 {
@@ -104,7 +105,7 @@ func (p *Purgatory[K]) Watched(key K) bool {
 	return s.keys[key] != nil
 }
 
-// Len is the number of operations that wait.
+// Len returns the number of waiting operations.
 func (p *Purgatory[K]) Len() int { return int(p.waiting.Load()) }
 
 // Watches returns the number of (operation, key) pairs, and the number of watched keys.
@@ -121,7 +122,8 @@ func (p *Purgatory[K]) Watches() (watches, keys int) {
 	return watches, keys
 }
 
-// Close expires every operation and returns once all have completed. Operations that come later do not wait.
+// Close tries every waiting operation once more, expires those that cannot complete, and returns when all are done.
+// After Close, Watch completes or expires operations immediately.
 func (p *Purgatory[K]) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -136,7 +138,7 @@ func (p *Purgatory[K]) Close() {
 	p.entries.Wait()
 }
 
-// admit registers an operation, and returns false if the purgatory is closed.
+// admit adds e to the waiting operations, with the caller as its owner. It returns false if the purgatory is closed.
 func (p *Purgatory[K]) admit(e *entry[K]) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,7 +157,7 @@ func (p *Purgatory[K]) shardOf(hash uint64) *shard[K] {
 	return &p.shards[hash/filterSlots%shards]
 }
 
-// watching copies the entries that wait on a key, because they are tried without the lock.
+// watching appends the entries that wait on key to into, so that the caller can try them without holding s.mu.
 func (s *shard[K]) watching(key K, into []*entry[K]) []*entry[K] {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,10 +20,11 @@ func (w Window) sample() float64 { return float64(max(w.Seconds, 1)) }
 // quota that was set far too low by mistake must not throttle for days.
 const maxDebtSeconds = 300
 
-// bucket is a token bucket that can be overdrawn: what a request costs is known only when it has been served.
+// bucket is a token bucket whose balance can go negative, because the cost of a request is known only after it has been
+// served.
 type bucket struct {
-	rate   float64 // tokens a second, above 0
-	burst  float64 // the capacity, in seconds of rate
+	rate   float64 // tokens per second; positive once setRate has been called
+	burst  float64 // the capacity in seconds: the bucket holds at most rate*burst tokens
 	tokens float64
 	at     time.Time // when tokens was last updated
 }
@@ -48,7 +49,8 @@ func (b *bucket) fill(now time.Time) {
 	}
 }
 
-// take removes tokens, but none that would make the debt last longer than debtSeconds.
+// take subtracts amount from the balance, but stops at a debt that takes debtSeconds to repay. A debt that is already
+// larger stays as it is.
 func (b *bucket) take(amount, debtSeconds float64, now time.Time) {
 	b.fill(now)
 	b.tokens = max(b.tokens-amount, min(b.tokens, -b.rate*debtSeconds))

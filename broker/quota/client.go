@@ -14,16 +14,18 @@ type Client struct {
 	principal, id string
 	epoch         uint64
 	window        Window
-	meters        [access.ControllerMutationRate + 1]*meter // nil: no quota
+	meters        [access.ControllerMutationRate + 1]*meter // indexed by access.QuotaKey; nil where no quota applies
 	limited       bool                                      // at least one quota applies
 
-	// turn is when a throttled connection may fetch again, relative to since; 0 if it is not throttled. It may then
-	// fetch even if others have exceeded the quota again, or the fastest client would get all of a shared quota.
+	// turn is the time at which a throttled connection may fetch again, in nanoseconds after c.since, or 0 if it is not
+	// throttled. The connection may then fetch even if other connections have exceeded the quota again. Otherwise the
+	// fastest client would get all of a shared quota.
 	turn  atomic.Int64
 	since time.Time
 }
 
-// Client finds the quotas of a connection; nil if it has none. memo is where the connection remembers them.
+// Client returns the quotas that apply to a connection, or nil if there are none. memo is the connection's cache for
+// the lookup.
 func (q *Quotas) Client(memo *atomic.Value, principal, clientID string) *Client {
 	if !q.Active() {
 		return nil
@@ -55,7 +57,8 @@ func (q *Quotas) lookUp(principal, clientID string) *Client {
 	return c
 }
 
-// keepTurn carries turn over when a connection's quotas are looked up again, which may happen every second.
+// keepTurn copies the end of the fetch throttle from before, the connection's previous Client, if the client id and the
+// fetch meter are unchanged. The throttle must survive a new lookup of the quotas, which may happen every second.
 func (c *Client) keepTurn(before *Client) {
 	const key = access.ConsumerByteRate
 	if before != nil && before.id == c.id && before.meters[key] == c.meters[key] {
@@ -64,13 +67,13 @@ func (c *Client) keepTurn(before *Client) {
 	}
 }
 
-// Produced charges the bytes of a Produce request.
+// Produced charges the bytes of a Produce request, and returns the throttle time.
 func (c *Client) Produced(bytes int, now time.Time) time.Duration {
 	return c.charge(access.ProducerByteRate, bytes, now)
 }
 
-// AdmitProduce charges the bytes of a Produce request unless the quota is overdrawn already. A result above 0 means
-// that the request is rejected.
+// AdmitProduce charges the bytes of a Produce request and returns 0. If the quota is already exceeded, it charges
+// nothing and returns the throttle time, and the caller should reject the request.
 func (c *Client) AdmitProduce(bytes int, now time.Time) time.Duration {
 	m := c.meters[access.ProducerByteRate]
 	if m == nil {
@@ -79,7 +82,8 @@ func (c *Client) AdmitProduce(bytes int, now time.Time) time.Duration {
 	return m.throttle(atMost(m.admit(float64(bytes), 0, now), c.window.sample()), now)
 }
 
-// Mutated charges created or deleted partitions for a request version that can only be throttled, not rejected.
+// Mutated charges created or deleted partitions, and returns the throttle time. It is for request versions that can
+// only be throttled, not rejected.
 func (c *Client) Mutated(partitions int, now time.Time) time.Duration {
 	return c.charge(access.ControllerMutationRate, partitions, now)
 }
@@ -92,8 +96,9 @@ func (c *Client) charge(key access.QuotaKey, amount int, now time.Time) time.Dur
 	return m.throttle(m.charge(float64(amount), maxDebtSeconds, now), now)
 }
 
-// Mutate charges partitions that are to be created or deleted, however many, unless the quota is overdrawn already. A
-// result above 0 means that the request is rejected.
+// Mutate charges partitions that are about to be created or deleted and returns 0, even if they overdraw the quota. If
+// the quota is already exceeded, it charges nothing and returns the throttle time, and the caller should reject the
+// request.
 func (c *Client) Mutate(partitions int, now time.Time) time.Duration {
 	m := c.meters[access.ControllerMutationRate]
 	if m == nil {
@@ -102,8 +107,8 @@ func (c *Client) Mutate(partitions int, now time.Time) time.Duration {
 	return m.throttle(m.admit(float64(partitions), 0, now), now)
 }
 
-// Handled charges the time that a request has taken. The wait is one sample at most, since a slow moment of the broker
-// is not the client's fault.
+// Handled charges the time spent handling a request, and returns the throttle time. The result is capped at one sample
+// of the quota window, because a briefly slow broker is not the client's fault.
 func (c *Client) Handled(took time.Duration, now time.Time) time.Duration {
 	m := c.meters[access.RequestPercentage]
 	if m == nil {
@@ -131,7 +136,7 @@ func (c *Client) MayFetch(now time.Time) (maxBytes int, wait time.Duration) {
 	return int(min(max(r.tokens, r.rate), math.MaxInt32)), 0
 }
 
-// Fetched charges the record bytes of a Fetch response.
+// Fetched charges the record bytes of a Fetch response, and returns the throttle time.
 func (c *Client) Fetched(bytes int, now time.Time) time.Duration {
 	m := c.meters[access.ConsumerByteRate]
 	if m == nil || bytes == 0 {

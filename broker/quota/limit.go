@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Limit bounds one kind of traffic of a whole broker. The zero value bounds nothing.
+// Limit is a broker-wide byte rate limit for one kind of traffic. The zero value is unlimited.
 type Limit struct {
 	set   atomic.Bool
 	bytes atomic.Int64 // total bytes charged
@@ -18,9 +18,9 @@ type Limit struct {
 
 // Traffic holds the broker-wide rate limits for replication and remote reads. They are separate from client quotas.
 type Traffic struct {
-	// Leader and Follower bound what throttled replicas send and fetch (KIP-73).
+	// Leader and Follower limit the rates at which throttled replicas send and fetch (KIP-73).
 	Leader, Follower Limit
-	// Remote bounds what consumers read of the object store (KIP-956).
+	// Remote limits the rate at which consumers read from the object store (KIP-956).
 	Remote Limit
 }
 
@@ -50,7 +50,7 @@ func (l *Limit) Wait() time.Duration {
 	return l.bucket.until(0, time.Now())
 }
 
-// Charge counts bytes of traffic that obeys Wait.
+// Charge counts bytes against the limit. It is for traffic that pauses while Wait returns a positive time.
 func (l *Limit) Charge(bytes int) { l.take(bytes, maxDebtSeconds) }
 
 // ChargeUrgent counts bytes of traffic that is never throttled. They reduce the rate left for other traffic, but

@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// meterID identifies the clients that share a quota: its entity, with defaults replaced by the client's names.
+// meterID identifies a meter by quota key and entity. Default names in the entity are replaced by the client's own,
+// unless maxMeters has been reached.
 type meterID struct {
 	entity access.Entity
 	key    access.QuotaKey

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// maxShown limits the meters that get their own series, because clients can choose arbitrary ids.
+// maxShown limits the number of meters that are exported as their own metric series, because clients can choose
+// arbitrary ids.
 const maxShown = 200
 
 // Collector exports quota usage and throttling as metrics.
@@ -23,7 +24,7 @@ type Collector struct {
 	limit, tokens, used, throttles, throttled *prometheus.Desc
 }
 
-// NewCollector makes the metrics of a broker's quotas and limits.
+// NewCollector returns a collector for a broker's client quotas and traffic limits.
 func NewCollector(quotas *Quotas, traffic *Traffic) *Collector {
 	ofEntity := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, []string{"quota", "user", "client_id", "ip"}, nil)
@@ -105,7 +106,8 @@ func (q *Quotas) shown(now time.Time) []*shownMeter {
 	}
 	q.mu.Unlock()
 	all = slices.DeleteFunc(all, func(m *shownMeter) bool {
-		m.rate = rateOf(m.key, img.Quota(m.source, m.key)) // a meter's rate is only updated when it is used
+		// The meter's own rate may be stale, because only a client's lookup updates it.
+		m.rate = rateOf(m.key, img.Quota(m.source, m.key))
 		return m.rate == 0
 	})
 	slices.SortFunc(all, func(a, b *shownMeter) int {

@@ -12,14 +12,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Config holds the settings of a broker that are about quotas.
+// Config holds a broker's quota settings.
 type Config struct {
 	// Clients is the window for byte, request time and connection quotas (quota.window.*). Mutations is the window
 	// for controller mutations (controller.quota.window.*). Both default to 11 samples of 1 s.
 	Clients, Mutations Window
-	// LeaderRate and FollowerRate are bytes a second of throttled replicas
-	// ({leader,follower}.replication.throttled.rate), RemoteRate of remote reads
-	// (remote.log.manager.fetch.max.bytes.per.second). math.MaxInt64 is no limit.
+	// LeaderRate and FollowerRate limit throttled replicas ({leader,follower}.replication.throttled.rate), and RemoteRate
+	// limits remote reads (remote.log.manager.fetch.max.bytes.per.second). All are in bytes per second, and math.MaxInt64
+	// means no limit.
 	LeaderRate, FollowerRate, RemoteRate int64
 	// Replication and Remote are the quota windows for replication and for remote reads (replication.quota.window.*,
 	// remote.log.manager.fetch.quota.window.*).
@@ -27,16 +27,17 @@ type Config struct {
 }
 
 const (
-	// maxMeters limits the memory for arbitrary client ids to about 30 MB. Further clients share a meter.
+	// maxMeters limits the memory used by meters to about 30 MB, since clients can choose arbitrary ids. At the limit, new
+	// clients under the same default quota share one meter.
 	maxMeters = 50_000
-	// maxIDBytes is the length of the prefix that identifies a client id under a default quota. An id may have 32
-	// KiB.
+	// maxIDBytes is the length to which a client id is truncated in the key of its meter under a default quota. An id may
+	// be 32 KiB long.
 	maxIDBytes = 255
 	// forgetAfter is how long a meter that nobody uses stays in the metrics, as in Kafka.
 	forgetAfter = time.Hour
 )
 
-// Quotas are the quotas of clients on one broker.
+// Quotas tracks client quotas and their usage on one broker.
 type Quotas struct {
 	config Config
 	active atomic.Bool   // at least one quota is configured
@@ -49,10 +50,11 @@ type Quotas struct {
 	sweptAt time.Time
 }
 
-// total counts the throttles of all entities, including those whose meters have expired.
+// total counts the throttled requests or connections of one quota key over all entities, including those whose meters
+// have expired.
 type total struct{ throttles atomic.Int64 }
 
-// New makes Quotas that limit nobody until Apply is called.
+// New returns a Quotas that enforces no quota until Apply is called.
 func New(config Config) *Quotas {
 	return &Quotas{config: config, image: image.Empty(), meters: map[meterID]*meter{}}
 }
@@ -72,11 +74,11 @@ func (q *Quotas) Apply(img *image.Image, delta image.Delta) {
 	q.active.Store(img.QuotaCount() > 0)
 }
 
-// Active reports whether anybody has a quota. Nil Quotas have none.
+// Active reports whether any client quota is configured. It returns false if q is nil.
 func (q *Quotas) Active() bool { return q != nil && q.active.Load() }
 
-// Connect counts a new connection of an address. Above 0, the result says that the connection is over the quota, and
-// for how long it is to be held before it is closed.
+// Connect charges a new connection to the quota of its address, and returns 0 if the connection is allowed. Otherwise
+// it returns how long to hold the connection before closing it.
 func (q *Quotas) Connect(address netip.Addr) time.Duration {
 	if !q.Active() || !address.IsValid() {
 		return 0
@@ -91,10 +93,10 @@ func (q *Quotas) Connect(address netip.Addr) time.Duration {
 	return m.throttle(m.admit(1, 1, now), now)
 }
 
-// AddressText is the one spelling of an address under which its quota is stored.
+// AddressText returns the canonical form of an address, under which its quota is stored.
 func AddressText(address netip.Addr) string { return address.Unmap().WithZone("").String() }
 
-// candidates are the entities whose quota may hold for a client, in Kafka's order.
+// candidates returns the entities whose quotas may apply to a client, in Kafka's order of precedence.
 func candidates(who access.Entity) []access.Entity {
 	user, client, each := who.User, who.ClientID, access.Default()
 	return []access.Entity{
@@ -104,7 +106,8 @@ func candidates(who access.Entity) []access.Entity {
 	}
 }
 
-// meterOf finds the meter for the first of some entities that has a quota; nil if none has. It needs mu.
+// meterOf returns the meter of client who under the first of entities that has a quota for key, creating the meter if
+// needed. It returns nil if none has a quota. q.mu must be held.
 func (q *Quotas) meterOf(who access.Entity, key access.QuotaKey, entities []access.Entity, now time.Time) *meter {
 	for _, source := range entities {
 		value := q.image.Quota(source, key)
@@ -155,13 +158,14 @@ func rateOf(key access.QuotaKey, value float64) float64 {
 
 func (q *Quotas) burst(key access.QuotaKey) float64 {
 	if window := q.config.Mutations; key == access.ControllerMutationRate {
-		return float64(max(window.Samples, 1)) * window.sample() // a token bucket in Kafka, too
+		// Kafka also uses a token bucket for this quota, with the whole window as its capacity.
+		return float64(max(window.Samples, 1)) * window.sample()
 	}
 	return q.config.Clients.burst()
 }
 
-// sweep removes idle meters, and does so sooner at maxMeters. It only removes full buckets, so that no client gains
-// tokens. It needs mu.
+// sweep removes the meters that have been idle for forgetAfter, or for a second once maxMeters is reached. It keeps
+// meters whose buckets are not full, because their clients would gain tokens from a new meter. q.mu must be held.
 func (q *Quotas) sweep(now time.Time) {
 	every, idle, before := time.Minute, forgetAfter, len(q.meters)
 	if before >= maxMeters {

@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Where each field of a batch begins. All integers are big-endian. The checksum covers everything from the attributes
-// to the end, so base offset and leader epoch can be assigned without touching it: that is what lets a broker store
-// the producer's own bytes.
+// The byte positions of the fields of a batch. All integers are big-endian. The checksum covers everything from the
+// attributes to the end, so a broker can set the base offset and leader epoch in the producer's own bytes without
+// recomputing it.
 const (
 	atBaseOffset      = 0  // int64
-	atLength          = 8  // int32, counts what follows it
+	atLength          = 8  // int32; the number of bytes after this field
 	atLeaderEpoch     = 12 // int32
-	atMagic           = 16 // int8; versions 0 and 1 of the format have theirs at the same place
+	atMagic           = 16 // int8; at the same position in format versions 0 and 1
 	atCRC             = 17 // uint32, Castagnoli
 	atAttributes      = 21 // int16
 	atLastOffsetDelta = 23 // int32
@@ -32,11 +32,11 @@ const (
 const (
 	// LogOverhead is the size of the base offset and length fields, which a batch's length does not include.
 	LogOverhead = atLeaderEpoch
-	// HeaderSize is the size of a batch without records, overhead included.
+	// HeaderSize is the size of a batch without records, including LogOverhead.
 	HeaderSize = atRecords
-	// MinBatchSize is the smallest batch there is: a header. Compaction leaves such batches behind.
+	// MinBatchSize is the size of an empty batch, which is only a header. Compaction leaves such batches behind.
 	MinBatchSize = HeaderSize
-	// PrefixSize is how much of a batch SizeOf must see: up to and including the magic.
+	// PrefixSize is the number of leading bytes of a batch that SizeOf needs: up to and including the magic byte.
 	PrefixSize = atMagic + 1
 	// Magic is the only version of the format that firn stores.
 	Magic = 2
@@ -67,17 +67,18 @@ const (
 	NoSequence      int32 = -1
 )
 
-// TimestampType tells what the timestamps of a batch mean.
+// TimestampType indicates whether the producer or the broker set the timestamps of a batch.
 type TimestampType int8
 
 const (
-	// CreateTime: each record carries the time its producer gave it.
+	// CreateTime means that each record carries the timestamp set by its producer.
 	CreateTime TimestampType = 0
-	// LogAppendTime: all records have the batch's max timestamp, the broker's clock at the append.
+	// LogAppendTime means that every record's timestamp is the batch's max timestamp, which the broker set when it
+	// appended the batch.
 	LogAppendTime TimestampType = 1
 )
 
-// String prints Kafka's name of the type, which is also the value of message.timestamp.type.
+// String returns Kafka's name of the type, which is also the value of message.timestamp.type.
 func (t TimestampType) String() string {
 	if t == LogAppendTime {
 		return "LogAppendTime"
@@ -85,16 +86,16 @@ func (t TimestampType) String() string {
 	return "CreateTime"
 }
 
-// ErrShort says that the data ends inside a batch, which is no corruption: more of it may follow.
+// ErrShort is returned when the data ends inside a batch. It does not imply corruption, since more data may follow.
 var ErrShort = errors.New("data ends inside a record batch")
 
-// CorruptError says where data stops being a record batch, and why.
+// CorruptError describes where and why a record batch is malformed.
 type CorruptError struct {
 	Position int // byte position in the input
 	Reason   string
 }
 
-// Error prints the position and the reason.
+// Error returns a message with the position and the reason.
 func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt record batch at byte %d: %s", e.Position, e.Reason)
 }
@@ -107,7 +108,8 @@ func (e *CorruptError) Unwrap() error { return kafka.CorruptMessage }
 // of fields that the checksum covers.
 type Batch []byte
 
-// SizeOf tells the whole size of the batch that begins with prefix, of which PrefixSize bytes are enough.
+// SizeOf returns the total size of the batch that begins with prefix. It returns ErrShort if prefix is shorter than
+// PrefixSize.
 func SizeOf(prefix []byte) (int, error) {
 	if len(prefix) < PrefixSize {
 		return 0, ErrShort
@@ -147,7 +149,7 @@ func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDe
 // NextOffset is the offset after the batch: [BaseOffset, NextOffset) is its range.
 func (b Batch) NextOffset() int64 { return b.LastOffset() + 1 }
 
-// Size is the size in bytes, overhead included.
+// Size returns the size of the batch in bytes, including LogOverhead.
 func (b Batch) Size() int { return LogOverhead + int(int32(binary.BigEndian.Uint32(b[atLength:]))) }
 
 // LeaderEpoch is the epoch of the leader that appended the batch.
@@ -164,10 +166,10 @@ func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[atCRC:]) }
 // Attributes returns the raw attribute bits.
 func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[atAttributes:])) }
 
-// Codec is how the records are compressed. It may be one that does not exist: see Codec.Known.
+// Codec returns the compression codec of the records. The value is not validated; see Codec.Known.
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & codecMask) }
 
-// TimestampType tells what the timestamps mean.
+// TimestampType returns whether the batch uses CreateTime or LogAppendTime.
 func (b Batch) TimestampType() TimestampType {
 	if b.Attributes()&logAppendTimeBit != 0 {
 		return LogAppendTime
@@ -184,10 +186,11 @@ func (b Batch) IsControl() bool { return b.Attributes()&controlBit != 0 }
 // HasDeleteHorizon reports whether BaseTimestamp is the time from which tombstones may be removed (KIP-534).
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&deleteHorizonBit != 0 }
 
-// LastOffsetDelta is LastOffset less BaseOffset.
+// LastOffsetDelta returns LastOffset minus BaseOffset.
 func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[atLastOffsetDelta:])) }
 
-// BaseTimestamp is what the records' timestamps are relative to: the first record's.
+// BaseTimestamp returns the timestamp to which the records' timestamp deltas are added. It is normally the first
+// record's timestamp, but is the delete horizon if HasDeleteHorizon is true.
 func (b Batch) BaseTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atBaseTimestamp:])) }
 
 // MaxTimestamp is the largest timestamp of a record, or the append time.
@@ -222,7 +225,8 @@ func AddSequence(sequence, increment int32) int32 {
 	return sequence + increment
 }
 
-// Count is the number of records in the batch. After compaction it is less than the range of offsets.
+// Count returns the number of records in the batch. After compaction it may be less than the number of offsets that the
+// batch spans.
 func (b Batch) Count() int32 { return int32(binary.BigEndian.Uint32(b[atCount:])) }
 
 // Records are the encoded, possibly compressed records.
@@ -269,7 +273,7 @@ func (b Batch) setTimestamps(kind TimestampType, maxTimestamp int64) (changed bo
 	return true
 }
 
-// String prints the header for logs and tools.
+// String returns a summary of the header for logs and tools.
 func (b Batch) String() string {
 	return fmt.Sprintf("batch [%d, %d) of %d records, %d bytes, %s", b.BaseOffset(), b.NextOffset(), b.Count(),
 		b.Size(), b.Codec())

@@ -10,15 +10,15 @@ import (
 // Header is one header of a record. Several may have the same key.
 type Header struct {
 	Key   string
-	Value []byte // nil is null
+	Value []byte // nil encodes a null value
 }
 
-// BuilderOptions are the header fields of the batch to build, and its codec. PlainProducer gives the usual ones.
+// BuilderOptions are the header fields and the codec of the batch to build. PlainProducer returns the usual defaults.
 type BuilderOptions struct {
 	BaseOffset    int64
 	LeaderEpoch   kafka.LeaderEpoch
 	Codec         Codec
-	Level         int // Kafka's scale for the codec; 0 is DefaultLevel
+	Level         int // the compression level, as in compression.CODEC.level; 0 is DefaultLevel
 	TimestampType TimestampType
 	ProducerID    int64
 	ProducerEpoch int16
@@ -37,8 +37,8 @@ func PlainProducer() BuilderOptions {
 	}
 }
 
-// Builder encodes one batch, record by record. It is for batches that firn creates itself, such as control markers,
-// and for tools and tests. Its memory grows with the records; the caller bounds it by Size.
+// Builder encodes one batch, record by record. It is for batches that firn creates itself, such as control markers, and
+// for tools and tests. It has no size limit, so the caller should check Size.
 type Builder struct {
 	opts          BuilderOptions
 	data          []byte // header, then the encoded records, not yet compressed
@@ -60,7 +60,8 @@ func NewBuilder(opts BuilderOptions) *Builder {
 	return b
 }
 
-// Reset begins another batch with the same options but for its base offset. What Build returned stays valid.
+// Reset starts a new batch with the same options and the given base offset. Batches that Build returned earlier stay
+// valid.
 func (b *Builder) Reset(baseOffset int64) {
 	b.opts.BaseOffset = baseOffset
 	if b.opts.Codec == None || b.data == nil {
@@ -76,7 +77,8 @@ func (b *Builder) Append(timestamp int64, key, value []byte, headers ...Header) 
 	b.AppendAt(b.lastDelta+1, timestamp, key, value, headers...)
 }
 
-// AppendAt adds a record at an offset relative to the base, larger than the last one: compaction leaves such gaps.
+// AppendAt adds a record with the given offset delta, which must be larger than the previous record's. It allows offset
+// gaps like those that compaction leaves.
 func (b *Builder) AppendAt(offsetDelta int32, timestamp int64, key, value []byte, headers ...Header) {
 	if b.count == 0 {
 		b.baseTimestamp = timestamp
@@ -93,7 +95,7 @@ func (b *Builder) Count() int { return int(b.count) }
 // Size is the size of the batch so far, before compression.
 func (b *Builder) Size() int { return len(b.data) }
 
-// Build ends the batch; the caller owns it. The builder must be Reset before it takes records again.
+// Build finishes and returns the batch, which the caller then owns. Call Reset before appending more records.
 func (b *Builder) Build() Batch {
 	batch := b.data
 	if b.opts.Codec != None {
@@ -106,7 +108,7 @@ func (b *Builder) Build() Batch {
 	return batch
 }
 
-// NewEmptyBatch returns a batch without records that takes up one offset, as compaction can leave it.
+// NewEmptyBatch returns a batch that spans one offset and has no records, like those that compaction leaves.
 func NewEmptyBatch(offset int64) Batch {
 	opts := PlainProducer()
 	opts.BaseOffset = offset

@@ -13,7 +13,7 @@ type recordCheck struct {
 	oldest, newest    int64 // the allowed range of CreateTime timestamps
 	requireKeys       bool
 	index             int32 // index of the next record
-	minTimestamp      int64 // as Minimum.Ms
+	minTimestamp      int64 // the smallest timestamp other than NoTimestamp; math.MaxInt64 if there is none
 	maxTimestamp      int64
 	maxTimestampIndex int32
 	rejections        *InvalidRecordsError // nil until a record is rejected
@@ -35,7 +35,7 @@ func newRecordCheck(b Batch, opts Options) recordCheck {
 	return check
 }
 
-// timestampBounds are the oldest and the newest CreateTime that a topic accepts.
+// timestampBounds returns the oldest and the newest CreateTime that a topic accepts.
 func timestampBounds(opts Options) (oldest, newest int64) {
 	oldest, newest = math.MinInt64, math.MaxInt64
 	if opts.Now >= math.MinInt64+opts.BeforeMaxMs && opts.BeforeMaxMs != math.MaxInt64 {

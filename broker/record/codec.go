@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// Codec is how the records of a batch are compressed: the low three bits of its attributes.
+// Codec identifies the compression of a batch's records. It is stored in the low three bits of the attributes.
 type Codec int8
 
 // Kafka's codecs.
@@ -17,10 +17,11 @@ const (
 	Zstd   Codec = 4
 )
 
-// Known reports whether Kafka has such a codec: the bits have room for three that do not exist.
+// Known reports whether Kafka defines the codec. The attribute bits can also hold the undefined values 5 to 7.
 func (c Codec) Known() bool { return c >= None && c <= Zstd }
 
-// String prints the name that compression.type uses; None is also called uncompressed there.
+// String returns the codec's name in a producer's compression.type. A topic's compression.type calls None
+// "uncompressed".
 func (c Codec) String() string {
 	switch c {
 	case None:
@@ -37,7 +38,7 @@ func (c Codec) String() string {
 	return "codec " + strconv.Itoa(int(c))
 }
 
-// ParseCodec reads a codec's name as producers and topics spell it.
+// ParseCodec parses a codec name from the compression.type of a producer or topic.
 func ParseCodec(name string) (Codec, error) {
 	switch name {
 	case "none", "uncompressed":

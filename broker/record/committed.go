@@ -9,7 +9,7 @@ import (
 type AbortedTransaction struct{ ProducerID, FirstOffset int64 }
 
 // ReadCommitted filters the batches of one Fetch response like a consumer with isolation.level=read_committed. An
-// aborted transaction lasts from its first offset to its marker. The zero value knows of no aborted transaction.
+// aborted transaction lasts from its first offset to its marker. The zero value treats no transaction as aborted.
 type ReadCommitted struct {
 	ahead []AbortedTransaction // aborted transactions not reached yet, sorted by first offset
 	open  map[int64]bool       // producers inside an aborted transaction

@@ -9,10 +9,11 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// DefaultLevel is a codec's own default.
+// DefaultLevel selects the default compression level of a codec.
 const DefaultLevel = 0
 
-// compressor encodes records. It keeps what the codecs need for the next batch, and is not for concurrent use.
+// compressor compresses the records of batches, reusing its encoders from one batch to the next. It is not safe for
+// concurrent use.
 type compressor struct {
 	sink      sink
 	gzip      *gzip.Writer
@@ -52,7 +53,7 @@ func (c *compressor) append(dst, src []byte, codec Codec, level int) ([]byte, er
 
 func (c *compressor) appendGzip(dst, src []byte, level int) ([]byte, error) {
 	if level <= DefaultLevel {
-		level = gzip.DefaultCompression // −1, which Kafka's default is too
+		level = gzip.DefaultCompression // −1, which is also Kafka's default
 	}
 	level = min(level, gzip.BestCompression)
 	c.sink.data = dst
@@ -82,7 +83,7 @@ func (c *compressor) appendZstd(dst, src []byte, level int) ([]byte, error) {
 		speed = zstd.EncoderLevelFromZstd(level)
 	}
 	if c.zstd == nil || c.zstdLevel != speed {
-		// The batch has a checksum of its own.
+		// Omit the zstd checksum, because the batch has its own.
 		encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(speed),
 			zstd.WithEncoderCRC(false))
 		if err != nil {
@@ -93,7 +94,7 @@ func (c *compressor) appendZstd(dst, src []byte, level int) ([]byte, error) {
 	return c.zstd.EncodeAll(src, dst), nil
 }
 
-// compressors keeps compressors for the next batch. The zero value is ready.
+// compressors is a pool of reusable compressors. The zero value is ready to use.
 type compressors struct{ pool sync.Pool }
 
 func (p *compressors) get() *compressor {

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// ControlType is the type of a control batch. Its only record has it in the key: version int16 | type int16. A marker
-// that ends a transaction has the epoch of its coordinator in the value: version int16 | coordinator epoch int32.
+// ControlType is the type of a control batch. It is stored in the key of the batch's only record (version int16 | type
+// int16). In a transaction marker, the record's value holds the coordinator epoch (version int16 | epoch int32).
 type ControlType int16
 
 // The markers that end a transaction. Kafka has other types for its own metadata log.
@@ -22,7 +22,7 @@ const (
 	endMarkerLen       = 6
 )
 
-// String prints the name Kafka's dump tool uses.
+// String returns the name that kafka-dump-log.sh prints for the type.
 func (t ControlType) String() string {
 	switch t {
 	case Abort:
@@ -33,7 +33,7 @@ func (t ControlType) String() string {
 	return "control type " + strconv.Itoa(int(t))
 }
 
-// EndMarker is what ends a transaction in a partition.
+// EndMarker is the content of a commit or abort marker, which ends a transaction in a partition.
 type EndMarker struct {
 	Type             ControlType
 	CoordinatorEpoch int32
@@ -48,7 +48,7 @@ func (b Batch) ControlType() (ControlType, error) {
 	return ControlType(binary.BigEndian.Uint16(record.Key[atControlType:])), nil
 }
 
-// EndMarker reads a control batch that ends a transaction; false if it is of another type.
+// EndMarker decodes a commit or abort marker. It returns false for any other type of control batch.
 func (b Batch) EndMarker() (EndMarker, bool, error) {
 	record, err := b.controlRecord()
 	if err != nil {
@@ -82,8 +82,7 @@ func (b Batch) controlRecord() (Record, error) {
 	return record, nil
 }
 
-// AppendEndMarker adds the marker that ends a transaction; the options of the builder must say that the batch is a
-// control batch and transactional.
+// AppendEndMarker adds a commit or abort marker. The builder must have the Control and Transactional options set.
 func (b *Builder) AppendEndMarker(timestamp int64, marker EndMarker) {
 	key := binary.BigEndian.AppendUint16(make([]byte, 2, controlKeyLen), uint16(marker.Type))
 	value := binary.BigEndian.AppendUint32(make([]byte, 2, endMarkerLen), uint32(marker.CoordinatorEpoch))

@@ -6,19 +6,19 @@ import (
 	"math"
 )
 
-// cursor iterates over encoded records that arrive in one or more pieces, and holds one piece at a time. A record
-// within a piece is decoded in place. For a record that spans pieces, only the numeric fields are read; its Key is
-// then a placeholder that is nil exactly if the key is null.
+// cursor iterates over encoded records. Its input is a single slice or a series of decompressed pieces, of which it
+// holds one at a time. A record within a piece is decoded in place. For a record that spans pieces, only the numeric
+// fields are read; its Key is then nil for a null key, and a placeholder otherwise.
 type cursor struct {
 	piece     []byte
 	source    *source // supplies further pieces; nil if there is only one
-	maxRecord uint64  // the largest length of a record; 0 is any
+	maxRecord uint64  // the maximum length of a record; 0 means no limit
 	left      int64   // unread bytes of a record that spans pieces
 	reason    string  // why the last record could not be read
 	err       error   // set instead of reason if decompression has failed
 }
 
-// presentKey stands for a key that was skipped.
+// presentKey is the placeholder for a non-null key whose bytes were skipped.
 var presentKey = []byte{}
 
 // next decodes the next record. If it returns false, reason or err is set.
@@ -54,7 +54,7 @@ func (c *cursor) nextCrossing(record *Record) bool {
 		return c.fail(reasonLength)
 	}
 	if c.maxRecord != 0 && uint64(length) > c.maxRecord {
-		return c.fail(reasonOverLimit) // before any of it is decompressed
+		return c.fail(reasonOverLimit) // reject the record without decompressing the rest of it
 	}
 	c.left = length
 	c.skip(1) // attributes
@@ -99,7 +99,7 @@ func (c *cursor) fail(reason string) bool {
 	return false
 }
 
-// refill takes the next piece once this one is used up.
+// refill fetches the next piece from the source if c.piece is empty. If it returns false, reason or err is set.
 func (c *cursor) refill() bool {
 	if len(c.piece) > 0 {
 		return true
@@ -112,7 +112,8 @@ func (c *cursor) refill() bool {
 	return err == nil
 }
 
-// number reads a varint byte by byte; after a failure it does nothing, like the methods below.
+// number reads a zigzag varint byte by byte, so that it may span pieces. It returns 0 if the cursor fails or has
+// already failed.
 func (c *cursor) number() int64 {
 	var number uint64
 	for i := 0; c.ok(); i++ {

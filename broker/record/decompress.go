@@ -16,14 +16,14 @@ const (
 	// readChunk is the read size for gzip and zstd: large enough to amortize the calls, small enough for the CPU
 	// cache.
 	readChunk = 64 << 10
-	// maxDecompressed bounds what one batch may decompress to. It is what franz-go accepts, and far above what a
-	// producer with a sane batch.size makes; without it a megabyte could keep a core busy for minutes.
+	// maxDecompressed limits the decompressed size of one batch. It matches franz-go's limit, and is far above any
+	// reasonable batch.size. Without a limit, a megabyte of input could keep a core busy for minutes.
 	maxDecompressed = 1 << 30
 	// maxZstdWindow is the largest window that is decompressed as a stream. The decoder allocates the whole window up
 	// front, so the size that a frame declares cannot be trusted. Levels up to 19 need no more.
 	maxZstdWindow = 8 << 20
-	// maxZstdWhole bounds what a frame with a larger window may hold; it is decompressed in one piece, whose memory
-	// grows with what comes out.
+	// maxZstdWhole limits the decompressed size of a zstd frame whose window exceeds maxZstdWindow. Such a frame is
+	// decompressed into memory all at once.
 	maxZstdWhole = 128 << 20
 	// maxKeptBuffer is the largest buffer kept for the next batch. It is the largest lz4 block; larger buffers are
 	// rare.
@@ -35,8 +35,9 @@ var (
 	errTruncated = errors.New("compressed data is truncated")
 )
 
-// source decompresses the records of one batch piece by piece. Whatever sizes the data declares, it holds at most one
-// block or window of the codec, and allocates in proportion to the actual data.
+// source decompresses the records of one batch piece by piece. It holds one block or window of the codec at a time,
+// except for zstd frames with a large window (see maxZstdWhole). Sizes that the data declares are checked against
+// limits before memory is allocated.
 type source struct {
 	codec    Codec
 	produced int64
@@ -71,7 +72,7 @@ func (s *source) reset(codec Codec, data []byte, limit int64) error {
 	return fmt.Errorf("%s does not exist", codec)
 }
 
-// next gives the next piece, never an empty one, or io.EOF. It is valid until the following call.
+// next returns the next non-empty piece of decompressed data, or io.EOF. The piece is valid until the following call.
 func (s *source) next() ([]byte, error) {
 	piece, err := s.piece()
 	if err != nil {
@@ -188,7 +189,7 @@ func (s *source) release() error {
 	return nil
 }
 
-// sources keeps decompressors for the next batch. The zero value is ready.
+// sources is a pool of reusable decompressors. The zero value is ready to use.
 type sources struct{ pool sync.Pool }
 
 func (p *sources) get() *source {

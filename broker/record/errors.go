@@ -7,14 +7,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ErrNotOneBatch says that a producer's data is not exactly one record batch of format version 2.
+// ErrNotOneBatch means that a producer's data for a partition is not exactly one record batch of format version 2.
 var ErrNotOneBatch = errors.New("the data of a partition must be exactly one record batch of format version 2")
 
-// maxRecordErrors limits the record errors reported for a batch. A batch may hold a million records, and the response
-// must not be larger than the request.
+// maxRecordErrors limits the record errors reported for a batch. A batch may hold a million records, so an error for
+// each could make the response far larger than the request.
 const maxRecordErrors = 100
 
-// RecordError is why one record of a batch was rejected.
+// RecordError describes why one record of a batch was rejected.
 type RecordError struct {
 	BatchIndex int32 // the record's index in its batch, from 0
 	Message    string

@@ -12,7 +12,7 @@ type Filter struct {
 	records    Iterator
 	compressor compressor
 	kept       []span // byte ranges of the records to keep
-	encoded    []byte // the records that are kept, if they are to be compressed
+	encoded    []byte // buffers the kept records before they are compressed
 	shown      [ChooserRecords]shownRecord
 	keep       [ChooserRecords]bool
 }
@@ -20,10 +20,10 @@ type Filter struct {
 // ChooserRecords is the maximum number of See calls before each Choose call.
 const ChooserRecords = 128
 
-// Chooser decides which records of a batch to keep. Filter calls See for each record of a group, and then Choose for
-// the whole group, so that the Chooser can batch its lookups.
+// Chooser decides which records of a batch to keep. Filter passes it the records in groups of up to ChooserRecords: it
+// calls See for each record, and then Choose once, so that the Chooser can batch its lookups.
 type Chooser interface {
-	// See receives a record, which is valid until it returns, and its index in the group.
+	// See receives a record and its index in the current group. r is valid only during the call.
 	See(at int, r *Record)
 	// Choose sets keep[i], initially false, for each record of the group to keep.
 	Choose(keep []bool)
@@ -42,29 +42,29 @@ func (All) Choose(keep []bool) {
 	}
 }
 
-// shownRecord is what is needed of a record after the Chooser has seen it.
+// shownRecord holds the details of a record that Filter retains between the calls to See and Choose.
 type shownRecord struct {
 	encoded   span
 	timestamp int64
 	tombstone bool
 }
 
-// span is a range of encoded records, [start, end).
+// span is the byte range [start, end) in the uncompressed records of a batch.
 type span struct{ start, end int }
 
 // FilterOptions control how one batch is filtered.
 type FilterOptions struct {
-	// Choose decides about the records. Nil keeps none, and the records are not even read.
+	// Choose selects the records to keep. If it is nil, all records are dropped without being read.
 	Choose Chooser
-	// Level is the compression level for the batch's codec, on the scale of Recode; 0 is the codec's own default.
+	// Level is the compression level for the batch's codec, as in compression.CODEC.level. 0 selects the codec's default.
 	Level int
-	// RetainEmpty leaves a batch without records behind if none is kept, else nothing is left.
+	// RetainEmpty keeps the batch's header if all its records are dropped. Otherwise such a batch is omitted.
 	RetainEmpty bool
 	// DeleteHorizon is the time, in Unix milliseconds, from which tombstones may be removed (KIP-534). It is set in a
 	// batch that keeps a tombstone and has no horizon yet. NoTimestamp sets none.
 	DeleteHorizon int64
-	// NeedsHorizon sets the delete horizon even if no tombstone is kept. It is for the marker of a transaction without
-	// records.
+	// NeedsHorizon sets the delete horizon even if no tombstone is kept. It is used for the marker of a transaction that
+	// has no records left.
 	NeedsHorizon bool
 }
 
@@ -74,9 +74,10 @@ type Filtered struct {
 	Unchanged bool  // the batch was copied byte for byte
 }
 
-// Append appends the filtered batch to dst. Kept records retain their offsets, timestamps, keys, values and headers,
-// and the batch its offset range, producer, codec, attributes and leader epoch. The checksum is not verified. An
-// error is a *CorruptError, and leaves dst unchanged.
+// Append appends the filtered batch to dst. Kept records retain their offsets, timestamps, keys, values and headers.
+// The batch retains its offset range, producer, leader epoch and attributes, except that it may gain a delete horizon,
+// and loses its codec and horizon if it becomes empty. The checksum is not verified. An error is a *CorruptError, and
+// leaves dst unchanged.
 func (f *Filter) Append(dst []byte, b Batch, opts FilterOptions) ([]byte, Filtered, error) {
 	if opts.Choose == nil {
 		return appendEmpty(dst, b, opts)
@@ -140,7 +141,8 @@ func (f *Filter) decide(b Batch, choose Chooser) (verdict, error) {
 	return v, f.records.Err()
 }
 
-// show passes the next group of records to See, and returns their number. A short group is the last.
+// show passes up to ChooserRecords further records to choose.See, and returns their number. A smaller number means that
+// the iteration has ended.
 func (f *Filter) show(baseTimestamp int64, choose Chooser) (shown int) {
 	position := func() int { return len(f.records.encoded) - len(f.records.records.piece) }
 	for start := position(); shown < len(f.shown) && f.records.Next(); shown++ {
@@ -162,8 +164,9 @@ func (f *Filter) noteKept(encoded span) {
 	f.kept = append(f.kept, encoded)
 }
 
-// appendKept appends header and records that are kept. The offsets are relative to a base that stays, so the encoded
-// records are copied as they are, unless their timestamps become relative to a delete horizon.
+// appendKept appends the header of b and the records in f.kept to dst, compressed with b's codec. The base offset does
+// not change, so the records are copied verbatim, unless setHorizon makes their timestamp deltas relative to the delete
+// horizon.
 func (f *Filter) appendKept(dst []byte, b Batch, setHorizon bool, opts FilterOptions) []byte {
 	header := len(dst)
 	dst = append(dst, b[:HeaderSize]...)
@@ -197,7 +200,7 @@ func (f *Filter) appendKept(dst []byte, b Batch, setHorizon bool, opts FilterOpt
 	return dst
 }
 
-// appendShifted appends valid encoded records with their timestamp deltas changed.
+// appendShifted appends encoded records to dst, adding shift to each timestamp delta. The records must be valid.
 func appendShifted(dst, records []byte, shift int64) []byte {
 	for len(records) > 0 {
 		number, at := longVarint(records, 0)

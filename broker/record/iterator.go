@@ -3,7 +3,7 @@ package record
 // Iterator iterates over the records of a batch. Reusing it for further batches saves allocating buffers and
 // decompressors. It is not safe for concurrent use. The zero value is ready.
 type Iterator struct {
-	// MaxDecompressed bounds the memory for a compressed batch; 0 means the validator's limit.
+	// MaxDecompressed limits the decompressed size of a batch, in bytes. 0 means 1 GiB, the same limit as in Validator.
 	MaxDecompressed int64
 
 	batch     Batch
@@ -17,7 +17,8 @@ type Iterator struct {
 	err       error
 }
 
-// maxKeptRecords bounds the memory that an iterator keeps from batch to batch; usual batches decompress to less.
+// maxKeptRecords is the size in bytes of the largest record buffer that an Iterator or Filter reuses for the next
+// batch. Typical batches decompress to less.
 const maxKeptRecords = 16 << 20
 
 // Reset starts iterating over a batch. The records of an uncompressed batch alias it; decompressed records are valid
@@ -83,5 +84,5 @@ func (it *Iterator) Offset() int64 { return it.batch.BaseOffset() + int64(it.rec
 // Timestamp is the current record's timestamp, or the batch's under LogAppendTime.
 func (it *Iterator) Timestamp() int64 { return it.batch.timestamp(&it.record) }
 
-// Err is what ended the walk early: a *CorruptError, or nil.
+// Err returns the *CorruptError that ended the iteration, or nil.
 func (it *Iterator) Err() error { return it.err }

@@ -24,8 +24,8 @@ const (
 	legacyTimeSize     = 8
 	minLegacySize      = atLegacyBody + 2*legacyLengthSize
 
-	// maxLegacyDecompressed bounds the memory for one wrapper, and the work of one call of ConvertLegacy. It is four
-	// times the whole default buffer of a Java producer.
+	// maxLegacyDecompressed limits the decompressed size of one compressed message. ConvertLegacy also stops once it has
+	// decompressed this much in total. It is four times the default buffer.memory of a Java producer.
 	maxLegacyDecompressed = 128 << 20
 )
 
@@ -35,17 +35,18 @@ func IsLegacy(data []byte) bool { return len(data) >= PrefixSize && data[atMagic
 // ConvertLegacy converts the messages of formats 0 and 1 in fetched data to batches of format 2. It returns data itself
 // if there are none. Batches of format 2 are copied without verification.
 //
-// Each message or wrapper becomes one batch, so batch boundaries do not depend on where a fetch starts or ends.
-// Offsets, timestamps and codecs are preserved. The batches have no leader epoch and no producer id.
+// Each uncompressed message or compressed message set becomes one batch, so batch boundaries do not depend on where a
+// fetch starts or ends. Offsets, timestamps and codecs are preserved. The batches have no leader epoch and no producer
+// id.
 //
-// The result may end before data does: at an incomplete entry, or after much decompression. If an entry is corrupt, the
-// batches before it are returned with a *CorruptError.
+// Conversion stops early at an incomplete entry, or once maxLegacyDecompressed bytes have been decompressed. If an
+// entry is corrupt, the batches before it are returned with a *CorruptError.
 func ConvertLegacy(data []byte) ([]byte, error) {
 	rest := data
 	for !IsLegacy(rest) {
 		var err error
 		if _, rest, err = Next(rest); err != nil {
-			return data, nil // the caller finds the same end or corruption
+			return data, nil // no legacy message was found; the caller detects any truncation or corruption when it parses data
 		}
 	}
 	c := legacyConverter{limit: maxLegacyDecompressed}
@@ -56,7 +57,7 @@ type legacyConverter struct {
 	limit        int64
 	decompressed int64
 	source       source
-	inner        []byte // the decompressed value of a wrapper
+	inner        []byte // the decompressed message set from the value of a compressed message
 	builder      Builder
 }
 
@@ -172,7 +173,7 @@ type legacyMessage struct {
 	codec         Codec
 	timestampType TimestampType
 	timestamp     int64
-	key, value    []byte // nil is null
+	key, value    []byte // nil for a null key or value
 }
 
 // nextLegacy decodes and verifies the first message of data. It returns ErrShort if data ends inside it.

@@ -4,12 +4,12 @@ import (
 	"fmt"
 )
 
-// Lookup searches the records of a batch by timestamp, decompressing one piece at a time. It therefore ignores
-// max.decompressed.message.bytes, whereas Kafka fails lookups of records that exceed a lowered limit. It is safe for
-// concurrent use. The zero value is ready.
+// Lookup searches the records of a batch by timestamp. It streams the decompressed data instead of buffering whole
+// records, so it need not enforce max.decompressed.message.bytes. Kafka, by contrast, fails lookups of records that
+// exceed a lowered limit. A Lookup is safe for concurrent use, and its zero value is ready to use.
 type Lookup struct{ sources sources }
 
-// TimestampOffset is a record found by time.
+// TimestampOffset is the offset and timestamp of a record that a Lookup has found.
 type TimestampOffset struct {
 	Offset    int64
 	Timestamp int64
@@ -29,8 +29,8 @@ func (l *Lookup) OffsetForTimestamp(b Batch, target, fromOffset int64) (Timestam
 	return found, ok, err
 }
 
-// MaxTimestamp finds, among the records at or after fromOffset, the first that has the largest timestamp
-// (KAFKA-16310), which under LogAppendTime is the first one; false if there are none.
+// MaxTimestamp returns the record with the largest timestamp among those at or after fromOffset, or false if there are
+// none. If several share that timestamp, as all do under LogAppendTime, it returns the first (KAFKA-16310).
 func (l *Lookup) MaxTimestamp(b Batch, fromOffset int64) (TimestampOffset, bool, error) {
 	var found TimestampOffset
 	var ok bool
@@ -70,7 +70,7 @@ func (l *Lookup) each(b Batch, visit func(TimestampOffset) (more bool)) error {
 	return nil
 }
 
-// timestamp is what consumers see as the timestamp of a record.
+// timestamp returns a record's timestamp as consumers see it.
 func (b Batch) timestamp(record *Record) int64 {
 	if b.TimestampType() == LogAppendTime {
 		return b.MaxTimestamp()

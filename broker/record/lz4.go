@@ -20,7 +20,7 @@ import (
 // because what counts as a valid frame must be what Kafka's consumers can read: a single frame of independent blocks.
 const (
 	lz4Magic         = 0x184d2204
-	lz4Version       = 0x40 // of the frame format, in the upper two bits of the flags
+	lz4Version       = 0x40 // version 1 of the frame format, in the upper two bits of the flags
 	lz4VersionMask   = 0xc0
 	lz4Independent   = 0x20
 	lz4BlockChecksum = 0x10
@@ -46,8 +46,8 @@ type lz4Frame struct {
 	blockMaxSize int
 }
 
-// reset reads the header of the frame. The wrong header checksum that Kafka's clients computed before batches of
-// version 2 is rejected, as Kafka rejects it in such batches: its consumers could not read them.
+// reset parses the header of a frame. Like Kafka, it rejects the incorrect header checksum that old clients computed
+// (KIP-57), because consumers cannot read a batch of format 2 that has it.
 func (f *lz4Frame) reset(data []byte) error {
 	if len(data) < lz4MinHeader || binary.LittleEndian.Uint32(data) != lz4Magic {
 		return errors.New("not an lz4 frame")
@@ -75,8 +75,9 @@ func (f *lz4Frame) reset(data []byte) error {
 	return nil
 }
 
-// next decodes the next block, into buffer if it is compressed; io.EOF at the end mark. What follows the mark is not
-// looked at, as Kafka does not: the batch has a checksum of its own.
+// next returns the next block, decompressing it into buffer if necessary, and the possibly grown buffer. It returns
+// io.EOF at the frame's end mark. As in Kafka, the content checksum and anything else after the mark are ignored, since
+// the batch has its own checksum.
 func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 	word, err := f.word()
 	if err != nil {
@@ -105,7 +106,7 @@ func (f *lz4Frame) next(buffer []byte) (block, grown []byte, err error) {
 	if word&lz4Stored != 0 {
 		return block, buffer, nil
 	}
-	// Reserve what this block can become, not what the header allows: a small batch may claim 4 MiB.
+	// Limit the buffer to what this block can expand to, because even a small frame may declare 4 MiB blocks.
 	capacity := min(f.blockMaxSize, size*lz4MaxRatio)
 	buffer = slices.Grow(buffer[:0], capacity)
 	n, err := decodeLZ4Block(buffer[:capacity], block)
@@ -156,7 +157,8 @@ func (c *compressor) appendLZ4(dst, src []byte, level int) ([]byte, error) {
 }
 
 const (
-	// lz4DefaultLevel is the level that Kafka compresses with the fast algorithm; all others use the thorough one.
+	// lz4DefaultLevel is Kafka's default lz4 level, which selects the fast compressor. Kafka's other levels select the
+	// high-compression one.
 	lz4DefaultLevel = 9
 	lz4MaxLevel     = 17
 )
@@ -206,9 +208,10 @@ func xxh32(data []byte) uint32 {
 	return hash ^ hash>>16
 }
 
-// xxLanes consumes all whole stripes.
+// xxLanes hashes all complete 16-byte stripes of data with xxHash's four accumulators. It returns their combined value
+// and the remaining bytes.
 func xxLanes(data []byte) (hash uint32, rest []byte) {
-	prime1 := xxPrime1 // a variable, so that the sums wrap instead of not compiling
+	prime1 := xxPrime1 // a variable, because constant expressions that overflow do not compile
 	lanes := [4]uint32{prime1 + xxPrime2, xxPrime2, 0, -prime1}
 	for ; len(data) >= xxStripe; data = data[xxStripe:] {
 		for i := range lanes {

@@ -2,13 +2,13 @@ package record
 
 import "math"
 
-// Minimum is the smallest timestamp of some records, not counting NoTimestamp. The zero value is unknown.
+// Minimum is the smallest timestamp in a set of records, ignoring NoTimestamp. The zero value means that it is unknown.
 type Minimum struct {
 	Ms    int64 // math.MaxInt64 if no record has a timestamp
 	Known bool
 }
 
-// MinimumOf returns the minimum of one timestamp.
+// MinimumOf returns the Minimum for a single record with the given timestamp.
 func MinimumOf(timestamp int64) Minimum {
 	if timestamp == NoTimestamp {
 		timestamp = math.MaxInt64

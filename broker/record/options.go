@@ -14,24 +14,25 @@ type Options struct {
 	AfterMaxMs         int64 // message.timestamp.after.max.ms: how far ahead of Now a CreateTime may be
 	RequireKeys        bool  // the topic is compacted
 	Target             Target
-	// HeaderOnly is firn.record.validation=header: header, checksum and sizes are checked, the records are not looked
-	// at, and the header's timestamps are trusted. Keys that are required are still checked.
+	// HeaderOnly is set for firn.record.validation=header. Only the header, checksum and size are checked, and the
+	// header's timestamps are trusted. It has no effect if RequireKeys is set.
 	HeaderOnly     bool
 	RequestVersion int16 // the Produce version; zstd requires 7
 }
 
-// Target is compression.type of the topic: the codec it stores, or whatever the producer chose (the zero value).
+// Target represents a topic's compression.type: the codec in which batches are stored. The zero value keeps the
+// producer's codec.
 type Target struct {
 	recode bool
 	codec  Codec
 	level  int
 }
 
-// KeepCodec is compression.type=producer: batches stay as they are.
+// KeepCodec returns the Target for compression.type=producer, which never recompresses a batch.
 func KeepCodec() Target { return Target{} }
 
-// Recode is any other compression.type: batches with another codec are encoded again at a level of that codec's own
-// scale, which is that of the settings compression.CODEC.level. Snappy has none.
+// Recode returns a Target that recompresses batches with codec, unless they already use it. level is the value of
+// compression.CODEC.level; snappy ignores it.
 func Recode(codec Codec, level int) Target { return Target{recode: true, codec: codec, level: level} }
 
 // AnyOptions returns options that validate only a batch's structure, with no limits on size or timestamps.
@@ -44,24 +45,23 @@ func AnyOptions() Options {
 	}
 }
 
-// Summary is what validation learned about a batch and the log needs to know.
+// Summary holds the properties of a validated batch that the log needs to append it.
 type Summary struct {
 	Count        int32   // number of records; a produced batch has no offset gaps
-	MinTimestamp Minimum // unknown if HeaderOnly skipped the records
+	MinTimestamp Minimum // unknown under CreateTime if HeaderOnly skipped the records
 	MaxTimestamp int64
-	// MaxTimestampOffsetDelta is the record that ListOffsets returns for the largest timestamp (KAFKA-16310): under
-	// CreateTime the first record that has it, under LogAppendTime the first record, since all have it. If HeaderOnly
-	// hid the records it is the last one. (Kafka's time index, in contrast, holds the last offset of the batch with
-	// the largest timestamp: KAFKA-16341. Log files that Kafka's tools read need that one, Batch.LastOffset.)
+	// MaxTimestampOffsetDelta is the offset delta of the first record with the largest timestamp, which ListOffsets
+	// returns (KAFKA-16310). Under LogAppendTime it is 0. Under CreateTime, if HeaderOnly skipped the records, it is the
+	// last offset delta. A Kafka-compatible time index needs Batch.LastOffset instead (KAFKA-16341).
 	MaxTimestampOffsetDelta int32
 	Size                    int
-	Rewritten               bool // the batch is in new memory, encoded again
+	Rewritten               bool // true if the batch was recompressed into new memory
 }
 
-// recodes reports whether the topic wants another codec than the batch has.
+// recodes reports whether b must be recompressed because the topic requires a different codec.
 func (t Target) recodes(b Batch) bool { return t.recode && t.codec != b.Codec() }
 
-// timestampType is what the stored batch has.
+// timestampType returns the timestamp type with which the batch is stored.
 func (o Options) timestampType() TimestampType {
 	if o.TimestampLogAppend {
 		return LogAppendTime

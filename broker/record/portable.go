@@ -8,7 +8,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// UpdateCRC adds data to a CRC-32C. It relies on the standard library keeping one table for Castagnoli's polynomial.
+// UpdateCRC returns the result of adding data to the CRC-32C crc. Calling MakeTable each time is cheap, because the
+// standard library caches the Castagnoli table.
 func UpdateCRC(crc uint32, data []byte) uint32 {
 	return crc32.Update(crc, crc32.MakeTable(crc32.Castagnoli), data)
 }

@@ -12,8 +12,8 @@ import (
 // the whole batch in memory.
 const maxRecodeBytes = 128 << 20
 
-// recode checks a batch and encodes its records with the topic's codec, in new memory. The records themselves, and
-// with them offsets, timestamps and sequence, stay as they are.
+// recode validates the records of a batch, and returns a copy of the batch that is compressed with the topic's codec.
+// The encoded records themselves are unchanged.
 func (v *Validator) recode(b Batch, opts Options) (Batch, Summary, error) {
 	encoded, err := v.decompress(b, opts)
 	if err != nil {
@@ -42,7 +42,7 @@ func (v *Validator) recode(b Batch, opts Options) (Batch, Summary, error) {
 	return batch, summary, nil
 }
 
-// checkDecompressed is checkRecords where the records are in memory anyway.
+// checkDecompressed is like checkRecords, but takes the records already decompressed.
 func (v *Validator) checkDecompressed(b Batch, encoded []byte, opts Options) (Summary, error) {
 	if opts.HeaderOnly && !opts.RequireKeys {
 		return headerSummary(b, opts)
@@ -50,7 +50,7 @@ func (v *Validator) checkDecompressed(b Batch, encoded []byte, opts Options) (Su
 	return checkEncoded(b, encoded, opts)
 }
 
-// decompress gives all encoded records of a batch; they alias the batch if it has no codec.
+// decompress returns the uncompressed, encoded records of a batch. They alias b if it is not compressed.
 func (v *Validator) decompress(b Batch, opts Options) ([]byte, error) {
 	if b.Codec() == None {
 		return b.Records(), nil

@@ -124,7 +124,7 @@ func checkHeaders(encoded []byte, count int32) (reason string) {
 	return sound
 }
 
-// takeBytes is like bytesAt, but returns the remaining data.
+// takeBytes splits a length-prefixed field off data. A negative length yields a nil field.
 func takeBytes(data []byte) (field, rest []byte, reason string) {
 	length, n := varint(data)
 	if n == 0 {
@@ -158,17 +158,17 @@ func (r *Record) Headers() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Numbers are varints: groups of seven bits, lowest first, in bytes whose high bit says that more follow. What they
-// hold is zigzag-encoded: the lowest bit is the sign.
+// The numbers in a record are varints: groups of seven bits, lowest first, with the high bit set in every byte but the
+// last. The values are zigzag-encoded, so the lowest bit is the sign.
 const (
 	moreBytes      = 0x80
 	negative       = 1
-	maxVarintBytes = 10 // as many as 64 bits need
+	maxVarintBytes = 10 // the length of the longest 64-bit varint
 
-	shortVarintBytes = 3 // no number of a usual record is longer
+	shortVarintBytes = 3 // the longest varint in a typical record
 )
 
-// varint reads a number; a count of 0 says that data ends inside it or that it is too long.
+// varint decodes a zigzag varint, and returns its value and length. n is 0 if the varint is truncated or too long.
 func varint(data []byte) (value int64, n int) {
 	number, next := longVarint(data, 0)
 	if next > len(data) {
@@ -177,8 +177,9 @@ func varint(data []byte) (value int64, n int) {
 	return unzigzag(number), next
 }
 
-// longVarint reads the varint at data[at:] without zigzag decoding. next > len(data) means that it is invalid.
-// Lengths repeat from record to record, so the branches predict well: a branchless version took twice as long.
+// longVarint reads the varint at data[at:] without zigzag decoding, and returns the position after it. next > len(data)
+// means that it is truncated or too long. Varint lengths repeat from record to record, so the branches predict well and
+// are twice as fast as branchless code.
 func longVarint(data []byte, at int) (number uint64, next int) {
 	if len(data)-at < shortVarintBytes {
 		return slowVarint(data, at)

@@ -2,7 +2,7 @@ package record
 
 import "encoding/binary"
 
-// wordBytes is how much skim loads to read a number.
+// wordBytes is the number of bytes that shortVarint loads at once.
 const wordBytes = 4
 
 // skim is the fast path of validation. It accepts leading records of data that are valid and have only short varints,
@@ -17,7 +17,7 @@ func (c *recordCheck) skim(data []byte, count int32, maxRecord uint64) []byte { 
 			maxRecord != 0 && uint64(length>>1) > maxRecord {
 			break
 		}
-		delta, at := shortVarint(data, at+1) // after the attributes
+		delta, at := shortVarint(data, at+1) // +1 skips the attributes byte
 		if at >= end {
 			break
 		}

@@ -21,11 +21,11 @@ const (
 	xerialHeader      = len(xerialMagic) + 8
 	xerialSizeLen     = 4
 	xerialBlockSize   = 32 << 10 // uncompressed bytes per block, as in Java's library
-	snappyMaxRatio    = 22       // three bytes copy at most 64
-	snappyMinOverhead = 64       // so that the ratio does not reject tiny blocks
+	snappyMaxRatio    = 22       // the largest expansion factor: a 3-byte copy element produces at most 64 bytes
+	snappyMinOverhead = 64       // slack in the snappyMaxRatio check, so that it does not reject tiny blocks
 )
 
-// snappyStream reads the blocks of either framing.
+// snappyStream decompresses snappy data block by block. It accepts a bare block or the xerial framing.
 type snappyStream struct {
 	rest   []byte
 	framed bool
@@ -78,7 +78,8 @@ func (s *snappyStream) next(buffer []byte) (block, grown []byte, err error) {
 	return nil, buffer, io.EOF
 }
 
-// cut takes the next block off a framed stream. Streams may be strung together, each with its header.
+// cut returns the next compressed block of a xerial stream. Several streams may be concatenated, each with its own
+// header.
 func (s *snappyStream) cut() ([]byte, error) {
 	for bytes.HasPrefix(s.rest, []byte(xerialMagic)) {
 		if err := s.skipHeader(); err != nil {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// From returns an uncompressed batch with the part of b that starts at one of its offsets. The records keep their
-// offsets, timestamps and sequences.
+// From returns a new, uncompressed batch with the records of b at or after offset, which must be within b's offset
+// range. The records keep their offsets, timestamps and sequences.
 func (b Batch) From(offset int64) (Batch, error) {
 	var records Iterator
 	if err := records.Reset(b); err != nil {

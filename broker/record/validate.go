@@ -6,27 +6,27 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Validator checks what producers send, by the rules of Kafka 4: ProduceRequest and LogValidator there. It may be used
-// concurrently.
+// Validator validates produced batches by the rules of Kafka 4's ProduceRequest and LogValidator classes. It is safe
+// for concurrent use.
 type Validator struct {
 	sources         sources
 	compressors     compressors
-	maxDecompressed int64 // limit for batches that are validated as a stream
-	maxRecoded      int64 // limit for batches that are held in memory for recompression
+	maxDecompressed int64 // the decompressed size limit for batches that are validated as a stream
+	maxRecoded      int64 // the decompressed size limit for batches that are held in memory for recompression
 }
 
-// NewValidator makes a validator.
+// NewValidator returns a Validator with the default decompression limits.
 func NewValidator() *Validator {
 	return &Validator{maxDecompressed: maxDecompressed, maxRecoded: maxRecodeBytes}
 }
 
-// zstdSince is the version of Produce whose clients know zstd.
+// zstdSince is the first Produce version that allows zstd.
 const zstdSince = 7
 
-// Validate checks one partition's data of a produce request, which must be exactly one batch. It patches max
-// timestamp, timestamp type and checksum in place where the topic or the records demand it, so data must be the
-// caller's to change; what it returns aliases data unless Summary.Rewritten says otherwise. Offsets and leader epoch
-// are assigned at the append. An error carries the code for the client; *InvalidRecordsError also names records.
+// Validate checks one partition's data from a Produce request, which must be exactly one batch. It may modify data to
+// correct the max timestamp, timestamp type and checksum. The returned batch aliases data unless Summary.Rewritten is
+// set. Offsets and the leader epoch are assigned later, by the append. An error wraps the Kafka error code for the
+// client, and an *InvalidRecordsError also lists the invalid records.
 func (v *Validator) Validate(data []byte, opts Options) (Batch, Summary, error) {
 	batch, rest, err := firstBatch(data)
 	if err != nil {
@@ -63,7 +63,7 @@ func firstBatch(data []byte) (batch Batch, rest []byte, err error) {
 	return batch, rest, err
 }
 
-// checkHeader makes the checks that need no record, cheapest first; the checksum is computed once, here.
+// checkHeader validates the header fields, size and checksum of a produced batch without decoding its records.
 func checkHeader(b Batch, opts Options) error {
 	if codec := b.Codec(); !codec.Known() || codec == Zstd && opts.RequestVersion < zstdSince {
 		return rejected(kafka.UnsupportedCompressionType, "%s is not supported in Produce version %d",
@@ -81,7 +81,7 @@ func checkHeader(b Batch, opts Options) error {
 	if b.IsControl() {
 		return invalid("clients may not write control records")
 	}
-	// Ordered so that no sum overflows.
+	// count is checked first, so that count-1 cannot overflow.
 	count, last := b.Count(), b.LastOffsetDelta()
 	if count <= 0 || last < 0 || last != count-1 {
 		return invalid("record count %d does not match last offset delta %d", count, last)
@@ -130,7 +130,7 @@ func (v *Validator) checkRecords(b Batch, opts Options) (Summary, error) {
 	return check(b, &cursor{source: source}, opts)
 }
 
-// checkEncoded is checkRecords over records that are in memory, decompressed if they had to be.
+// checkEncoded validates encoded, the uncompressed records of b, regardless of HeaderOnly.
 func checkEncoded(b Batch, encoded []byte, opts Options) (Summary, error) {
 	return check(b, &cursor{piece: encoded}, opts)
 }
@@ -173,7 +173,8 @@ func headerSummary(b Batch, opts Options) (Summary, error) {
 	return summary.appended(opts), nil
 }
 
-// appended returns the summary with the broker's time if the topic uses LogAppendTime.
+// appended returns the summary with its timestamps replaced by opts.Now if the topic uses LogAppendTime, and otherwise
+// unchanged.
 func (s Summary) appended(opts Options) Summary {
 	if opts.TimestampLogAppend {
 		s.MinTimestamp, s.MaxTimestamp, s.MaxTimestampOffsetDelta = MinimumOf(opts.Now), opts.Now, 0

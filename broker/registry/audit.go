@@ -9,18 +9,20 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// Problem is a way in which firn does not serve the topic of another registry as that registry does.
+// Problem is a kind of finding in another registry's _schemas topic that would make firn behave differently from that
+// registry.
 type Problem int
 
 // The values of Problem.
 const (
 	Unreadable    Problem = iota // a record is invalid, or has an unknown type
 	OutOfSequence                // firn applies a record that Redpanda ignores
-	Overwritten                  // a record gives a version another id or schema
-	Unparsable                   // a schema is invalid, of an unknown type, or lacks a reference
+	Overwritten                  // a record replaces an existing version with a different id or schema
+	Unparsable                   // a schema is invalid, has an unknown type, or refers to a missing schema
 	DuplicateID                  // an id has different schemas in one context
 	SharedID                     // contexts use one id for different schemas that may occur in the same topic
-	Encrypted                    // metadata or records need keys that are not in the topic
+	// The schema's metadata or the data written with it needs encryption keys, which are not in _schemas.
+	Encrypted
 )
 
 // Audit finds the Problems in the _schemas topic of another registry.
@@ -30,7 +32,7 @@ type Audit struct {
 	replaced map[key][]*Version
 }
 
-// NewAudit returns the audit of an empty topic.
+// NewAudit returns an Audit to which no records have been applied.
 func NewAudit() *Audit { return &Audit{NewState(), map[Problem][]string{}, map[key][]*Version{}} }
 
 // Apply checks the next record. offset is its offset in the source cluster.

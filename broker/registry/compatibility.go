@@ -8,12 +8,12 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
-// maxCheckCost limits a compatibility check against all versions of a subject to a few seconds, because other writes to
-// the subject wait for it.
+// maxCheckCost limits the work, as counted in format.Rules.Cost, of checking a schema against all versions of a
+// subject. It amounts to a few seconds, during which other writes to the subject wait.
 const maxCheckCost = 32 << 20
 
-// Check returns the reasons why a schema is incompatible with a version of a subject. For number 0 it checks the
-// versions that a registration would.
+// Check returns the reasons why a schema is incompatible with the given version of a subject. If number is 0, it checks
+// against the same versions as registering the schema would.
 func (s *State) Check(subject string, number int32, schema Schema, normalize bool) ([]string, error) {
 	versions, _ := s.Versions(subject, false)
 	if number > 0 || number == Latest && len(versions) > 0 {
@@ -32,7 +32,9 @@ func (s *State) Check(subject string, number int32, schema Schema, normalize boo
 	return s.conflicts(c, config, versions), nil
 }
 
-// conflicts finds the newest version that the candidate is incompatible with, and returns the reasons, or nil.
+// conflicts returns the reasons why the candidate is incompatible with versions under config, or nil. A transitive
+// level compares the versions from newest to oldest and stops at the first conflict. The other levels, except NONE,
+// compare only the newest.
 func (s *State) conflicts(c *candidate, config Config, versions []*Version) []string {
 	if config.ValidateFields != nil && *config.ValidateFields {
 		if reasons := reservedConflicts(c, versions); reasons != nil {

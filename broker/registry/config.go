@@ -9,11 +9,11 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// The modes.
+// The modes of a subject or of the registry, which control the writes that it accepts.
 const (
 	ReadWrite        = "READWRITE"
 	ReadOnly         = "READONLY"
-	ReadOnlyOverride = "READONLY_OVERRIDE" // as the global mode, it wins over those of subjects
+	ReadOnlyOverride = "READONLY_OVERRIDE" // as the global mode, it overrides the modes of subjects
 	Import           = "IMPORT"
 )
 
@@ -41,7 +41,7 @@ func (c Config) GobEncode() ([]byte, error) { return json.Marshal(c) }
 // GobDecode implements gob.GobDecoder.
 func (c *Config) GobDecode(data []byte) error { return json.Unmarshal(data, c) }
 
-// over returns the configuration with its unset fields taken from another.
+// over returns c with its unset fields taken from base.
 func (c Config) over(base Config) Config {
 	or := func(own, other json.RawMessage) json.RawMessage {
 		if len(own) == 0 || string(own) == "null" {

@@ -8,10 +8,10 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// globalContext has the settings that apply to all contexts.
+// globalContext is the prefix of the special context whose configuration provides the defaults for all contexts.
 const globalContext = ":.__GLOBAL:"
 
-// CheckContext rejects a change outside the default context.
+// CheckContext returns an error if subject is outside the default context, the only one that accepts writes.
 func CheckContext(subject string) error {
 	if context, _ := subjectname.Split(subject); context != "" {
 		return Errorf(InvalidSubject, "The context '%s' is read-only: write to the default context '.'.",
@@ -50,7 +50,8 @@ func (s *State) nextID(lastID int64) int64 {
 	return id
 }
 
-// idRange is a run of ids that a context assigns in order. Confluent Cloud starts at 100001, and others at 1.
+// idRange identifies a block of 100,000 schema ids in one context. Ids are assigned in order within a block. Confluent
+// Cloud starts at 100001, and other registries at 1.
 type idRange struct {
 	context string
 	block   int32
@@ -58,7 +59,9 @@ type idRange struct {
 
 func rangeOf(context string, id int32) idRange { return idRange{context, id / 100_000} }
 
-// mayBeDeleted reports whether a context has assigned an id that it no longer has. holders are the id's versions.
+// mayBeDeleted reports whether a schema with the given id may have been permanently deleted from some context: the
+// context's ids have reached id, but none of its versions has it. holders are the versions with that id in all
+// contexts.
 func (s *State) mayBeDeleted(id int32, holders []*Version) bool {
 	contexts := s.Contexts()
 	s.mu.RLock()

@@ -3,7 +3,7 @@ package registry
 // Operation is the kind of a Change. Its values are sent between nodes.
 type Operation string
 
-// The operations.
+// The values of Operation.
 const (
 	Register      Operation = "register"
 	DeleteVersion Operation = "delete version"
@@ -14,12 +14,12 @@ const (
 	DeleteMode    Operation = "delete mode"
 )
 
-// Change is a request to write. The names of its fields are part of the protocol between nodes.
+// Change is a request to modify the registry. The names of its fields are part of the protocol between nodes.
 type Change struct {
 	Operation Operation
 	Subject   string // "" for the configuration or mode of the registry
 	Schema    Schema
-	GUID      string // applies only together with ID
+	GUID      string // the GUID to register the schema under; ignored unless ID is set
 	// ID and Version are 0 unless the request specifies them.
 	ID, Version                 int32
 	Normalize, Permanent, Force bool
@@ -45,14 +45,14 @@ type Result struct {
 	Mode     string  // the mode that was set or deleted
 }
 
-// Decision is a Result that holds once its records are committed.
+// Decision holds the records that carry out a Change, and the Result to return once they are committed.
 type Decision struct {
 	Records []Record
 	Result  Result
 }
 
-// Decide returns the records for a change without applying them. The state must have the whole log, and must not
-// change meanwhile. A new id is above lastID and above every id of the default context.
+// Decide returns the records for a change without applying them. The state must have applied all of _schemas, and must
+// not change during the call. A newly generated schema id is above lastID and above every id of the default context.
 func (s *State) Decide(c Change, lastID int64) (Decision, error) {
 	if err := CheckContext(c.Subject); err != nil {
 		return Decision{}, err

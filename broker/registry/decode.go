@@ -35,7 +35,7 @@ func unquoteSimple(value []byte) (string, bool) {
 	if value[0] != '"' || !utf8.Valid(value) {
 		return "", false
 	}
-	text := make([]byte, 0, 4096) // on the stack
+	text := make([]byte, 0, 4096) // the constant capacity keeps the buffer on the stack
 	for i := 1; i < len(value)-1; i++ {
 		c := value[i]
 		if c == '\\' {

@@ -53,14 +53,16 @@ func (s *State) deleteSubject(c Change) (Decision, error) {
 		return Decision{}, Errorf(SubjectSoftDeleted, "Subject '%s' is already soft-deleted: use permanent=true to "+
 			"delete it permanently.", c.Subject)
 	}
-	// The record also covers the versions of an earlier deletion, whose record compaction will remove.
+	// Use the highest version, even if it is already deleted: compaction replaces the record of an earlier deletion of the
+	// subject with this one.
 	value := smallValue{Subject: c.Subject, Version: versions[len(versions)-1].Number}
 	records := []Record{key{Type: keyDeleteSubject, Subject: c.Subject}.record(value)}
 	return Decision{append(records, s.dropMode(c.Subject)...), result}, nil
 }
 
-// checkDeletable rejects the deletion of versions that a remaining one refers to. A soft-deleted schema is still
-// served by id, and would change its meaning if a new version took the number of one that it refers to.
+// checkDeletable returns an error if the subject is read-only, or if a remaining schema refers to one of versions. A
+// soft-deleted referrer prevents only a permanent deletion: it is still served by id, and its meaning would change if
+// the version number that it refers to were reused.
 func (s *State) checkDeletable(c Change, versions []*Version) error {
 	if err := s.checkWritable(c.Subject); err != nil {
 		return err
@@ -81,8 +83,9 @@ func (s *State) checkDeletable(c Change, versions []*Version) error {
 	return nil
 }
 
-// purge returns the records of a permanent deletion. The first keeps the highest id in the log through compaction.
-// The subject's configuration is deleted with its last version.
+// purge returns the records that permanently delete versions of one subject. The first is a NOOP record with the
+// highest schema id, so that compaction cannot lose that id. The subject's configuration is deleted with its last
+// version.
 func (s *State) purge(versions []*Version) []Record {
 	records := []Record{key{Type: keyNoop}.record(smallValue{HighestID: s.Stats().HighestID})}
 	for _, v := range slices.Backward(versions) {

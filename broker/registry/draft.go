@@ -6,15 +6,16 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// ErrStaleDraft means that a draft depends on something that has changed since. The change needs a new draft.
+// ErrStaleDraft means that a subject or setting that a Draft depends on has changed since the draft was created. The
+// caller must create a new one.
 var ErrStaleDraft = errors.New("the subject, its references or the configuration changed during the request")
 
-// Draft is a change whose slow part is done: parsing and the compatibility check. Unlike a decision, it can be made
-// while other subjects change.
+// Draft is a Change for which the slow work, parsing and the compatibility check, has been done in advance. Unlike
+// State.Decide, that work may run concurrently with writes to other subjects.
 type Draft struct {
 	state    *State
 	change   Change
-	subjects map[string]bool // the subjects that it depends on, besides the global settings
+	subjects map[string]bool // the subjects whose changes make the draft stale; changes to global settings also do
 	stale    bool            // a dependency has changed; guarded by State.mu
 
 	// For a registration, exactly one of these three fields is set.
@@ -23,13 +24,15 @@ type Draft struct {
 	err       error
 }
 
-// Draft parses and checks a change ahead of its decision. The caller must close the result.
+// Draft parses and checks a registration in preparation for Draft.Decide. Other operations are not checked until then.
+// The caller must close the draft.
 func (s *State) Draft(change Change) *Draft {
 	d := &Draft{state: s, change: change, subjects: map[string]bool{change.Subject: true}}
 	if change.Operation != Register {
 		return d
 	}
-	for _, ref := range change.Schema.targets() { // indirect references cannot change while these exist
+	// Tracking direct references is enough: while they exist, the schemas that they refer to cannot change.
+	for _, ref := range change.Schema.targets() {
 		d.subjects[ref.Subject] = true
 	}
 	s.mu.Lock()
@@ -48,8 +51,8 @@ func (d *Draft) Close() {
 	delete(d.state.drafts, d)
 }
 
-// Decide is State.Decide for the drafted change. It fails with ErrStaleDraft if anything that the draft depends on has
-// changed.
+// Decide returns the records for the drafted change, like State.Decide. It fails with ErrStaleDraft if anything that
+// the draft depends on has changed.
 func (d *Draft) Decide(s *State, lastID int64) (Decision, error) {
 	if d.change.Operation != Register {
 		return s.Decide(d.change, lastID)

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// ErrSourceUnknown means that a linked registry cannot tell whether it has all schemas of its source.
+// ErrSourceUnknown means that a registry that is copied by a link cannot tell whether it has all schemas of the source
+// cluster.
 var ErrSourceUnknown = errors.New("the schemas of the link's source are unknown")
 
 // The error codes of the REST API. The first three digits are the HTTP status.
@@ -27,7 +28,7 @@ const (
 	NotPermitted          = 42205
 	ReferenceExists       = 42206
 	InvalidSubject        = 42208
-	AmbiguousID           = 42290 // only in firn
+	AmbiguousID           = 42290 // a firn extension
 	Forbidden             = 40301
 	StoreError            = 50001
 )
@@ -38,7 +39,7 @@ type Error struct {
 	Message string `json:"message"`
 }
 
-// Errorf returns an Error.
+// Errorf returns an *Error with the given code and a formatted message.
 func Errorf(code int, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }

@@ -41,7 +41,8 @@ func decodeObject[T any](text json.RawMessage) (object *T) {
 	return object
 }
 
-// confluentGUID returns the GUID that Confluent's registry derives from a schema, and that records carry.
+// confluentGUID returns the GUID that Confluent's registry derives from a schema. Produced records may identify their
+// schema by it.
 func (s *Schema) confluentGUID() string {
 	const present = 1
 	data := s.appendDefinition(nil)
@@ -80,7 +81,7 @@ func appendPairs(data []byte, pairs map[string]string) []byte {
 	return data
 }
 
-// javaSorted sorts strings in place like a Java TreeSet.
+// javaSorted sorts texts in place by UTF-16 code units and removes duplicates, like a Java TreeSet.
 func javaSorted(texts []string) []string {
 	slices.SortFunc(texts, func(a, b string) int {
 		return slices.Compare(utf16.Encode([]rune(a)), utf16.Encode([]rune(b)))
@@ -88,8 +89,8 @@ func javaSorted(texts []string) []string {
 	return slices.Compact(texts)
 }
 
-// guids returns all GUIDs under which records may name a version: its own, the digest that release 0.4 issued and, if
-// it has metadata or rules, the GUID that Confluent's registry derives.
+// guids returns all GUIDs by which produced records may refer to a version: v.guid, the GUID that firn 0.4 derived from
+// the digest sum and, if the version has metadata or rules, the GUID that Confluent's registry derives.
 func (v *Version) guids(sum digest) []string {
 	guids := []string{v.guid, sum.guid()}
 	if v.Metadata != nil || v.RuleSet != nil {

@@ -19,8 +19,8 @@ func marshal(value any) []byte {
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 
-// merge combines metadata or rule sets, of which later ones win. The result has sorted keys and no null members, so
-// that equal objects have equal bytes. It is nil if it is empty.
+// merge combines JSON metadata objects or rule sets, with later layers overriding earlier ones. The result has sorted
+// keys and no null members at the top level, so that equal objects have equal bytes. An empty result is nil.
 func merge(layers ...json.RawMessage) json.RawMessage {
 	var merged map[string]any
 	for _, layer := range layers {
@@ -63,7 +63,8 @@ func mergeObjects(into, from map[string]any) map[string]any {
 	return into
 }
 
-// mergeLists appends strings or named rules, and removes the earlier ones of the same names.
+// mergeLists returns old followed by added, omitting the elements of old whose names occur in added. An element is a
+// string, which is its own name, or a rule object.
 func mergeLists(old, added []any) []any {
 	nameOf := func(element any) string {
 		if rule, ok := element.(map[string]any); ok {

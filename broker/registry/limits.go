@@ -8,12 +8,14 @@ import (
 )
 
 const (
-	// maxSchemaMemory bounds the parsing of a new schema with its references. It has room for 15,000 Avro fields.
+	// maxSchemaMemory limits the estimated memory for parsing a new schema with its references. It is enough for 15,000
+	// Avro fields.
 	maxSchemaMemory = 96 << 20
-	// maxRuleBytes bounds the metadata and the rule set of a request. It has room for a tag on each of 5,000 fields.
+	// maxRuleBytes limits the combined size of a request's metadata and rule set. It is enough for a tag on each of 5,000
+	// fields.
 	maxRuleBytes = 256 << 10
-	// maxInheritedBytes is how far the metadata and rules that a version inherits may exceed the size of its request. It
-	// also limits the size of a configuration.
+	// maxInheritedBytes is the number of bytes by which the metadata and rules that a new version inherits may exceed the
+	// size of its request. It also limits the size of a configuration.
 	maxInheritedBytes = 64 << 10
 	// ruleByteMemory is the most memory, in bytes, that a byte of metadata takes while it is merged.
 	ruleByteMemory = 64
@@ -21,7 +23,7 @@ const (
 
 // footprint estimates the memory needed to parse and check a schema.
 type footprint struct {
-	parse, check int64 // estimated memory
+	parse, check int64 // estimated bytes of memory for parsing, and for the compatibility check
 	rules        int   // bytes of metadata and rules
 }
 
@@ -30,7 +32,7 @@ func (s *Schema) ruleBytes() int { return len(s.Metadata) + len(s.RuleSet) }
 func (s *State) measure(schema *Schema) (f footprint, complete bool) {
 	references, err := s.resolve(nil, schema.targets(), map[string]bool{})
 	if f.rules = schema.ruleBytes(); err != nil || format.CheckStoredSize(schema.Text, references) != nil {
-		return f, false // it will not be parsed
+		return f, false // the schema will be rejected before it is parsed
 	}
 	f.parse = format.Memory(schema.Type, schema.Text, references)
 	f.check = format.CheckMemory(schema.Type, schema.Text, references)
@@ -78,8 +80,9 @@ func (c *Config) ruleBytes() int {
 	return len(c.DefaultMetadata) + len(c.OverrideMetadata) + len(c.DefaultRuleSet) + len(c.OverrideRuleSet)
 }
 
-// admit rejects the schema of a request if it is beyond a limit. With lax, the limits leave room for what the subject
-// already has, so that serializers still find a schema that was stored before the limits applied.
+// admit returns the footprint of a request's schema, and an error if it exceeds maxRuleBytes or maxSchemaMemory. If lax
+// is set, it also accepts up to 1.5 times the footprint of the subject's largest version, so that serializers can still
+// look up a schema that was stored before the limits applied.
 func (s *State) admit(subject string, schema Schema, lax bool) (footprint, error) {
 	schema.context, _ = subjectname.Split(subject)
 	schema.References = slices.Clone(schema.References)
@@ -104,7 +107,8 @@ func (s *State) admit(subject string, schema Schema, lax bool) (footprint, error
 	return own, nil
 }
 
-// checkInherited keeps small requests from storing copies of large metadata.
+// checkInherited returns an error if the metadata and rules that c has inherited exceed the size of the request's
+// schema, sent, by more than maxInheritedBytes. This keeps small requests from storing copies of large metadata.
 func (c *candidate) checkInherited(sent *Schema) error {
 	inherited, limit := c.ruleBytes()-sent.ruleBytes(), maxInheritedBytes+len(sent.Text)+sent.ruleBytes()
 	if inherited > limit {

@@ -8,11 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// Lookup asks for the schema of a record. Each context has its own ids, and a record does not name its context.
+// Lookup is a query for the schema that a serialized record refers to. An id alone can be ambiguous, because each
+// registry context has its own ids and a record does not name its context.
 type Lookup struct {
 	ID   int32
 	GUID string // used instead of ID if it is set
-	// Subject is what a deserializer passes: a subject, which need not have the schema, a context, or both.
+	// Subject is a deserializer's hint: a subject name, a context, or both. The schema need not be registered under that
+	// subject.
 	Subject string
 	// Topic is the record's topic, if known. If it is set, equally good matches in several contexts count as ambiguous.
 	Topic string
@@ -23,14 +25,15 @@ func (l Lookup) String() string { return cmp.Or(l.GUID, strconv.Itoa(int(l.ID)))
 
 // Match is the result of a Lookup.
 type Match struct {
-	Versions []*Version // all in one context, including soft-deleted versions; they decode a record alike
-	// Final is false if a record of _schemas that the state has yet to apply could be a better match.
+	Versions []*Version // equivalent versions from a single context, including soft-deleted ones
+	// Final is false if a _schemas record that has not been applied yet could provide a better match.
 	Final bool
-	// Provisional is set if a context that a link has yet to copy could change even a Final match.
+	// Provisional is true if even a Final match could change once a link has copied further contexts from its source.
 	Provisional bool
 }
 
-// Resolve returns the versions that a record's id stands for. It fails if they have different schemas.
+// Resolve returns the versions that best match a lookup, or an empty Match if there are none. It fails with AmbiguousID
+// if the id could stand for different schemas.
 func (s *State) Resolve(l Lookup) (Match, error) {
 	all := lookUp(s, s.byID, l.ID)
 	if l.GUID != "" {
@@ -57,8 +60,8 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
 }
 
-// provisional computes Match.Provisional. It is false for a topic's own schema in a registry without contexts, so that
-// such a lookup never depends on a link's source.
+// provisional computes Match.Provisional for the best match. Among other cases, it is false if best belongs to the
+// lookup's topic and there is only the default context, so that this common lookup never depends on a link's source.
 func (s *State) provisional(l Lookup, best *Version) bool {
 	if _, name := subjectname.Split(l.Subject); l.GUID != "" || name != l.Subject || name+l.Topic == "" {
 		return false
@@ -66,13 +69,14 @@ func (s *State) provisional(l Lookup, best *Version) bool {
 	return !l.owns(best) || l.Topic != "" && len(s.Contexts()) > 1
 }
 
-// owns reports whether a version is of the lookup's subject or topic, in any context.
+// owns reports whether v is registered under the lookup's subject or a subject of its topic, in any context.
 func (l Lookup) owns(v *Version) bool {
 	_, name := subjectname.Split(l.Subject)
 	return v.Subject[len(v.context):] == name || l.Topic != "" && subjectname.Topic(v.Subject) == l.Topic
 }
 
-// narrow returns the versions that fit a lookup best. They are sorted by context.
+// narrow returns the versions in all that best match a lookup, and the value for Match.Final. all must be sorted by
+// context.
 func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
 	context, name := subjectname.Split(l.Subject)
 	named := name != l.Subject
@@ -95,8 +99,9 @@ func (s *State) narrow(l Lookup, all []*Version) (best []*Version, final bool) {
 	return preferContexts(all, s.contextsOf(l.Topic)), false
 }
 
-// preferContexts returns the versions that are in a topic's contexts. It returns all versions instead if contexts is
-// empty, or if the versions there all belong to other topics while another context has one that any topic may use.
+// preferContexts returns the versions in all that belong to one of contexts. It returns all unfiltered if contexts is
+// empty, or if those versions are all under subjects named after topics while another context has one under a subject
+// that any topic may use.
 func preferContexts(all []*Version, contexts []string) []*Version {
 	within := filter(all, func(v *Version) bool { return slices.Contains(contexts, v.context) })
 	general := func(v *Version) bool { return subjectname.Topic(v.Subject) == "" }
@@ -120,7 +125,7 @@ func inContext(versions []*Version, context string) []*Version {
 	return filter(versions, func(v *Version) bool { return v.context == context })
 }
 
-// sameMeaning reports whether two versions differ at most in their layout, metadata and rules.
+// sameMeaning reports whether two versions differ at most in their text formatting, metadata and rules.
 func (s *State) sameMeaning(a, b *Version) bool {
 	if a.Type != b.Type {
 		return false

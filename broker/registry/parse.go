@@ -46,7 +46,8 @@ func (s *State) parse(schema *Schema, parse parser) (*format.Schema, error) {
 	return parsed, nil
 }
 
-// resolve appends the texts of references, each after those that it depends on. The first use of a name wins.
+// resolve appends the texts of references and their transitive references to into, dependencies first. If a reference
+// name occurs more than once, its first use wins.
 func (s *State) resolve(into []format.Reference, references []Reference, seen map[string]bool) (
 	[]format.Reference, error,
 ) {
@@ -77,8 +78,8 @@ type candidate struct {
 	textSum    [sha256.Size]byte
 }
 
-// prepare validates the schema of a request and reformats it. lax accepts what another registry may have stored, and
-// references to soft-deleted versions.
+// prepare validates the schema of a request and reformats it for storage. If lax is set, it also accepts schemas that
+// only a more lenient registry would have stored, and references to soft-deleted versions.
 func (s *State) prepare(subject string, schema Schema, normalize, lax bool) (*candidate, error) {
 	switch {
 	case !isObject(schema.Metadata) || !isObject(schema.RuleSet):
@@ -128,8 +129,8 @@ func (s *State) parseCandidate(subject string, c *candidate, normalize, lax bool
 	if err != nil || !normalize || c.Type != format.Protobuf || protoschema.IsDescriptor(c.Text) {
 		return err
 	}
-	// Java's serializer sends text, and counts no map entries in message indexes if it asks for normalization. Serializers
-	// that send descriptors always count them.
+	// Remove the map entry messages. Java's serializer, which sends schemas as text, does not count them in message
+	// indexes when it requests normalization. Serializers that send descriptors always count them.
 	if c.Text = protoschema.WithoutEntries(c.parsed.Text()); c.Text != c.parsed.Text() {
 		c.parsed, err = s.parse(&c.Schema, parse)
 	}
@@ -182,7 +183,8 @@ func (s *State) sameDefinition(v *Version, c *candidate) bool {
 	return sums != nil && (c.textSum == sums.text || c.normalized && c.textSum == sums.normalized)
 }
 
-// find returns the newest of the given versions that has the candidate's schema, or nil.
+// find returns the last of versions that equals the candidate exactly or, failing that, the last that differs only in
+// formatting. It returns nil if there is none.
 func (s *State) find(versions []*Version, c *candidate) *Version {
 	for _, v := range slices.Backward(versions) {
 		if v.equal(&c.Schema) { // the usual case needs no parsing
@@ -197,9 +199,9 @@ func (s *State) find(versions []*Version, c *candidate) *Version {
 	return nil
 }
 
-// Find returns the version of a subject that has a schema. A schema without metadata and rules also matches a version
-// that has them, because serializers do not know them. Without an exact match it compares normalized schemas: Karapace
-// stores JSON with sorted keys, and a descriptor has qualified names where its .proto file may not.
+// Find returns the version of a subject that matches schema. A schema without metadata and rules also matches a version
+// that has them, because serializers do not send them. If there is no exact match, Find compares normalized schemas:
+// Karapace stores JSON with sorted keys, and a Protobuf descriptor has qualified names where its .proto file may not.
 func (s *State) Find(subject string, schema Schema, normalize, deleted bool) (*Version, error) {
 	versions, err := s.Versions(subject, deleted)
 	if err != nil {

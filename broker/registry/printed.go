@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/protoschema"
 )
 
-// printed has the hashes of a stored text as firn serves it. Another registry may have printed it differently.
+// printed holds the hashes of a stored schema after firn has parsed and reprinted it. They allow comparing schemas that
+// another registry formatted differently.
 type printed struct {
 	text, normalized [sha256.Size]byte
 	unindexed        [sha256.Size]byte // hash of the normalized Protobuf text, ignoring message indexes
@@ -43,15 +44,18 @@ func (s *State) printedOf(v *Version) *printed {
 	return sums
 }
 
-// ServedAsStored reports whether Served returns the schema's own text.
+// ServedAsStored reports whether the stored text can be sent to clients as is, without State.Served having to parse and
+// rewrite it.
 func (s *Schema) ServedAsStored() bool {
 	return s.Type != format.Protobuf || protoschema.IsPortable(s.Text)
 }
 
-// ServedBefore returns the result of an earlier call of Served that had to parse the version, or nil.
+// ServedBefore returns the text that State.Served has cached for the version, or nil. Nothing is cached if
+// ServedAsStored is true.
 func (v *Version) ServedBefore() *string { return v.served.Load() }
 
-// Served returns the text of a version for clients. It is the stored one, unless protoc would reject that.
+// Served returns the text of a version to send to clients. It is the stored text, except that a Protobuf schema that
+// protoc would reject is rewritten.
 func (s *State) Served(v *Version) string {
 	if text := v.served.Load(); text != nil {
 		return *text
@@ -67,9 +71,9 @@ func (s *State) Served(v *Version) string {
 	return text
 }
 
-// findOtherForm finds the version that has a normalized Protobuf candidate in its other form: as a .proto file instead
-// of a descriptor, or the reverse. The two forms number their nested messages differently, so it fails if a message
-// index could select the wrong message.
+// findOtherForm finds a version that equals a normalized Protobuf candidate, but was registered as a .proto file while
+// the candidate is a descriptor, or the reverse. The two forms number their nested messages differently, so a version
+// does not match if a message index could select the wrong message.
 func (s *State) findOtherForm(versions []*Version, c *candidate) (*Version, error) {
 	notFound := Errorf(SchemaNotFound, "Schema not found")
 	if c.Type != format.Protobuf {

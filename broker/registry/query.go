@@ -17,7 +17,7 @@ func (s *State) Stats() Stats {
 	return stats
 }
 
-// Subjects returns the sorted subjects with a prefix. With deleted, it includes those that are soft-deleted.
+// Subjects returns the subjects that start with prefix, sorted. It includes soft-deleted subjects if deleted is set.
 func (s *State) Subjects(prefix string, deleted bool) []string {
 	subjects := []string{}
 	s.mu.RLock()
@@ -31,7 +31,8 @@ func (s *State) Subjects(prefix string, deleted bool) []string {
 	return subjects
 }
 
-// Versions returns the versions of a subject, oldest first, or an error if it has none.
+// Versions returns the versions of a subject, oldest first, or an error if there are none. It includes soft-deleted
+// versions if deleted is set.
 func (s *State) Versions(subject string, deleted bool) ([]*Version, error) {
 	versions := lookUp(s, s.subjects, subject)
 	if !deleted {
@@ -43,7 +44,8 @@ func (s *State) Versions(subject string, deleted bool) ([]*Version, error) {
 	return versions, nil
 }
 
-// Version returns a version of a subject, or the Latest.
+// Version returns the version of a subject with the given number, which may be Latest. It ignores soft-deleted versions
+// unless deleted is set.
 func (s *State) Version(subject string, number int32, deleted bool) (*Version, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -63,7 +65,7 @@ func (s *State) Version(subject string, number int32, deleted bool) (*Version, e
 	return nil, noSubject(subject)
 }
 
-// ByID returns the versions that have an id in the default context, including soft-deleted ones.
+// ByID returns the versions with the given schema id in the default context, including soft-deleted ones.
 func (s *State) ByID(id int32) []*Version { return inContext(lookUp(s, s.byID, id), "") }
 
 // ByGUID returns the versions whose primary GUID is guid or, if there are none, those that have it as an alternative

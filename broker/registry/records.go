@@ -12,7 +12,7 @@ import (
 // Record is a record of _schemas. A nil value is a tombstone.
 type Record struct{ Key, Value []byte }
 
-// The types of keys.
+// The values of the "keytype" field in the key of a _schemas record.
 const (
 	keySchema        = "SCHEMA"
 	keyConfig        = "CONFIG"
@@ -23,7 +23,7 @@ const (
 	keyNoop          = "NOOP"
 )
 
-// key is a decoded key. An empty subject stands for the whole registry.
+// key is the decoded key of a _schemas record. An empty subject stands for the whole registry.
 type key struct {
 	Type    string `json:"keytype"`
 	Subject string `json:"subject"`
@@ -41,7 +41,7 @@ func decodeKey(data []byte) (_ key, seq *int64, err error) {
 	return decoded.key, decoded.Seq, err
 }
 
-// bytes returns the key as Confluent's registry spells it. Compaction compares these bytes.
+// bytes encodes the key exactly as Confluent's registry does, because compaction compares keys byte by byte.
 func (k key) bytes() []byte {
 	if k.Type == keyNoop {
 		return []byte(`{"keytype":"NOOP","magic":0}`)
@@ -102,7 +102,7 @@ func (v *Version) record() Record {
 	return v.key().record(value)
 }
 
-// decodeVersion returns nil for an invalid value.
+// decodeVersion decodes the value of a SCHEMA record. It returns nil if the key or value is invalid.
 func decodeVersion(k key, data []byte) *Version {
 	var value schemaValue
 	context, name := subjectname.Split(k.Subject)
@@ -118,7 +118,7 @@ func decodeVersion(k key, data []byte) *Version {
 	if v.guid == "" && len(value.MD5) == len(digest{}) {
 		v.guid = digest(value.MD5).guid()
 	} else if v.guid == "" && len(v.Metadata)+len(v.RuleSet) > 0 {
-		v.guid = v.confluentGUID() // before merge drops empty objects, which affect the GUID
+		v.guid = v.confluentGUID() // compute it before merge drops empty objects, which affect the GUID
 	}
 	v.Metadata, v.RuleSet = merge(v.Metadata), merge(v.RuleSet)
 	return v

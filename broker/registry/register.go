@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Registered returns the result of a registration that needs no write, because the subject has the schema already.
+// Registered reports whether the subject already has the schema that change registers, so that no write is needed. If
+// so, it also returns the result of the registration.
 func (s *State) Registered(change Change) (Result, bool) {
 	live, err := s.Versions(change.Subject, false)
 	if err != nil {
@@ -27,8 +28,8 @@ func (v *Version) result() Result {
 	return Result{ID: v.ID, GUID: v.guid, Schema: v.Schema, Versions: []int32{v.Number}}
 }
 
-// existing returns the version that satisfies a registration. If it returns nil, c has inherited its metadata and
-// rules, unless it is an import, and is ready to be stored.
+// existing returns the version in live that already satisfies a registration, or nil. After a nil result c is ready to
+// be stored: unless the change is an import, existing has added the inherited metadata and rules to it.
 func (s *State) existing(change Change, c *candidate, live []*Version) *Version {
 	eligible := slices.DeleteFunc(slices.Clone(live), func(v *Version) bool {
 		return change.ID > 0 && v.ID != change.ID || change.Version > 0 && v.Number != change.Version
@@ -40,7 +41,8 @@ func (s *State) existing(change Change, c *candidate, live []*Version) *Version 
 	return s.find(eligible, c)
 }
 
-// inherit completes metadata and rules from the latest version and from the configuration.
+// inherit copies the candidate's missing metadata or rule set from the last of versions, and then merges in the
+// defaults and overrides of config.
 func (c *candidate) inherit(config Config, versions []*Version) {
 	if len(versions) > 0 && c.Metadata == nil {
 		c.Metadata = versions[len(versions)-1].Metadata
@@ -55,7 +57,8 @@ func (c *candidate) inherit(config Config, versions []*Version) {
 	c.RuleSet = merge(config.DefaultRuleSet, c.RuleSet, config.OverrideRuleSet)
 }
 
-// examine returns the candidate that a registration may add, or the version that satisfies it already.
+// examine parses and checks a registration. It returns either the candidate to store, or the existing version that
+// already has the schema.
 func (s *State) examine(change Change) (*candidate, *Version, error) {
 	live, _ := s.Versions(change.Subject, false)
 	own, imports := &change.Schema, change.ID > 0
@@ -78,11 +81,11 @@ func (s *State) examine(change Change) (*candidate, *Version, error) {
 	}
 	all, _ := s.Versions(change.Subject, true)
 	_, _ = s.identify(change, c, all, 0) // caches the hashes that register compares, so that it parses nothing
-	c.parsed = nil                       // its memory reservation ends here
+	c.parsed = nil                       // drop the parsed schema, whose memory reservation ends here
 	return c, nil, nil
 }
 
-// register assigns an id and a number to an examined candidate.
+// register assigns a schema id and a version number to a candidate from examine, and returns the records that store it.
 func (s *State) register(change Change, c *candidate, lastID int64) (Decision, error) {
 	all, _ := s.Versions(change.Subject, true)
 	v, err := s.identify(change, c, all, lastID)
@@ -124,7 +127,9 @@ func (s *State) checkRegistration(subject string, imports bool, c *candidate, li
 	return nil
 }
 
-// identify returns a new version with the id of the same schema under any subject, the requested id, or the next one.
+// identify returns a new Version for c, with its id and GUID but no version number. The id is the requested one, if
+// any. Otherwise it reuses the id of an equal schema under any subject, unless that id is ambiguous, or takes the next
+// free id. own is the subject's existing versions.
 func (s *State) identify(change Change, c *candidate, own []*Version, lastID int64) (*Version, error) {
 	id, known := int64(change.ID), s.ByID(change.ID)
 	if change.ID <= 0 {
@@ -142,7 +147,8 @@ func (s *State) identify(change Change, c *candidate, own []*Version, lastID int
 	return &Version{Schema: c.Schema, Subject: change.Subject, ID: int32(id), guid: guid}, err
 }
 
-// hasOtherSchema reports whether another registry has also assigned a candidate's id to a different schema.
+// hasOtherSchema reports whether id also stands for a schema other than c in the default context. Records written by
+// another registry can cause that.
 func (s *State) hasOtherSchema(id int32, c *candidate) bool {
 	return slices.ContainsFunc(s.ByID(id), func(v *Version) bool { return !s.sameDefinition(v, c) })
 }
@@ -168,7 +174,8 @@ func (s *State) guidOf(change Change, c *candidate) (string, error) {
 	return guid, nil
 }
 
-// nextNumber returns the number of a new version. An import chooses it, but cannot replace another schema.
+// nextNumber returns the number of a new version. An import may choose the number, unless a version with a different id
+// already has it.
 func nextNumber(change Change, versions []*Version) (int32, error) {
 	var last int32
 	if len(versions) > 0 {

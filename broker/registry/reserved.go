@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// reservedProperty lists, in a schema's metadata, the names that its top-level fields must not have.
+// reservedProperty is the metadata property that lists the names that a schema's top-level fields must not have.
 const reservedProperty = "confluent:reserved"
 
 func (s *Schema) reservedNames() map[string]bool {
@@ -20,8 +20,8 @@ func (s *Schema) reservedNames() map[string]bool {
 	return names
 }
 
-// reservedConflicts implements validateFields: a candidate must not use a reserved name, or drop one from the reserved
-// list.
+// reservedConflicts implements the validateFields setting. It returns a reason if the candidate uses a reserved field
+// name, or no longer reserves a name that the latest version reserves. Otherwise it returns nil.
 func reservedConflicts(c *candidate, versions []*Version) []string {
 	reserved := c.reservedNames()
 	for _, name := range c.parsed.FieldNames() {

@@ -25,18 +25,20 @@ type Reference struct {
 	Version int32  `json:"version"`
 }
 
-// Schema is everything that an id stands for.
+// Schema is the content that a schema id identifies: type, text, references, metadata and rules.
 type Schema struct {
 	Type       string // format.Avro, format.Protobuf or format.JSON
 	Text       string
 	References []Reference
-	// Metadata and RuleSet are stored and returned, but not interpreted. Each is a JSON object or nil.
+	// Metadata and RuleSet are each a JSON object or nil. The registry does not execute the rules, but some metadata
+	// properties affect compatibility checks.
 	Metadata, RuleSet json.RawMessage
 
 	context string // the context prefix of its subjects, which also applies to unqualified references
 }
 
-// Version is a schema under a subject. It never changes: a soft deletion replaces it.
+// Version is a schema registered under a subject. It is immutable apart from its caches: a soft deletion replaces it
+// with a copy.
 type Version struct {
 	Schema
 	Subject    string
@@ -44,12 +46,13 @@ type Version struct {
 	Deleted    bool
 
 	guid      string
-	printed   atomic.Pointer[printed]   // set when the text is first compared
-	served    atomic.Pointer[string]    // set when it is first served, unless ServedAsStored
-	footprint atomic.Pointer[footprint] // set when it is first measured
+	printed   atomic.Pointer[printed]   // caches the result of State.printedOf
+	served    atomic.Pointer[string]    // caches the result of State.Served, unless ServedAsStored
+	footprint atomic.Pointer[footprint] // caches the result of State.footprintOf
 }
 
-// GUID returns the id of the schema that is the same in every registry.
+// GUID returns the schema's globally unique id. Unlike the numeric id, it is normally derived from the schema's
+// content, and so is the same in every registry.
 func (v *Version) GUID() string { return v.guid }
 
 func (v *Version) softDeleted() *Version {
@@ -85,7 +88,8 @@ func (s *Schema) sameRules(other *Schema) bool {
 	return bytes.Equal(s.Metadata, other.Metadata) && bytes.Equal(s.RuleSet, other.RuleSet)
 }
 
-// maxSubjectBytes has room for a topic's name followed by the full name of a record.
+// maxSubjectBytes limits the length of a subject. It is enough for a topic name followed by a fully qualified record
+// name.
 const maxSubjectBytes = 1024
 
 // ParseSubject validates a subject, and returns it without the prefix of the default context.

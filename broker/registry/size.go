@@ -2,10 +2,10 @@ package registry
 
 import "github.com/firnlog/firn/internal/memory"
 
-// entryBytes is the memory of a version or a setting in the indexes.
+// entryBytes is the estimated memory overhead of one version, configuration or mode in the State's maps.
 const entryBytes = 640
 
-// twin returns an indexed version with the same id and schema, or nil. The lock is held.
+// twin returns an indexed version with the same id and schema as v, or nil. s.mu must be held.
 func (s *State) twin(v *Version) *Version {
 	for _, other := range s.byID[v.ID] {
 		if other.equal(&v.Schema) {
@@ -15,7 +15,7 @@ func (s *State) twin(v *Version) *Version {
 	return nil
 }
 
-// versionBytes estimates the additional memory that indexing v takes. The lock is held.
+// versionBytes estimates the additional memory that indexing v takes. s.mu must be held.
 func (s *State) versionBytes(v *Version) int64 {
 	const referenceBytes = 64
 	size := entryBytes + len(v.Subject) + referenceBytes*len(v.References)
@@ -28,7 +28,8 @@ func (s *State) versionBytes(v *Version) int64 {
 	return int64(size)
 }
 
-// settingBytes is the memory of the configuration or mode that a key names. The lock is held.
+// settingBytes estimates the memory of the configuration or mode stored under k, or returns 0 if there is none. s.mu
+// must be held.
 func (s *State) settingBytes(k key) int64 {
 	size := int64(entryBytes + len(k.Subject))
 	if config, set := s.configs[k.Subject]; set && k.Type == keyConfig {
@@ -40,8 +41,9 @@ func (s *State) settingBytes(k key) int64 {
 	return 0
 }
 
-// CheckRoom rejects a change that would add to a state of more than limit bytes. Deletions remain possible, as does
-// the change of a mode that forbids them.
+// CheckRoom returns an error if the state already takes more than limit bytes and the drafted change could enlarge it.
+// It allows deletions, and changes to global settings or an existing mode, since a read-only mode must be lifted before
+// anything can be deleted.
 func (d *Draft) CheckRoom(limit int64) error {
 	s, c := d.state, &d.change
 	s.mu.RLock()

@@ -17,7 +17,7 @@ type State struct {
 	largeParses chan struct{} // semaphore for parses of large schemas
 
 	mu        sync.RWMutex          // guards the fields below
-	subjects  map[string][]*Version // ordered by number
+	subjects  map[string][]*Version // each subject's versions, ordered by number
 	byID      index[int32]
 	byGUID    index[string]
 	byDigest  index[digest]
@@ -26,21 +26,21 @@ type State struct {
 	modes     map[string]string
 	spellings map[key][]string  // encodings of a key in the log that differ from key.bytes
 	contexts  map[string]int    // the number of versions in each context except the default
-	reached   map[idRange]int32 // the highest id that each range has had
+	reached   map[idRange]int32 // the highest schema id ever applied in each range, including deleted ones
 	drafts    map[*Draft]bool   // the drafts that are not closed yet
 	sequence  sequence
 	stats     Stats
 	bytes     int64 // estimated memory of the versions, configurations and modes
 }
 
-// Stats are the counts for health and metrics. They include soft-deleted versions.
+// Stats holds the registry's counts for health checks and metrics. They include soft-deleted subjects and versions.
 type Stats struct {
 	Subjects, Versions int
 	Skipped            int   // invalid records, and those of unknown types
 	HighestID          int32 // the highest schema id of the default context
 }
 
-// index lists versions in the order in which they were applied.
+// index maps a key to its versions, in the order in which they were applied.
 type index[K comparable] map[K][]*Version
 
 func (x index[K]) add(k K, v *Version) { x[k] = append(x[k], v) }
@@ -64,7 +64,7 @@ func NewState() *State {
 	}
 }
 
-// Apply is ApplyAt for a record whose offset is unknown.
+// Apply is like ApplyAt, for a record whose offset is unknown.
 func (s *State) Apply(record Record) { s.ApplyAt(-1, record) }
 
 // ApplyAt applies the next record of the log. It keeps no reference to the record's bytes.
@@ -99,7 +99,8 @@ func (s *State) apply(k key, data []byte) bool {
 			s.put(version)
 		} else if skipped := new(struct{ ID int32 }); json.Unmarshal(data, skipped) == nil &&
 			CheckContext(k.Subject) == nil {
-			s.stats.HighestID = max(s.stats.HighestID, skipped.ID) // never reuse it: records may carry this id
+			// Never reuse the id of a skipped schema: produced records may refer to it.
+			s.stats.HighestID = max(s.stats.HighestID, skipped.ID)
 		}
 		return version != nil
 	case keyConfig:
@@ -127,7 +128,7 @@ func (s *State) applyTombstone(k key) {
 
 func (s *State) applySmall(k key, value smallValue) bool {
 	switch k.Type {
-	case keyContext: // a context exists while it has schemas
+	case keyContext: // ignored: a context exists as long as it has schemas
 	case keyNoop:
 		s.stats.HighestID = max(s.stats.HighestID, value.HighestID)
 	case keyMode:
@@ -230,8 +231,8 @@ func (s *State) count(v *Version, change int) {
 	}
 }
 
-// tombstones returns a tombstone for each encoding of k that is in the log, since compaction would otherwise bring the
-// value back.
+// tombstones returns a tombstone for the standard encoding of k, and for each other encoding seen in the log.
+// Compaction compares key bytes, so a value under another encoding would otherwise outlive the tombstone and reappear.
 func (s *State) tombstones(k key) []Record {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

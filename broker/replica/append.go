@@ -13,9 +13,9 @@ import (
 
 // AppendRequest holds the parameters of a Produce request that apply to an append.
 type AppendRequest struct {
-	// Version of the Produce API: it decides which codecs may be used.
+	// Version is the Produce API version, which determines the allowed codecs.
 	Version int16
-	// AwaitCommit is set for acks=all: the caller will wait for RequiredOffset.
+	// AwaitCommit is set for acks=all: the caller will wait until the high watermark reaches Appended.RequiredOffset.
 	AwaitCommit bool
 	// Guard is the result of BeginVerification, for records that may start a transaction.
 	Guard VerificationGuard
@@ -24,10 +24,10 @@ type AppendRequest struct {
 // Appended is the result of an append.
 type Appended struct {
 	BaseOffset int64
-	// LogAppendTime is the broker's time in ms when the topic stamps records itself, else −1.
+	// LogAppendTime is the broker's timestamp in Unix milliseconds if the topic uses LogAppendTime, and −1 otherwise.
 	LogAppendTime  int64
 	LogStartOffset int64
-	// RequiredOffset is the high watermark at which the records are committed, and survive any single failure.
+	// RequiredOffset is the offset after the appended records. They are committed once the high watermark reaches it.
 	RequiredOffset int64
 	// LeaderEpoch is the epoch of the append. In another epoch, RequiredOffset may refer to other records.
 	LeaderEpoch kafka.LeaderEpoch
@@ -49,7 +49,7 @@ func (p *Partition) Append(records []byte, request AppendRequest) (Appended, err
 }
 
 func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Appended, record.Summary, error) {
-	if p.Attached() { // no other broker would accept it either
+	if p.Attached() { // check this before the leadership, because no broker of a read replica accepts writes
 		return Appended{}, record.Summary{}, p.check(p.state.Load(), image.Produce)
 	}
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
@@ -93,14 +93,14 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	if err := p.checkOrder(batch); err != nil {
 		return Appended{}, summary, err
 	}
-	breakage.Stall() // the leadership may end here
+	breakage.Stall() // lets tests widen the window in which the leadership can end before the append
 	appended, err := p.append(log, state, batch, summary, request,
 		storage.AppendOptions{AppendedAt: now, Guard: request.Guard})
 	return appended, summary, err
 }
 
-// appendOwn appends a batch that this broker has built, and requests a flush, because the caller waits for the
-// commit.
+// appendOwn appends a batch that this broker has built, without validating its records. Under group commit it also
+// requests a flush, as for acks=all.
 func (p *Partition) appendOwn(log *storage.Log, state *leadership, batch record.Batch, opts storage.AppendOptions) (
 	Appended, error,
 ) {

@@ -27,7 +27,7 @@ func (m *Manager) applyTopics(img *image.Image, topics iter.Seq[*image.Topic]) {
 	var fresh []opening
 	for topic := range topics {
 		if !slices.ContainsFunc(topic.Partitions, m.has) {
-			continue // skip the costly resolving of settings for topics without a local replica
+			continue // skip resolving the settings, which is costly, for a topic without a local replica
 		}
 		cfg := m.resolve(img, topic)
 		for i := range topic.Partitions {
@@ -55,7 +55,8 @@ func (m *Manager) resolve(img *image.Image, topic *image.Topic) *settings.TopicC
 	return &cfg
 }
 
-// applyConfigs applies changed settings: of one topic, or of the broker, which every topic may inherit.
+// applyConfigs applies changed settings to the partitions of one topic or, for a broker resource, of all topics, since
+// any may inherit them.
 func (m *Manager) applyConfigs(next *image.Image, resource image.ConfigResource) {
 	if resource.Topic {
 		if topic, ok := next.Topic(resource.Name); ok {
@@ -66,8 +67,8 @@ func (m *Manager) applyConfigs(next *image.Image, resource image.ConfigResource)
 	m.applyTopics(next, next.Topics())
 }
 
-// applyChanges applies changed leaders, epochs, ISRs and tier states. New partitions are opened last and
-// concurrently, because after a disk loss all of them are new.
+// applyChanges applies changed leaders, epochs, ISRs and tier states. It opens new partitions last and concurrently,
+// because there can be many: after a disk loss, every replica on that disk is recreated.
 func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartition) {
 	var fresh []opening
 	prepared := map[kafka.TopicIDPartition]bool{} // a delta may name a partition twice
@@ -93,7 +94,8 @@ func (m *Manager) applyChanges(next *image.Image, changed []kafka.TopicIDPartiti
 	}
 }
 
-// applyPartition updates one partition to match the image, or prepares a new one for open.
+// applyPartition updates an existing partition to match the image. If the partition is new on this broker or must be
+// recreated in another log directory, it instead returns an opening to pass to open, and true.
 func (m *Manager) applyPartition(
 	topic *image.Topic, index int32, cfg *settings.TopicConfig,
 ) (fresh opening, isNew bool) {
@@ -114,7 +116,7 @@ func (m *Manager) applyPartition(
 	return m.prepare(topic, index, cfg), true
 }
 
-// prepare makes a partition that has no log yet.
+// prepare creates a Partition without a log, and returns it with the parameters that open needs to create the log.
 func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicConfig) opening {
 	spec := topic.Partitions[index]
 	p := &Partition{
@@ -125,8 +127,8 @@ func (m *Manager) prepare(topic *image.Topic, index int32, cfg *settings.TopicCo
 	return opening{partition: p, spec: spec, config: cfg, log: storage.NewLog{
 		TopicPartition: p.topicPartition, TopicID: topic.ID, Config: LogConfig(cfg),
 		Directory: spec.Directory(m.options.BrokerID),
-		// Until the broker has registered again, the leader's pending request to add this replica to the ISR can
-		// succeed.
+		// During a reassignment, the log must not be replaced until this broker has registered again. Until then, the
+		// leader's pending request to add this replica to the ISR can still succeed.
 		Replaceable: m.isReplaceable(spec) && (!spec.Moving() || m.registered(m.newest())),
 		Copied:      len(spec.Replicas) > 1 && !spec.CountsOn(m.options.BrokerID),
 	}}
@@ -241,7 +243,7 @@ func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	p.applyLink(previous, next)
 }
 
-// topicCounts finds or makes the counters of a topic. Only Apply uses the map.
+// topicCounts returns the counters of a topic, creating them if needed. The caller must hold m.applying.
 func (m *Manager) topicCounts(id kafka.TopicID) *topicCounts {
 	counts, ok := m.counts[id]
 	if !ok {
@@ -262,7 +264,7 @@ func (m *Manager) removeTopic(topic *image.Topic) {
 	}
 	m.mu.RUnlock()
 	m.remove(gone)
-	delete(m.counts, topic.ID) // also if all of its replicas had moved away
+	delete(m.counts, topic.ID) // remove does not do this if all of the topic's replicas had already moved away
 }
 
 // remove removes partitions from the manager and deletes their logs.

@@ -8,10 +8,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Attached reports whether the partition belongs to another cluster. Its log then has offsets, but no files.
+// Attached reports whether this cluster serves the partition as a read replica, from another cluster's bucket. Its log
+// then has offsets, but no files.
 func (p *Partition) Attached() bool { return !p.source.IsZero() }
 
-// applyAttached takes the offsets of an attached partition from the metadata. Until it has a manifest, clients retry.
+// applyAttached sets the offsets of a read replica's partition from the metadata, and publishes next. Until the
+// partition has a tier state, it is marked as leaderless, so that clients retry.
 func (p *Partition) applyAttached(spec *image.Partition, next *leadership) {
 	if spec.Tier == nil {
 		next.leader = kafka.NoBroker
@@ -49,8 +51,9 @@ func readAttached(log *storage.Log, f *FetchPartition, params *FetchParams, maxB
 	}
 }
 
-// sourceAdvanced reports whether an attached partition has got records while the fetch waited at its end. A waiting
-// fetch cannot start a remote read, so it responds at once with the new high watermark, and the client fetches again.
+// sourceAdvanced reports whether the source of a read replica has added records to a partition while the fetch waited
+// at its end. A waiting fetch cannot start a remote read, so it responds at once with the new high watermark, and the
+// client fetches again.
 func (f *Fetch) sourceAdvanced(cold []coldRead) bool {
 	return !f.beganCold && slices.ContainsFunc(cold, func(read coldRead) bool { return read.partition.Attached() })
 }

@@ -19,8 +19,8 @@ func isBehind(read storage.ReadResult, committed int64) bool {
 	return float64(committed-read.NextOffset)*bytesPerOffset > behindBytes
 }
 
-// appendFetched appends the records from the leader. No producer waits for records that are already committed, so
-// those are appended in throttled steps.
+// appendFetched appends the records of a Fetch response. If the log ends below the sender's high watermark, the replica
+// is catching up and no producer waits for it, so the records are appended in throttled steps as background work.
 func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) error {
 	if first := p.state.Load().firstEpoch; first > 0 && len(response.Records) >= record.HeaderSize &&
 		record.Batch(response.Records).LeaderEpoch() < first {
@@ -43,13 +43,13 @@ func (p *Partition) appendFetched(log *storage.Log, epoch kafka.LeaderEpoch, res
 		rest = rest[size:]
 	}
 	if budget.Shared() && log.Policy() == storage.FlushSoon {
-		log.RequestFlush() // flushing a whole second of catch-up at once would stall live traffic
+		log.RequestFlush() // flush early: a whole second of catch-up data flushed at once would stall live traffic
 	}
 	return nil
 }
 
-// batchBoundary returns the first batch end at or after a position. If it meets invalid data, it returns
-// len(records), and leaves the error to the log.
+// batchBoundary returns the first batch boundary in records at or after a byte position. For invalid data it returns
+// len(records), so that the append reports the error.
 func batchBoundary(records []byte, position int) int {
 	if position == len(records) {
 		return position

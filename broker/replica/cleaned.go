@@ -10,9 +10,9 @@ import (
 )
 
 // Each replica compacts its own log. A replica that was offline may still have the records that a tombstone deletes,
-// and would resurrect them if it caught up after the tombstone was removed. So tombstones and transaction markers
-// stay until every assigned replica is compacted beyond them. Followers report their cleaned offset to the leader,
-// which sends each of them the minimum of all others.
+// and would resurrect them if it caught up after the tombstone was removed. So tombstones and transaction markers stay
+// until every assigned replica is compacted beyond them. Each follower reports its cleaned offset, up to which its log
+// is compacted. The leader sends it the lowest cleaned offset of all other replicas in return.
 
 // cleanedReplicas tracks the cleaned offsets of a partition's other replicas. It is reset with each leader epoch,
 // because offsets from another epoch may refer to different records.
@@ -20,7 +20,7 @@ type cleanedReplicas struct {
 	mu     sync.Mutex // guards the fields below; no other lock is taken under it
 	epoch  kafka.LeaderEpoch
 	others []cleanedReplica // the replicas on other brokers
-	told   int64            // lowest cleaned offset of the others, as sent by the leader
+	told   int64            // on a follower, the lowest cleaned offset of the other replicas, as sent by the leader
 }
 
 type cleanedReplica struct {
@@ -49,7 +49,8 @@ func (c *cleanedReplicas) assign(self kafka.BrokerID, replicas []kafka.BrokerID,
 	}
 }
 
-// least returns the lowest cleaned offset that the leader knows of its followers, ignoring except.
+// least returns the lowest cleaned offset reported by the followers other than except, or math.MaxInt64 if there are no
+// such followers.
 func (c *cleanedReplicas) least(except kafka.BrokerID) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,8 +63,8 @@ func (c *cleanedReplicas) least(except kafka.BrokerID) int64 {
 	return least
 }
 
-// Cleaned returns the offset up to which this replica is compacted and its coordinator, if any, has read it. A follower
-// reports it to the leader.
+// Cleaned returns the offset up to which this replica's log is compacted. For a coordinator's partition, it is capped
+// at the offset that the local coordinator has read. A follower reports it to the leader.
 func (p *Partition) Cleaned() int64 {
 	if p.log == nil {
 		return 0
@@ -113,7 +114,8 @@ func (p *Partition) CleanedBesides(follower kafka.BrokerID) int64 {
 	return min(p.Cleaned(), p.cleaned.least(follower))
 }
 
-// OthersCleaned records the CleanedBesides offset that the leader of an epoch has sent.
+// OthersCleaned records, on a follower, the lowest cleaned offset of the other replicas as sent by the leader. It does
+// nothing unless epoch is the current leader epoch.
 func (p *Partition) OthersCleaned(epoch kafka.LeaderEpoch, offset int64) {
 	p.cleaned.mu.Lock()
 	defer p.cleaned.mu.Unlock()
@@ -122,8 +124,8 @@ func (p *Partition) OthersCleaned(epoch kafka.LeaderEpoch, offset int64) {
 	}
 }
 
-// CleanedElsewhere is the offset below which no other replica, and no coordinator on this broker, needs tombstones
-// any more; math.MaxInt64 if there are none.
+// CleanedElsewhere returns the offset below which no other replica, and no coordinator on this broker, still needs
+// tombstones. It is math.MaxInt64 if the partition has neither other replicas nor a coordinator.
 func (p *Partition) CleanedElsewhere() int64 {
 	elsewhere := p.cleaned.least(kafka.NoBroker)
 	if elsewhere != math.MaxInt64 && p.Leader() != p.manager.options.BrokerID {

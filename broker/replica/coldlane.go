@@ -15,15 +15,16 @@ import (
 const (
 	// coldWorkers limits concurrent disk reads: enough to fill the disk's queue, but too few to starve writes.
 	coldWorkers = 8
-	// maxColdBytes limits the size of one cold read. A single batch may exceed it.
+	// maxColdBytes limits the size of one disk read of records that are not in the page cache. A single batch may exceed
+	// it.
 	maxColdBytes = 4 << 20
 	// maxColdReads limits the queued reads. Beyond it, a fetch gets an empty result and the client retries.
 	maxColdReads = 4096
 )
 
-// coldLane loads local records that are not in the page cache. Sending them directly from the file would block a
-// thread, and the request's other partitions, on the disk. If a fetch does not wait for the load, the next one finds
-// the records in the page cache.
+// coldLane is a worker pool that loads local records into the page cache. Sending uncached records directly from the
+// file would block a thread on the disk, and delay the request's other partitions. If a fetch does not wait for the
+// load, the next fetch finds the records cached.
 type coldLane struct {
 	jobs  chan *coldJob
 	reads prometheus.Counter
@@ -67,8 +68,9 @@ func newColdLane(registerer prometheus.Registerer) *coldLane {
 	return l
 }
 
-// Run serves cold reads, retries partitions that failed to open and maintains the ISRs, until ctx ends. While it is not
-// running, cold reads are made by the goroutine that needs them.
+// Run does the manager's background work until ctx ends: it loads records that are not in the page cache, retries
+// partitions that failed to open, maintains the ISRs and handles corrupt logs. While Run is not running, fetches read
+// from the disk on their own goroutines.
 func (m *Manager) Run(ctx context.Context) error {
 	m.cold.open(true)
 	defer m.cold.open(false)

@@ -15,15 +15,16 @@ type CommitItem struct {
 	LeaderEpoch kafka.LeaderEpoch
 }
 
-// Commit is a wait for records to be committed, so that they survive any single failure. It serves acks=all, and
-// requests that must see all earlier appends: ListOffsets for the latest offset, a Fetch without a wait, and
-// DeleteRecords up to the high watermark.
+// Commit is a delayed operation that waits for the high watermarks of some partitions to reach given offsets. It serves
+// acks=all, and requests that must see all earlier appends: ListOffsets for the latest offset, and DeleteRecords up to
+// the high watermark.
 type Commit struct {
 	items []CommitItem
 	done  chan struct{}
 }
 
-// AwaitCommit starts a wait that lasts at most timeout. It requests a flush of the partitions that use group commit.
+// AwaitCommit starts waiting, for at most timeout, until every item is committed or has failed. It does not block. It
+// requests a flush of the partitions that use group commit.
 func (m *Manager) AwaitCommit(items []CommitItem, timeout time.Duration) *Commit {
 	if settled(items) {
 		return &Commit{items: items, done: m.settled}
@@ -40,7 +41,7 @@ func (m *Manager) AwaitCommit(items []CommitItem, timeout time.Duration) *Commit
 	return commit
 }
 
-// Done is closed when the wait is over.
+// Done returns a channel that is closed when every item is committed or has failed, or the wait times out.
 func (c *Commit) Done() <-chan struct{} { return c.done }
 
 // Err returns the result for item i after the wait: nil if it is committed, or else the partition's error. It returns
@@ -57,7 +58,7 @@ func (item CommitItem) err(expired bool) error {
 	case state.epoch != item.LeaderEpoch:
 		return kafka.NotLeaderOrFollower
 	case committed:
-		return nil // even if the disk has failed since
+		return nil // the records are committed, even if the disk has failed since
 	case err != nil:
 		return err
 	case item.Partition.isolated.Load():

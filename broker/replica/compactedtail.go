@@ -15,7 +15,8 @@ import (
 // earlier release lack these offsets, so a follower also fetches its uncommitted records again. Offset gaps remain when
 // cleanup.policy changes to delete, so the current policy does not rule them out.
 
-// maxEpochsAhead bounds the epochs in a response. The newest are sent: a former leader returns with a recent epoch.
+// maxEpochsAhead limits the leader epoch start offsets sent to a follower for one partition. The newest are kept,
+// because a former leader that rejoins has diverged in a recent epoch.
 const maxEpochsAhead = 256
 
 // epochsAhead returns the leader epochs from a follower's fetch offset on, or nil if the follower has reached the
@@ -29,27 +30,29 @@ func epochsAhead(log *storage.Log, f *FetchPartition) epochs.History {
 	return history[max(next-1, len(history)-maxEpochsAhead, 0):]
 }
 
-// appendWithEpochs appends the records of a response, and starts their epochs where the leader does.
+// appendWithEpochs appends the records of a response, and records the same start offsets for their leader epochs as the
+// leader has.
 func (p *Partition) appendWithEpochs(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) error {
 	return log.AppendWithEpochs(epoch, response.Records, response.Epochs, func() error {
 		return p.appendFetched(log, epoch, response)
 	})
 }
 
-// hasUnprovenTail reports whether a compacted log ends with records of an earlier epoch that are not known to be
-// committed. Those must be fetched again. Compaction only affects committed records, so this only applies to a replica
-// that lacks some of them. Such a replica is neither in sync nor eligible, so no election relies on the records that it
-// drops.
+// hasUnprovenTail reports whether a follower must truncate and refetch the records at the end of its log that are not
+// known to be committed. That is needed if they belong to an earlier leader epoch and the log is compacted, because
+// compaction can hide a divergence. It applies only to a log that ends below the leader's high watermark, since
+// compaction affects only committed records. Such a replica is neither in sync nor eligible, so no election relies on
+// the dropped records.
 //
-// The same applies to every linked log: two leaders may have copied the same offsets before and after the source
-// deleted them, and the source's epochs do not show that.
+// For a linked log, it applies regardless of epoch and compaction: two leaders may have copied the same offsets before
+// and after the source deleted them, and the source's epochs do not show that.
 func (p *Partition) hasUnprovenTail(log *storage.Log, epoch kafka.LeaderEpoch, response Fetched) bool {
 	end := log.EndOffset()
 	return response.HighWatermark > end && p.knownCommitted() < end &&
 		(p.Linked() || log.LatestEpoch() < epoch && (p.Config().CleanupCompact || startsAbove(response.Records, end)))
 }
 
-// startsAbove reports whether there is a gap between an offset and the first batch of some records.
+// startsAbove reports whether the base offset of the first batch in records is above offset.
 func startsAbove(records []byte, offset int64) bool {
 	return len(records) >= record.HeaderSize && record.Batch(records).BaseOffset() > offset
 }

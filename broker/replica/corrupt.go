@@ -20,11 +20,13 @@ import (
 const (
 	// corruptionInterval is how often the corrupt logs are checked.
 	corruptionInterval = 5 * time.Second
-	// handOverInterval limits the leader changes of a partition whose logs are all corrupt.
+	// handOverInterval is the minimum time between two handovers of a partition's leadership because of corruption. It
+	// limits the leader changes when every replica is corrupt.
 	handOverInterval = 30 * time.Second
 )
 
-// damage returns why the log must be replaced, or nil.
+// damage returns the corruption for which the log must be replaced, or nil. Corrupt segments that are already uploaded
+// do not count.
 func (p *Partition) damage() error {
 	if p.log.Damage() == nil {
 		return nil
@@ -35,7 +37,8 @@ func (p *Partition) damage() error {
 	return p.log.DamageAbove(p.uploadedEnd())
 }
 
-// uploadedEnd returns the offset below which the bucket can take the place of the local segments.
+// uploadedEnd returns the offset below which the local log's records can be read from remote segments instead. It is 0
+// without tiered storage.
 func (p *Partition) uploadedEnd() int64 {
 	state := p.state.Load()
 	if state == nil || state.tier == nil || !p.Config().RemoteStorageEnable {
@@ -44,14 +47,15 @@ func (p *Partition) uploadedEnd() int64 {
 	return p.log.UploadedEnd(state.tier.Start, state.tier.End, state.tier.LastEpoch())
 }
 
-// isDamagedAt reports whether the local segment with an offset is known to be corrupt or missing.
+// isDamagedAt reports whether the local segment that contains offset is known to be corrupt or missing.
 func (p *Partition) isDamagedAt(offset int64) bool {
 	return slices.ContainsFunc(p.log.DamagedSegments(), func(s storage.Damaged) bool {
 		return s.BaseOffset <= offset && offset < s.EndOffset
 	})
 }
 
-// readsAround reports whether a consumer gets an offset from the bucket, because its local read has failed.
+// readsAround reports whether a consumer's local read of offset, which failed with err, should fall back to the bucket.
+// It also counts the reads that fail because of a damaged segment.
 func (p *Partition) readsAround(offset int64, err error) bool {
 	unreadable := errors.Is(err, kafka.KafkaStorageError) && p.log.Err() == nil || p.isDamagedAt(offset)
 	if unreadable {
@@ -60,8 +64,8 @@ func (p *Partition) readsAround(offset int64, err error) bool {
 	return unreadable && !breakage.NoLocalRepair && !errors.Is(err, kafka.OffsetOutOfRange) && offset < p.uploadedEnd()
 }
 
-// isOutsideISR reports whether a fetch comes from a follower that is catching up. The leader rechecks the batches for
-// such a follower, which would reject a corrupt one without reporting it.
+// isOutsideISR reports whether follower is non-nil and not in the ISR. The leader verifies the batches that it sends to
+// such a follower, because the follower would reject a corrupt batch without telling the leader.
 func (p *Partition) isOutsideISR(follower *Follower) bool {
 	if state := p.state.Load(); follower == nil || state.isr == state.replicas {
 		return false
@@ -70,7 +74,8 @@ func (p *Partition) isOutsideISR(follower *Follower) bool {
 	return found && !slices.Contains(spec.ISR, follower.ID)
 }
 
-// mayLeaveISR reports whether an in-sync replica may be replaced now because of a corrupt segment.
+// mayLeaveISR reports whether this replica may leave the ISR now to have its corrupt log replaced. The ISR must be
+// above its minimum size, no replica may be catching up, and the disk must have space for a second copy.
 func (p *Partition) mayLeaveISR(img *image.Image, spec *image.Partition) bool {
 	// A replica that is catching up may still need this log, because the other logs may be corrupt at other offsets.
 	// For the same reason, this log's replacement might never catch up.
@@ -81,13 +86,15 @@ func (p *Partition) mayLeaveISR(img *image.Image, spec *image.Partition) bool {
 	return len(spec.ISR) > spec.Minimum() && !catchingUp && p.log.HasRoomForCopy()
 }
 
-// lastHandOver is when a corrupt leader last passed the leadership on, and how many reads had failed by then.
+// lastHandOver records when this broker last gave up the leadership of a partition because its log is corrupt, and how
+// many reads had failed by then.
 type lastHandOver struct {
 	at          time.Time
 	failedReads int64
 }
 
-// watchCorrupt handles corrupt logs until ctx ends. It sleeps while there are none.
+// watchCorrupt periodically tries to resign or hand over the leadership of partitions with corrupt logs, until ctx
+// ends. It sleeps while there are none.
 func (m *Manager) watchCorrupt(ctx context.Context) {
 	var known map[*Partition]lastHandOver
 	for {
@@ -106,7 +113,7 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 			if log, err := p.usableLog(); err != nil || log.Damage() == nil {
 				continue
 			}
-			p.offerResignation() // the other brokers or the free space may have changed
+			p.offerResignation() // retry, because the state of the other brokers or the free disk space may have changed
 			last, persists := before[p]
 			if persists {
 				last = p.handOverCorrupt(ctx, last)
@@ -116,8 +123,9 @@ func (m *Manager) watchCorrupt(ctx context.Context) {
 	}
 }
 
-// handOverCorrupt passes the leadership to the next replica. It does so again only if further reads have failed,
-// or if the next upload needs a corrupt segment.
+// handOverCorrupt moves the leadership of a partition whose log is corrupt to another replica. It returns a record of
+// this handover, or last if it made none. It repeats a handover only after handOverInterval, and only if further reads
+// have failed or the next upload needs a corrupt segment.
 func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) lastHandOver {
 	m, now := p.manager, lastHandOver{at: time.Now(), failedReads: p.log.FailedReads() + p.failedReads.Load()}
 	spec, found := m.newest().PartitionByID(p.id)
@@ -137,7 +145,7 @@ func (p *Partition) handOverCorrupt(ctx context.Context, last lastHandOver) last
 	return last
 }
 
-// blocksUploads reports whether the segment at the remote end is damaged. The tier state is nil without tiered storage.
+// blocksUploads reports whether uploads are enabled and the next segment to upload is damaged. tier may be nil.
 func (p *Partition) blocksUploads(tier *image.TierState) bool {
 	cfg := p.Config()
 	return tier != nil && cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && p.isDamagedAt(tier.End)

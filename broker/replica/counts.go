@@ -2,7 +2,7 @@ package replica
 
 import "github.com/firnlog/firn/internal/kafka"
 
-// Counts are what clients have produced and consumed since the start.
+// Counts holds the records and bytes produced to and consumed from this broker since it started.
 type Counts struct{ RecordsIn, BytesIn, BytesOut int64 }
 
 // Counts returns the totals of all topics.
@@ -10,7 +10,7 @@ func (m *Manager) Counts() Counts {
 	return Counts{m.totals.messagesIn.Load(), m.totals.bytesIn.Load(), m.totals.bytesOut.Load()}
 }
 
-// RecordsIn counts the records that were produced here, by topic. Topics without any are left out.
+// RecordsIn returns the number of records produced to this broker, by topic. It omits topics with a count of zero.
 func (m *Manager) RecordsIn() map[kafka.TopicID]int64 {
 	counts := map[kafka.TopicID]int64{}
 	for _, p := range m.Partitions() {

@@ -25,8 +25,8 @@ func (m *Manager) MoveTo(tp kafka.TopicPartition, directory kafka.UUID) error {
 // Futures lists the future replicas, which are being moved to another log directory.
 func (m *Manager) Futures() []storage.Future { return m.options.Logs.Futures() }
 
-// moved reports whether a partition must be recreated in another log directory because its own is lost. It is false
-// for a move between log directories, which keeps the records.
+// moved reports whether the replica must be recreated in the log directory that spec assigns, because its previous
+// directory is lost. It is false for an ordinary move between log directories, which keeps the records.
 func (p *Partition) moved(spec *image.Partition) bool {
 	own := p.manager.options.BrokerID
 	directory := spec.Directory(own)
@@ -41,7 +41,7 @@ func (p *Partition) moved(spec *image.Partition) bool {
 	return err != nil || !spec.CountsOn(own)
 }
 
-// place returns the id of the log's directory, or of the assigned one if there is no log.
+// place returns the id of the log directory that holds the log, or of the assigned directory if there is no log.
 func (p *Partition) place() kafka.UUID {
 	if p.log != nil {
 		return p.log.DirectoryID()

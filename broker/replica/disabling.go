@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// When tiered storage is disabled, only the topic's local retention or the operator deletes records. The remote
-// segments stay until every replica has the remaining log on its disk. Remote segments are never downloaded to achieve
-// that.
+// Disabling tiered storage does not by itself delete records; only the topic's local retention or the operator does.
+// The remote segments stay until every replica has all remaining records on its disk. Replicas get missing records from
+// each other, never by downloading remote segments.
 
 var (
 	errReplicasUnknown = errors.New("not all replicas are in sync and have reported an intact local log")
@@ -77,7 +77,8 @@ func (s survey) completeReplicas(ctx context.Context, from int64) {
 	}
 }
 
-// obstacle returns why some replica cannot get the records from an offset on from another one, or nil.
+// obstacle returns an error if some replica lacks records at or after from, and cannot re-replicate them from another
+// replica.
 func (s survey) obstacle(from int64) error {
 	switch {
 	case slices.Max(s.starts) <= from:
@@ -90,8 +91,8 @@ func (s survey) obstacle(from int64) error {
 	return nil
 }
 
-// DisablingObstacle returns why a led partition keeps remote segments although its tiered storage is disabled. It
-// returns nil if the segments will be deleted automatically, and for all other partitions.
+// DisablingObstacle returns why a partition that this broker leads keeps remote segments although its tiered storage is
+// disabled. It returns nil if the segments will be deleted automatically, and for all other partitions.
 func (p *Partition) DisablingObstacle() error {
 	switch _, state, err := p.leading(kafka.NoLeaderEpoch); {
 	case err != nil || p.Attached() || !p.isDisablingTier(state):

@@ -3,9 +3,10 @@ package replica
 // recoveryEpochs is the jump in leader epochs that indicates a quorum recovery. A recovery skips twice as many.
 const recoveryEpochs = 500
 
-// keepDiverged copies a log whose committed records contradict the bucket, before its leader discards it: no follower
-// may have them. After a quorum recovery, any record may be committed. A log that ends before the bucket does is
-// usually just behind, and copying it would delay the election, so its loss is only reported.
+// keepDiverged saves a copy of a new leader's log that contradicts the bucket and is about to be discarded, if it holds
+// committed records, which might exist nowhere else. After a quorum recovery, all records are treated as committed. A
+// log that ends below the remote end is usually just behind, and copying it would delay the election. Its range is only
+// noted, so that a real loss can be reported later.
 func (p *Partition) keepDiverged(next *leadership) {
 	log := p.log
 	from, end := max(log.LocalLogStartOffset(), log.LogStartOffset(), p.erasedEnd(log)), log.EndOffset()

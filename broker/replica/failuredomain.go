@@ -40,9 +40,10 @@ func (p *Partition) setFlushPolicy(spec *image.Partition) {
 	}
 }
 
-// waitsForDisk reports whether a replica needs group commit. A follower normally does not: it is either in another
-// failure domain, or adds nothing to its leader's. During a reassignment, the replicas that its completion or
-// cancellation would remove do not count, because they delete their logs at once.
+// waitsForDisk reports whether the replica on broker own must flush records before they count as committed (group
+// commit). A leader must while the ISR is within one failure domain. A follower normally need not, because either the
+// ISR spans failure domains or the leader flushes. During a reassignment, the rule is also applied without the replicas
+// that its completion or cancellation would remove, because they delete their logs at once.
 func waitsForDisk(img *image.Image, spec *image.Partition, own kafka.BrokerID) bool {
 	if !spec.Moving() {
 		return spec.Leader == own && inOneFailureDomain(img, spec.ISR)
@@ -92,7 +93,7 @@ func (m *Manager) narrow(all []pendingISRChange) (narrowing []*Partition) {
 		spec, found := img.PartitionByID(p.id)
 		if found && spec.PartitionEpoch == epoch && len(isr) > 0 && inOneFailureDomain(img, isr) {
 			p.narrowsBy = epoch + 1
-			p.log.SetPolicy(storage.FlushGroup) // also requests a flush, so the logs flush concurrently
+			p.log.SetPolicy(storage.FlushGroup) // also starts a flush, so that all these logs flush concurrently
 			narrowing = append(narrowing, p)
 		}
 	}

@@ -23,7 +23,7 @@ type FetchParams struct {
 	MinBytes  int
 	MaxBytes  int
 	Isolation Isolation
-	// Follower is set if the request comes from a follower.
+	// Follower identifies the follower that sent the request. It is nil for a consumer.
 	Follower *Follower
 	// Rack is the consumer's client.rack, and Listener the name of the listener that it connected to.
 	Rack, Listener string
@@ -42,19 +42,20 @@ type Follower struct {
 // Fetch is a delayed fetch. It completes when MinBytes are available, when the client must learn of a change, or at its
 // deadline. While it waits, it only counts bytes. Results then reads, to fill the response as far as possible.
 //
-// Records in memory never wait for cold reads. Once they reach MinBytes, partitions that need the disk or the object
-// store return no records, while their reads continue to fill the cache. Remote records that are in that cache join
-// the response.
+// A cold read is one that needs the disk or the object store. Once the records in memory reach MinBytes, the fetch does
+// not wait for its cold reads: their partitions return no records, and the reads continue in the background to fill the
+// caches. Remote records that are already cached are included in the response.
 type Fetch struct {
 	manager    *Manager
 	params     FetchParams
 	partitions []FetchPartition // with a session, only the partitions that may have changed
-	// flush holds the log end offsets at the arrival of a fetch with no max wait. It completes when they are flushed.
+	// flush holds the log end offsets at the time when a fetch with no max wait arrived. The fetch completes when they are
+	// committed.
 	flush   []CommitItem
 	done    chan struct{} // nil if the fetch completed immediately, in which case results is final
 	results []FetchResult
-	// looked is set if the partitions were just read, so that the next TryComplete can skip them. nothing is set if the
-	// last call of look found no records, so that results can be returned without reading again.
+	// looked is true if the partitions were just read, so that the next TryComplete can skip them. The field nothing is
+	// true if the last call of look found no records, so that results can be returned without reading again.
 	looked  bool
 	nothing bool
 	noted   bool // the follower's fetch offsets have been recorded
@@ -64,10 +65,11 @@ type Fetch struct {
 	// thousands of partitions again at expiry would dominate the cost of polling them.
 	deadline time.Time
 	hurried  atomic.Bool
-	// tallies remember what was counted while the fetch waits for MinBytes. tally is the one in use.
+	// tallies holds each partition's running byte count while the fetch waits for MinBytes. tally is the working copy for
+	// the partition that is being counted.
 	tallies map[tallyKey]storage.Tally
 	tally   storage.Tally
-	counts  []partitionCount // parallel to partitions
+	counts  []partitionCount // the sizes cached by fallsShort, parallel to partitions
 
 	mu        sync.Mutex // guards the fields below, and the values of cold
 	cold      map[*Partition]*pendingRead
@@ -80,14 +82,14 @@ type tallyKey struct {
 	offset    int64
 }
 
-// pendingRead is one partition's read from the object store, or of the disk.
+// pendingRead is the state of one partition's read from the object store or the disk.
 type pendingRead struct {
 	upTo   int64 // the read request's UpTo
 	result storage.RemoteReadResult
 	err    error
 	done   bool
 	remote bool
-	room   int // response bytes reserved or claimed by a remote read in progress
+	room   int // the response bytes reserved for a remote read in progress
 }
 
 // Fetch starts a fetch. ctx belongs to the connection, and remote reads are abandoned when it ends. The fetch owns both
@@ -182,7 +184,8 @@ func (f *Fetch) over() {
 // Done returns a channel that is closed when the fetch completes, or nil if it completed immediately.
 func (f *Fetch) Done() <-chan struct{} { return f.done }
 
-// Hurry ends the wait of a fetch that has a session. It may be called at any time.
+// Hurry completes a waiting fetch immediately, even if it has fewer than MinBytes. The fetch must have a session. Hurry
+// may be called at any time.
 func (f *Fetch) Hurry() {
 	f.hurried.Store(true)
 	f.manager.sessions.Check(f.params.Session)
@@ -191,14 +194,15 @@ func (f *Fetch) Hurry() {
 // Partitions returns the partitions that correspond to the results. Call it after Results.
 func (f *Fetch) Partitions() []FetchPartition { return f.partitions }
 
-// Results returns one result for each partition, in the order of the request. It is called once, after Done; the
-// caller releases every result.
+// Results returns one result for each element of Partitions. Call it once, after the fetch has completed. The caller
+// must release every result.
 func (f *Fetch) Results() []FetchResult {
 	defer f.chargeCopies()
 	if f.done == nil {
 		return f.results
 	}
-	if !f.nothing || f.beganCold { // counting omits the epoch starts, and records that are being loaded
+	// Read again, because counting yields no records or epoch start offsets, and skips records that are being loaded.
+	if !f.nothing || f.beganCold {
 		f.look(f.read)
 	}
 	f.addCold(f.results)
@@ -347,8 +351,9 @@ func (f *Fetch) satisfied() bool {
 		f.closeRoom()
 }
 
-// unseen lists the log end offsets above the high watermarks in the fetch's results. It does not use the current high
-// watermarks: records flushed since the read must be returned too, because the client may know that they exist.
+// unseen returns a CommitItem for each partition with appended records that the fetch could not read because they
+// awaited only a local flush. It compares with the high watermarks in f.results, not the current ones: records flushed
+// since the read must be returned too, because the client may know that they exist.
 func (f *Fetch) unseen() []CommitItem {
 	var items []CommitItem
 	for i := range f.partitions {

@@ -7,21 +7,21 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// gatherPerRead is how long a fetch that has remote records waits for each remote read that is still in progress. A
-// fetch costs work for each of its partitions, so a fetch with many partitions must not return after every single read.
-// The value is about a fifth of a busy object store's time per read, so the store has work left when the next fetch
-// arrives.
+// gatherPerRead is the extra time that a fetch waits for each outstanding remote read, once its first remote read has
+// returned records. Each fetch does work for all its partitions, so responding after every single read would be
+// expensive. The value is about a fifth of a busy object store's time per read, so that reads are still in progress
+// when the next fetch arrives.
 const gatherPerRead = 100 * time.Microsecond
 
-// maxGather limits the total wait from gatherPerRead, because the remaining reads may need the memory that this
-// response holds.
+// maxGather limits how long a fetch waits for more remote reads after the first has returned records, because those
+// reads may need the memory that this response holds.
 const maxGather = 100 * time.Millisecond
 
 // gathering is the state of a fetch's remote reads.
 type gathering struct {
 	queued      []coldRead // reads that have not started yet
 	outstanding int        // number of reads queued or in progress
-	bytes       int        // returned by completed reads
+	bytes       int        // the total size of the records from completed reads
 	expected    int        // response bytes reserved for reads in progress
 	used        int        // response bytes in use, including local records
 	closed      bool       // the response accepts no more remote records
@@ -31,9 +31,9 @@ type gathering struct {
 	over        bool        // the fetch no longer waits for the remaining reads
 }
 
-// startColdReads begins one read per cold partition. They run concurrently; each is bounded by the request. enough
-// means that the fetch needs no more records. It returns true if the fetch can then respond at once, because no cached
-// remote records are about to join the response.
+// startColdReads starts a concurrent disk or object store read for each partition in cold. enough means that the fetch
+// need not wait for more records. The result is true if the fetch can respond at once: enough is set, and no cached
+// remote records are about to be added to the response.
 func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead, enough bool) (respond bool) {
 	if len(cold) == 0 {
 		return enough
@@ -74,7 +74,7 @@ func (f *Fetch) startColdReads(ctx context.Context, cold []coldRead, enough bool
 	return respond
 }
 
-// startQueued starts the remote reads that had to wait, as far as the limits allow it now.
+// startQueued starts the fetch's queued remote reads, until it reaches a limit on concurrent reads.
 func (f *Fetch) startQueued(ctx context.Context) {
 	for {
 		f.mu.Lock()
@@ -94,7 +94,7 @@ func (f *Fetch) startQueued(ctx context.Context) {
 	}
 }
 
-// waitsForCold reports whether the fetch still takes the results of its reads.
+// waitsForCold reports whether the fetch still accepts the results of its disk and remote reads.
 func (f *Fetch) waitsForCold() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +120,8 @@ func (f *Fetch) coldDone(p *Partition, upTo int64, result storage.RemoteReadResu
 	}
 }
 
-// gather counts a remote read that has ended, and reports whether the fetch should be rechecked now. It needs mu.
+// gather accounts for a finished remote read, and adjusts how long the fetch waits for the remaining ones. It reports
+// whether the fetch should be rechecked now. f.mu must be held.
 func (f *Fetch) gather(p *Partition, read *pendingRead) bool {
 	g := &f.gathering
 	g.outstanding--
@@ -174,9 +175,10 @@ func (f *Fetch) abandonCold() map[*Partition]*pendingRead {
 	return cold
 }
 
-// coldArrived reports whether enough cold reads have completed to respond. The rest is left to the next fetch, so
-// that a consumer that lags on many partitions does not wait for the slowest. An empty read means a compaction gap up
-// to the reader's limit. It completes the fetch only once cold shows that the limit has advanced.
+// coldArrived reports whether enough disk and remote reads have completed to respond. The rest is left to the next
+// fetch, so that a consumer that lags on many partitions does not wait for the slowest. cold lists the reads that the
+// partitions would need now. A read that returned nothing, as in a compaction gap, completes the fetch only once cold
+// shows a higher UpTo for its partition.
 func (f *Fetch) coldArrived(cold []coldRead) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -233,7 +235,7 @@ func (f *Fetch) addCold(results []FetchResult) {
 			empty = empty && size == 0
 		}
 	}
-	for _, read := range cold { // the session no longer has the partition
+	for _, read := range cold { // release the reads of partitions that have left the session
 		read.release()
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// reserveRoom tells the remote log which partitions the fetch asks for. Remote records that are in memory get room in
-// the response in the order of the request, like local ones. It returns the reads to start, which exclude those whose
-// records are in memory but do not fit. No read has started yet, so it does not need mu.
+// reserveRoom tells the remote log which partitions the fetch requests, and reserves response bytes for the remote
+// records that are already cached, in request order. It returns the reads to start, omitting those whose records are
+// cached but do not fit. No read has started yet, so f.mu need not be held.
 func (f *Fetch) reserveRoom(ctx context.Context, remote []coldRead) []coldRead {
 	polls := make([]storage.RemotePoll, len(remote))
 	for i, read := range remote {
@@ -34,7 +34,8 @@ func (f *Fetch) reserveRoom(ctx context.Context, remote []coldRead) []coldRead {
 }
 
 // setRoom changes the number of response bytes reserved for a remote read in progress. If they do not fit, it clears
-// the reservation and returns false. The first batch of a response always fits (KIP-74). It needs mu.
+// the reservation and returns false. The first batch of a response always fits (KIP-74). f.mu must be held once reads
+// have started.
 func (f *Fetch) setRoom(read *pendingRead, bytes int) (fits bool) {
 	g := &f.gathering
 	others := g.used - read.room
@@ -45,8 +46,8 @@ func (f *Fetch) setRoom(read *pendingRead, bytes int) (fits bool) {
 	return fits
 }
 
-// claim implements storage.RemoteReadRequest.Claim. look is true if the caller must recheck the fetch, which may now be
-// complete.
+// claim tries to reserve bytes in the response for the remote read of p, as storage.RemoteReadRequest.Claim describes.
+// look is true if the caller must recheck the fetch, which may now be complete.
 func (f *Fetch) claim(p *Partition, bytes int) (granted, look bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,8 +59,8 @@ func (f *Fetch) claim(p *Partition, bytes int) (granted, look bool) {
 	return f.setRoom(read, bytes), had && f.gathering.expected == 0
 }
 
-// closeRoom stops further remote records from joining the response. It returns false instead while a read with reserved
-// space is in progress, because the remote log would count that read's records as delivered.
+// closeRoom stops further remote records from being added to the response, and returns true. While a read with reserved
+// bytes is in progress, it returns false instead, because the remote log would count that read's records as delivered.
 func (f *Fetch) closeRoom() bool {
 	if !f.beganCold {
 		return true

@@ -1,14 +1,15 @@
 package replica
 
-// partitionCount is what a waiting fetch has counted in one of its partitions.
+// partitionCount caches the number of bytes that a waiting fetch has found in one of its partitions.
 type partitionCount struct {
 	tallyKey
-	changes uint64 // Partition.changes before the count
+	changes uint64 // the value of Partition.changes just before size was counted
 	size    int
 }
 
-// fallsShort reports whether a consumer's fetch that has some records certainly must wait for more. It counts only the
-// partitions that have changed, so that an append does not pay for all partitions of the fetch.
+// fallsShort is a fast check that returns true if a consumer's fetch has some records, but certainly fewer than
+// MinBytes. A false result is inconclusive. It recounts only the partitions that have changed, so that an append does
+// not cause all partitions of the fetch to be read.
 func (f *Fetch) fallsShort() bool {
 	if f.tallies == nil || f.nothing || f.beganCold || f.params.Follower != nil {
 		return false

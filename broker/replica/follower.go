@@ -23,8 +23,8 @@ type NextFetch struct {
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
 	LocalStart     LocalStart
-	Corrupt        bool  // the leader must not send consumers to this replica
-	Cleaned        int64 // how far the log of a compacted partition is cleaned
+	Corrupt        bool  // the log has a corrupt segment, so the leader must not redirect consumers to this replica
+	Cleaned        int64 // the offset up to which the log is compacted; 0 unless the topic is compacted
 	// Throttled is set if the broker's replication quota applies to the replica. Wait is the delay before it may fetch.
 	Throttled bool
 	Wait      time.Duration
@@ -38,12 +38,14 @@ type Fetched struct {
 	HighWatermark  int64
 	LogStartOffset int64
 	Cleaned        int64 // the lowest cleaned offset of the other replicas
-	// Epochs say where leader epochs start, if compaction may have removed their first records.
+	// Epochs lists the start offsets of leader epochs. The follower cannot derive them from the batches, because
+	// compaction may have removed the first records of an epoch.
 	Epochs epochs.History
 	// Diverging replaces the records if the follower's log diverges from the leader's. It is the latest epoch that both
 	// may share, with its end offset on the leader.
 	Diverging *epochs.End
-	// LastStableOffset shows whether the leader knows a transaction that is open here.
+	// LastStableOffset is the leader's last stable offset. The follower uses it to detect transactions that are open only
+	// in its own log, because their markers were lost.
 	LastStableOffset int64
 }
 
@@ -62,7 +64,8 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 			return next, err
 		}
 	}
-	if p.log.AwaitsRecall() { // by fetching, it could join the ISR and then block the next commit
+	// If the replica fetched before its producer state is loaded, it could join the ISR and then block the next commit.
+	if p.log.AwaitsRecall() {
 		return next, fmt.Errorf("%s cannot replicate until it has read its producer state from the object store: %w",
 			p.topicPartition, kafka.OffsetMovedToTieredStorage)
 	}
@@ -86,8 +89,8 @@ func (p *Partition) NextFetch() (NextFetch, error) {
 	return next, nil
 }
 
-// TakeFetched applies the response of an epoch's leader to NextFetch. It appends the records and does not retain their
-// buffer. After an error, the caller backs off.
+// TakeFetched applies the leader's response to a request built from NextFetch in the given leader epoch. It appends the
+// records or truncates the log, and does not retain the records' buffer. After an error, the caller should back off.
 func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, response Fetched) error {
 	log, err := p.usableLog()
 	if err != nil {
@@ -122,8 +125,9 @@ func (p *Partition) TakeFetched(epoch kafka.LeaderEpoch, response Fetched) error
 	return p.followBounds(log, response)
 }
 
-// endsInDeletedPart reports whether a log ends inside the leader's first batch, and has only records below the leader's
-// log start offset. Leader epochs cannot reveal a divergence there, and only an empty log accepts that batch.
+// endsInDeletedPart reports whether a follower's log ends inside the first batch of the response, and has only records
+// below the leader's log start offset. Such a log must be emptied: leader epochs cannot reveal a divergence there, and
+// only an empty log accepts the overlapping batch.
 func endsInDeletedPart(log *storage.Log, response Fetched) bool {
 	end := log.EndOffset()
 	if response.LogStartOffset < end || log.LocalLogStartOffset() == end {
@@ -141,7 +145,8 @@ func (p *Partition) followBounds(log *storage.Log, response Fetched) error {
 	if p.state.Load().startedTier() != nil {
 		return nil // a tiered log takes its start offset from the metadata
 	}
-	// A flush would raise the high watermark soon, but a fetch session does not repeat the log start offset.
+	// The log start offset cannot pass the high watermark, which is waiting for a flush. Flush now, because a fetch
+	// session does not send an unchanged log start offset again.
 	if p.groupCommit() && log.HighWatermark() < min(response.LogStartOffset, log.EndOffset()) {
 		if err := log.Flush(); err != nil {
 			return err
@@ -154,8 +159,9 @@ func (p *Partition) followBounds(log *storage.Log, response Fetched) error {
 	return nil
 }
 
-// startedTier returns the tier state, or nil if it holds only a ceiling. A quorum recovery creates such a state without
-// a log start offset; until uploads begin, that offset comes from the leader's log.
+// startedTier returns the tier state, or nil if there is none or it holds only a ceiling (the lowest offset for new
+// records). A quorum recovery creates such a state without a log start offset; until uploads begin, that offset comes
+// from the leader's log.
 func (s *leadership) startedTier() *image.TierState {
 	if s.tier != nil && s.tier.End == 0 && s.tier.Ceiling > 0 {
 		return nil
@@ -163,7 +169,8 @@ func (s *leadership) startedTier() *image.TierState {
 	return s.tier
 }
 
-// followHighWatermark moves the high watermark to the leader's, as far as the log goes.
+// followHighWatermark advances a follower's high watermark towards the one last received from the leader, and wakes the
+// waiters if it has moved.
 func (p *Partition) followHighWatermark() {
 	before := p.log.HighWatermark()
 	if p.log.SetHighWatermark(p.leaderHighWatermark.Load()) == before {
@@ -183,8 +190,9 @@ func (p *Partition) cut(log *storage.Log, epoch kafka.LeaderEpoch, response Fetc
 	}
 	p.manager.options.Logger.Info("truncated follower log to match the leader",
 		"partition", p.topicPartition.String(), "end", end, "to", to, "highWatermark", log.HighWatermark())
-	// The leader's epochs begin at its log start offset, so the logs may differ below it. Those records are deleted, but
-	// their producer state would have this replica acknowledge a retry of a batch that was never committed.
+	// The leader's epochs begin at its log start offset, so the logs may differ below it unnoticed. Discard the whole log:
+	// its records count as deleted anyway, and their producer state could make this replica acknowledge a retry of a batch
+	// that was never committed.
 	if 0 < to && to <= response.LogStartOffset {
 		return log.StartAs(epoch, to)
 	}
@@ -224,7 +232,7 @@ func (p *Partition) restartLog(log *storage.Log, epoch kafka.LeaderEpoch, respon
 	return log.StartAs(epoch, from)
 }
 
-// leadersChanged are partitions whose leadership has changed.
+// leadersChanged is a queue of partitions that a fetcher must reexamine, for example because their leader has changed.
 type leadersChanged struct {
 	signal chan struct{} // signals that changed is not empty
 
@@ -254,8 +262,9 @@ func (p *Partition) noteLeader(previous, next *leadership) {
 // LeadersChanged returns a channel that is signalled when TakeChanged has partitions to return.
 func (m *Manager) LeadersChanged() <-chan struct{} { return m.led.signal }
 
-// TakeChanged returns the partitions whose leader, leader epoch, log or cleaned offset has changed since the last call,
-// possibly with duplicates. It omits those that this broker has always led.
+// TakeChanged returns the partitions that the replica fetcher must reexamine, possibly with duplicates, and clears the
+// list. A partition is listed when its leader, leader epoch or log changes, or a value that its fetches report, such as
+// the cleaned offset. Partitions that this broker has always led are omitted.
 func (m *Manager) TakeChanged() []*Partition {
 	m.led.mu.Lock()
 	changed := m.led.changed

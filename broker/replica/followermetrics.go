@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// followerCollector shows how far this broker is behind the leaders that it follows, under the names of Kafka's replica
-// fetchers. Per-partition series are omitted if there are more than maxPartitions.
+// followerCollector exports how far this broker's replicas lag behind their leaders, under the metric names of Kafka's
+// replica fetchers. Per-partition series are omitted if there are more than maxPartitions partitions.
 type followerCollector struct {
 	manager       *Manager
 	maxPartitions int
@@ -63,5 +63,5 @@ func (p *Partition) lag() (lag int64, follows bool) {
 	return max(0, p.leaderHighWatermark.Load()-p.log.EndOffset()), true
 }
 
-// CountCopied counts records that have been sent to a follower.
+// CountCopied adds the size of a result that was sent to a follower to the replication bytes-out metric.
 func (m *Manager) CountCopied(result *FetchResult) { m.copied.Add(int64(result.Size())) }

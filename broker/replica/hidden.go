@@ -20,8 +20,9 @@ func (s *leadership) hiddenEnd() int64 {
 // HiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
 func (p *Partition) HiddenEnd() int64 { return p.state.Load().hiddenEnd() }
 
-// KeptStart returns the leader's first offset that is still recoverable at the time elapsedMs. Records below it are
-// removed, or are hidden and due for removal by then.
+// KeptStart returns the first offset that is still visible, or that an undo can restore, at the cluster's elapsed
+// running time elapsedMs. Records below it are removed, or are hidden and due for removal by then. It fails unless this
+// broker is the leader.
 func (p *Partition) KeptStart(elapsedMs int64) (int64, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err != nil {
@@ -33,18 +34,19 @@ func (p *Partition) KeptStart(elapsedMs int64) (int64, error) {
 	return max(log.LogStartOffset(), state.tier.Undo.DueEnd(elapsedMs)), nil
 }
 
-// showsRemote reports whether clients see records that only the object store has.
+// showsRemote reports whether some records that are visible to clients exist only in the object store.
 func showsRemote(log *storage.Log) bool { return log.VisibleStartOffset() < log.LocalLogStartOffset() }
 
-// errAppendHidden rejects records that would be hidden as they are appended. The leader has lost the end of a hidden
-// range, and its upload task is about to shorten that range.
+// errAppendHidden returns the retriable error for an append to a log that ends inside the range of hidden records,
+// where the new records would be hidden too. That happens if the leader has lost the end of its log, until its upload
+// task shortens the range.
 func (p *Partition) errAppendHidden() error {
 	return fmt.Errorf("the log of %s ends below its log start offset, which is being corrected: %w", p.topicPartition,
 		kafka.LeaderNotAvailable)
 }
 
-// MoveLogStart advances the log start offset, for DeleteRecords or retention. The metastore owns the start of a tiered
-// log, so it is committed there first, and the records may only be hidden.
+// MoveLogStart advances the log start offset, for DeleteRecords or retention. For a tiered log, the new offset is first
+// committed to the metadata, and the records may be hidden for a later undo instead of being removed.
 func (p *Partition) MoveLogStart(ctx context.Context, offset int64) error {
 	return p.moveLogStart(ctx, 0, offset, false)
 }
@@ -64,7 +66,8 @@ func (p *Partition) moveLogStart(ctx context.Context, seen, offset int64, disabl
 		return err
 	}
 	tiered := state.tier != nil
-	// Until its upload task has run, a newly tiered partition has no tier state, without which nothing can be hidden.
+	// Hiding records requires a tier state. Create it now if the upload task of a newly tiered partition has not done so
+	// yet.
 	if open := p.manager.options.OpenTier; open != nil && !tiered && p.Config().RemoteStorageEnable {
 		if tiered, err = open(ctx, p.id); err != nil {
 			return err

@@ -19,10 +19,10 @@ type Journal struct {
 // Journal returns the partition as a journal. Appends succeed only while this broker leads in the current epoch.
 func (p *Partition) Journal() Journal { return Journal{p, p.LeaderEpoch()} }
 
-// Append appends a batch that this broker has made. It asks for the flush at once and returns the offset after the
-// batch. The guard belongs to a transactional batch. Errors carry Kafka codes: FENCED_LEADER_EPOCH or
-// NOT_LEADER_OR_FOLLOWER when the leadership is over, MESSAGE_TOO_LARGE or RECORD_LIST_TOO_LARGE by the topic's
-// max.message.bytes and segment.bytes.
+// Append appends a batch that this broker has built, and returns the offset after it. Under group commit it also
+// requests a flush. guard is the result of BeginVerification for a transactional batch. Errors carry Kafka codes,
+// including FENCED_LEADER_EPOCH or NOT_LEADER_OR_FOLLOWER once the leadership has ended, MESSAGE_TOO_LARGE above
+// max.message.bytes, and RECORD_LIST_TOO_LARGE above segment.bytes.
 func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64, err error) {
 	log, state, err := j.leading(j.epoch)
 	if err != nil {
@@ -44,12 +44,13 @@ func (j Journal) Append(batch record.Batch, guard VerificationGuard) (end int64,
 	return appended.RequiredOffset, err
 }
 
-// Await returns the wait for the records below an offset, within the journal's leader epoch.
+// Await returns the CommitItem for the records below offset, in the journal's leader epoch.
 func (j Journal) Await(offset int64) CommitItem {
 	return CommitItem{Partition: j.Partition, Offset: offset, LeaderEpoch: j.epoch}
 }
 
-// CheckAppend returns the error that Append would return now for any batch.
+// CheckAppend returns an error unless this broker still leads in the journal's epoch and has enough in-sync replicas to
+// append.
 func (j Journal) CheckAppend() error {
 	_, state, err := j.leading(j.epoch)
 	if err != nil {
@@ -73,8 +74,8 @@ func (j Journal) Cleaned() int64 {
 	return j.log.Cleaned(storage.LocalCopy).Offset
 }
 
-// Read returns whole batches below the high watermark, from the one that holds offset on: at least one, unless offset
-// is the high watermark.
+// Read returns whole batches below the high watermark, starting with the one that contains offset. It returns the first
+// batch even if it exceeds maxBytes, and nil if there is none.
 func (j Journal) Read(_ context.Context, offset int64, maxBytes int) ([]byte, error) {
 	log, err := j.usableLog()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 // FollowerLag is how far a follower is behind, as its leader measures it.
 type FollowerLag = insync.Lag
 
-// lagLockAttempts is how often FollowerLags tries to take followers.mu. That outlasts the microseconds for which an
-// append or a fetch holds it.
+// lagLockAttempts is the number of times that FollowerLags retries locking followers.mu. It is enough to outlast the
+// microseconds for which an append or a fetch holds the lock.
 const lagLockAttempts = 100
 
 // FollowerLags returns the lag of each follower. It returns nil if this broker is not the leader, or if followers.mu
@@ -21,8 +21,8 @@ func (p *Partition) FollowerLags() []FollowerLag {
 	if followers == nil {
 		return nil
 	}
-	// The holder of the lock may be waiting for a disk that hangs, and the health check must still be able to report
-	// that.
+	// Do not block on the lock: its holder may be waiting for a hung disk, which the health check must still be able to
+	// report.
 	for attempt := 0; !followers.mu.TryLock(); attempt++ {
 		if attempt == lagLockAttempts {
 			return nil

@@ -26,13 +26,14 @@ type followers struct {
 	over    bool
 }
 
-// progress is the outcome of a ledger update.
+// progress describes the effects of an update to the insync.Ledger, which Partition.commit acts on.
 type progress struct {
 	committed bool // the high watermark has moved
 	changeISR bool // an ISR change must be requested
 }
 
-// tell applies an update to the ledger, and advances the log's high watermark accordingly.
+// tell calls fact with the ledger under f.mu, and then advances the log's high watermark to the ledger's, unless the
+// manager is paused. It does nothing once the leader epoch is over.
 func (f *followers) tell(log *storage.Log, fact func(*insync.Ledger, time.Time)) progress {
 	now := time.Now()
 	f.mu.Lock()
@@ -83,7 +84,7 @@ func (p *Partition) commit(next progress) {
 	p.changed()
 }
 
-// standing extracts the state of a replicated partition from the image.
+// standing returns a partition's epoch, ISR, minimum ISR size and replica states, in the form that insync.Ledger takes.
 func standing(img *image.Image, spec *image.Partition) insync.Standing {
 	s := insync.Standing{Epoch: spec.PartitionEpoch, ISR: spec.ISR, Minimum: minimum(spec)}
 	for _, id := range spec.Replicas {
@@ -105,7 +106,8 @@ func minimum(spec *image.Partition) int {
 	return spec.Minimum()
 }
 
-// beginLeadership moves the log and the follower state to the next leadership, before requests can see it.
+// beginLeadership switches the log to leader or follower mode for next, and sets up or carries over next.followers.
+// Call it before next is published to requests.
 func (p *Partition) beginLeadership(previous, next *leadership, spec *image.Partition) {
 	leads := next.leader == p.manager.options.BrokerID
 	goesOn := previous != nil && previous.leader == next.leader && previous.epoch == next.epoch
@@ -124,10 +126,10 @@ func (p *Partition) beginLeadership(previous, next *leadership, spec *image.Part
 					"partition", p.topicPartition.String(), "start", spec.Deleted.Offset, "err", err)
 			}
 		}
-		next.begin = p.log.EndOffset() // nothing is appended under an earlier epoch any more
+		next.begin = p.log.EndOffset() // safe to read now: the log rejects appends from earlier epochs
 	default:
 		p.log.Follow(next.epoch)
-		p.leaderHighWatermark.Store(0) // after an unclean election less may be committed
+		p.leaderHighWatermark.Store(0) // after an unclean election, the new leader's high watermark may be lower
 		if breakage.TruncationByHighWatermark {
 			_ = p.log.TruncateAs(next.epoch, p.log.HighWatermark())
 		}
@@ -146,7 +148,7 @@ func (p *Partition) beginLeadership(previous, next *leadership, spec *image.Part
 	}, standing, time.Now())}
 }
 
-// newest is the newest image that was applied.
+// newest returns the latest image passed to Apply, which may still be applying it.
 func (m *Manager) newest() *image.Image {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -161,8 +163,8 @@ func (m *Manager) lagMax() time.Duration {
 	return m.options.ReplicaLagTimeMax()
 }
 
-// noteFetch records a follower's fetch offset as its log end offset. It ignores a follower whose log diverges from
-// the leader's and must first be truncated.
+// noteFetch records a follower's fetch offset as its log end offset, along with the other state that its fetch reports.
+// It ignores a follower whose offset is out of range, or whose log diverges from the leader's.
 func (p *Partition) noteFetch(from *Follower, f *FetchPartition) error {
 	log, state, err := p.leading(f.CurrentLeaderEpoch)
 	if err != nil {

@@ -50,8 +50,8 @@ func (m *Manager) leaveUnseen(img *image.Image) {
 		}
 		switch p, err := m.PartitionByID(id); {
 		case err != nil && !m.registered(img):
-			// The leader may have seen this log catch up. Its ISR expansion can succeed until the broker has
-			// registered again.
+			// Do not delete the log yet. The leader may have seen it catch up, and the leader's ISR expansion can still succeed
+			// until this broker has registered again.
 			m.withheld[id] = true
 		case err != nil:
 			m.deleteLog(log.TopicPartition())

@@ -15,7 +15,8 @@ import (
 // CopiesChanged returns a channel that is signalled when TakeCopies has partitions to return.
 func (m *Manager) CopiesChanged() <-chan struct{} { return m.copies.signal }
 
-// TakeCopies returns the partitions whose Copy may have changed since they were last taken.
+// TakeCopies returns the partitions for which the result of Partition.Copy may have changed since the last call, and
+// clears the list.
 func (m *Manager) TakeCopies() []*Partition {
 	m.copies.mu.Lock()
 	defer m.copies.mu.Unlock()
@@ -29,7 +30,7 @@ type Copy struct {
 	*Partition
 	Epoch kafka.LeaderEpoch
 	Link  *image.TopicLink
-	// Local is the log, for reading.
+	// Local is the partition's local log. Callers should only read from it.
 	Local *storage.Log
 }
 
@@ -40,11 +41,11 @@ func (p *Partition) Copy() (Copy, bool) {
 	return Copy{p, state.epoch, state.link, log}, err == nil && state.link.Is(image.LinkCopying)
 }
 
-// Forbids is Partition.Forbids for the link as it was when the leader epoch began.
+// Forbids is like Partition.Forbids, but uses c.Link instead of the link's current state.
 func (c Copy) Forbids(op image.Operation) bool { return c.topicStates(c.Link).Forbid(op) }
 
-// Append appends batches of the source unchanged, as storage.Log.AppendFetched does. sourceEnd is the source's high
-// watermark: a copy that is far below it is background work.
+// Append appends batches from the source unchanged, as storage.Log.AppendFetched does. sourceEnd is the source's high
+// watermark. If the log ends below it, the append is throttled as background work.
 func (c Copy) Append(records []byte, sourceEnd int64) error {
 	log, state, err := c.leading(c.Epoch)
 	if err != nil {
@@ -65,23 +66,24 @@ func (c Copy) Append(records []byte, sourceEnd int64) error {
 	return err
 }
 
-// SetSourceEnd records the source's leader epoch and high watermark once the log is known to match the source's, and
-// lets uploads continue. Pass nil if they are unknown.
+// SetSourceEnd records the source's leader epoch and high watermark, and resumes any uploads that were held back. Call
+// it once the log is known to match the source's. A nil end marks the values as unknown, and does not resume uploads.
 func (c Copy) SetSourceEnd(end *epochs.End) {
 	if c.sourceEnd.Store(end); end != nil {
 		c.log.HoldUploads(false)
 	}
 }
 
-// ReleaseUploads lets uploads continue after a promoted partition became a copy again. Call it if the log will not be
-// compared with the source's any more in this leader epoch.
+// ReleaseUploads resumes the uploads that are held back when a promoted partition becomes a copy again. Call it if the
+// log will not be compared with the source's any more in this leader epoch.
 func (c Copy) ReleaseUploads() {
 	if c.CheckLeader(c.Epoch) == nil {
 		c.log.HoldUploads(false)
 	}
 }
 
-// LastCut returns the result of the partition's last promotion, if it was resumed after one.
+// LastCut returns the offset and epoch at which the partition's last promotion ended the copy, or false if the link
+// records no promotion for it.
 func (c Copy) LastCut() (image.LinkCut, bool) { return c.linkCut(c.state.Load()) }
 
 // PendingUploads counts the sealed segments that are ready for upload. It excludes segments that an open transaction or
@@ -133,8 +135,8 @@ func (c Copy) LoadHeaderAt(ctx context.Context, offset int64) (record.Batch, err
 	return header, nil
 }
 
-// FollowStart moves the log start offset to the source's, which is at most the high watermark. If Link.Keep is set, it
-// only skips offsets that never had a record here.
+// FollowStart advances the log start offset to offset, the source's log start offset, which the caller must cap at the
+// high watermark. If Link.Keep is set, it only skips leading offsets that have no records in this log.
 func (c Copy) FollowStart(ctx context.Context, offset int64) error {
 	if first := c.HeaderAt(c.log.LogStartOffset()); first != nil && c.HiddenEnd() == 0 {
 		unused := first.BaseOffset()
@@ -151,7 +153,8 @@ func (c Copy) FollowStart(ctx context.Context, offset int64) error {
 	return c.MoveLogStart(ctx, offset)
 }
 
-// DropBelow moves the log start offset without hiding the records first.
+// DropBelow advances the log start offset to offset. The records below it are removed at once instead of being hidden,
+// so an undo cannot restore them.
 func (c Copy) DropBelow(ctx context.Context, offset int64) error {
 	log, state, err := c.leading(c.Epoch)
 	if err != nil || offset <= log.LogStartOffset() {
@@ -170,9 +173,10 @@ type sourceTruncation struct {
 	done   func(removed int64)
 }
 
-// TruncateInNextEpoch has the log truncated to an offset if this broker also leads in the next leader epoch, which the
-// caller requests. The new epoch fences the uploads and reads of the old records, and makes followers and consumers
-// compare their logs. An error says why the records must stay.
+// TruncateInNextEpoch schedules a truncation of the log to offset. It takes place if this broker also leads in the next
+// leader epoch, which the caller must request, and then done is called with the number of offsets removed. The new
+// epoch fences uploads and reads of the old records, and makes followers and consumers check for divergence. An error
+// explains why the records cannot be truncated.
 func (c Copy) TruncateInNextEpoch(offset int64, done func(removed int64)) error {
 	if err := c.checkTruncation(c.state.Load(), offset); err != nil {
 		return err
@@ -182,7 +186,8 @@ func (c Copy) TruncateInNextEpoch(offset int64, done func(removed int64)) error 
 }
 
 func (p *Partition) checkTruncation(state *leadership, offset int64) error {
-	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID) // an erasure does not change the leadership
+	// Use the latest image, because state is not refreshed when an erasure is requested.
+	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID)
 	states := p.topicStates(state.link) | topic.Link.States() | image.Erased.If(state.erasedBelow > 0)
 	if err := states.Check(topic, image.Truncate); err != nil {
 		return err

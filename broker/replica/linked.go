@@ -12,21 +12,24 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The batches of a linked partition keep the leader epochs of their source. Its log is therefore in follower mode on
-// the leader too, and elections in this cluster only fence it. See docs/internals/decisions/0050.
+// The batches of a linked partition keep the leader epochs of their source. Its log is therefore in follower mode even
+// on the leader, and this cluster's leader epochs serve only for fencing. See docs/internals/decisions/0050.
 
 // Linked reports whether the partition is a read-only copy of another cluster's.
 func (p *Partition) Linked() bool { return p.state.Load().linked() }
 
-// FollowsSourceStart reports whether a link moves the log start offset, instead of retention.
+// FollowsSourceStart reports whether the log start offset follows that of a link's source, instead of being advanced by
+// retention.
 func (p *Partition) FollowsSourceStart() bool { return p.state.Load().link.States()&image.Mirror != 0 }
 
 func (s *leadership) linked() bool { return s.link != nil && s.link.State != image.LinkOpen }
 
-// onlySourceEpochs reports whether the leader must not write batches of its own.
+// onlySourceEpochs reports whether the log may take only batches copied from a link's source. The leader must then
+// write no batches of its own, not even markers.
 func (s *leadership) onlySourceEpochs() bool { return s.linked() && s.link.State != image.LinkEnding }
 
-// linkCut returns the result of the partition's last promotion.
+// linkCut returns the offset and epoch at which the partition's last promotion ended the copy, or false if the link
+// records no promotion for it.
 func (p *Partition) linkCut(state *leadership) (image.LinkCut, bool) {
 	if state.link == nil || int(p.id.Partition) >= len(state.link.Cuts) {
 		return image.LinkCut{}, false
@@ -34,7 +37,8 @@ func (p *Partition) linkCut(state *leadership) (image.LinkCut, bool) {
 	return state.link.Cuts[p.id.Partition], true
 }
 
-// applyLink acts on a new leadership of a partition that has or had a link.
+// applyLink handles a change of leader or leader epoch for a partition that has or had a link. It holds or releases
+// uploads, queues the partition for TakeCopies, and ends the transactions that a promotion left open.
 func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.leader == next.leader && previous.epoch == next.epoch {
 		return
@@ -42,7 +46,7 @@ func (p *Partition) applyLink(previous, next *leadership) {
 	if previous != nil && previous.link.Is(image.LinkSealed) && previous.link.Before == image.LinkOpen {
 		p.resumedIn.Store(int32(next.epoch))
 	}
-	if p.log != nil { // nil if it failed to open
+	if p.log != nil { // the log is nil if it failed to open
 		p.log.HoldUploads(p.mayDiscard(next))
 	}
 	if next.link.Is(image.LinkCopying) || previous != nil && previous.link.Is(image.LinkCopying) {
@@ -93,8 +97,8 @@ func (p *Partition) EndCopiedTransactions() error {
 	return nil
 }
 
-// Settled reports whether this broker leads in an epoch, its whole log is committed, and every in-sync follower has
-// shown in that epoch that it has the same log.
+// Settled reports whether this broker leads in the given epoch, its whole log is committed, and every in-sync follower
+// has fetched at the log end offset in that epoch.
 func (p *Partition) Settled(epoch kafka.LeaderEpoch) bool {
 	log, state, err := p.leading(epoch)
 	if err != nil || log.AwaitsRecall() || log.HighWatermark() < log.EndOffset() {
@@ -106,8 +110,8 @@ func (p *Partition) Settled(epoch kafka.LeaderEpoch) bool {
 	})
 }
 
-// consumerEpochEnd returns where an epoch of a linked log ends for a consumer. The result may be beyond the log end,
-// because the consumer may have read further at the source.
+// consumerEpochEnd returns the end offset of a leader epoch in a linked log, for a consumer's OffsetForLeaderEpoch
+// request. The result may be beyond the log end offset, because the consumer may have read further at the source.
 func (p *Partition) consumerEpochEnd(log *storage.Log, epoch kafka.LeaderEpoch) (epochs.End, error) {
 	history, logEnd := log.EpochsAndEnd()
 	end, source := history.ClosedEndOf(epoch, logEnd), p.sourceEnd.Load()

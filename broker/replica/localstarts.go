@@ -27,18 +27,21 @@ func (l *localStarts) note(follower kafka.BrokerID, start LocalStart) {
 	l.of[follower] = start
 }
 
-// survey is a partition that this broker leads, with the local log start offsets in the order of its replicas.
+// survey is a snapshot of a partition that this broker leads. starts holds each replica's local log start offset, in
+// the order of spec.Replicas.
 type survey struct {
 	*Partition
 	state  *leadership
 	spec   *image.Partition
 	starts []int64
-	// settings are read before starts. If they show tiered storage as disabled, no later eviction can outdate starts.
+	// settings is read before starts. If it shows tiered storage as disabled, no local segments can be evicted afterwards,
+	// so starts stays valid.
 	settings *settings.TopicConfig
 }
 
-// survey collects the local log start offsets of a partition's replicas. It returns false until all replicas are in
-// sync and their offsets are known. The offset of a corrupt log does not count while tiered storage is being disabled.
+// survey collects the local log start offsets of a tiered partition that this broker leads. It returns false unless all
+// replicas are in sync and their offsets are known. While tiered storage is being disabled, the offset of a corrupt log
+// counts as unknown.
 func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	p, err := m.PartitionByID(id)
 	if err != nil {
@@ -65,7 +68,8 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 		case !fetched || p.isDisablingTier(state):
 			return survey{}, false
 		default:
-			s.starts = append(s.starts, p.neededFrom(state.tier)) // the follower would have reported a higher offset
+			// A follower reports nothing if its log starts at or below this offset.
+			s.starts = append(s.starts, p.neededFrom(state.tier))
 		}
 	}
 	return s, true
@@ -86,8 +90,9 @@ func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartiti
 	case s.log.LocalLogStartOffset() > tier.End:
 		s.handOver(ctx, tier.End)
 	case !hasSpareReplica(s.spec):
-		s.sealBelow(highest) // the bucket gets the records that the follower lacks
-	case tier.Segments == 0 || s.canReadBucket(ctx, tier.End): // the emptied log needs the bucket's producer state
+		s.sealBelow(highest) // let the records that the follower lacks be uploaded instead
+	case tier.Segments == 0 || s.canReadBucket(ctx, tier.End):
+		// The emptied follower must read its producer state from the bucket.
 		s.rereplicateOne(tier.End)
 	}
 }
@@ -117,8 +122,9 @@ func (s survey) handOver(ctx context.Context, from int64) {
 	}
 }
 
-// rereplicateOne picks a follower whose local log starts above an offset. It takes them in the order of the replicas,
-// so that a preferred leader election does not interrupt the copy.
+// rereplicateOne selects a follower whose local log starts above from, to discard its log and replicate it again.
+// Followers are selected in assignment order, so that a preferred leader election does not interrupt the
+// re-replication.
 func (s survey) rereplicateOne(from int64) {
 	for i, replica := range s.spec.Replicas {
 		if s.starts[i] > from && replica != s.state.leader {
@@ -148,7 +154,7 @@ func (s survey) choose(replica kafka.BrokerID) {
 	}
 }
 
-// warn logs a message, unless it was the last one for this partition.
+// warn logs a warning, unless the previous warning for this partition had the same message.
 func (s survey) warn(message string, from int64, attrs ...any) {
 	if last := s.warned.Swap(&message); last == nil || *last != message {
 		s.manager.options.Logger.With(attrs...).Warn(message, "partition", s.topicPartition.String(),
@@ -156,8 +162,9 @@ func (s survey) warn(message string, from int64, attrs ...any) {
 	}
 }
 
-// checkLocalStart returns REPLICA_NOT_AVAILABLE to a follower that has to be re-replicated: the chosen one, and one
-// that must not join the ISR because neither it nor the bucket has some committed records.
+// checkLocalStart returns REPLICA_NOT_AVAILABLE if a follower must discard its log and replicate it again. That applies
+// to the follower that rereplicateOne selected, and to a follower that must not join the ISR because some committed
+// records are neither in its log nor in the bucket.
 func (p *Partition) checkLocalStart(follower kafka.BrokerID, f *FetchPartition) error {
 	log, state, err := p.leading(f.CurrentLeaderEpoch)
 	spec, found := p.manager.newest().PartitionByID(p.id)

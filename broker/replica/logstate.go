@@ -2,16 +2,17 @@ package replica
 
 import "github.com/firnlog/firn/broker/storage"
 
-// LogState is the offsets and the size of a partition's log on one broker, as clients see them. −1 is unknown.
+// LogState holds the offsets and size of a partition's log on one broker, as clients see them. A value of −1 means
+// unknown.
 type LogState struct {
 	LogStartOffset, LocalLogStartOffset int64
 	HighWatermark, LastStableOffset     int64
 	LogEndOffset                        int64
-	Bytes                               int64 // on the broker's disks
+	Bytes                               int64 // size of the local segments
 	UploadLagBytes                      int64 // size of the sealed segments that are not uploaded yet
 }
 
-// NoUploadLag is the remote end offset for which DescribeLog reports no upload lag.
+// NoUploadLag can be passed to DescribeLog as remoteEnd, to leave UploadLagBytes at zero.
 const NoUploadLag = -1
 
 // DescribeLog returns the state of a log whose remote segments end at remoteEnd. It does not read the disk.

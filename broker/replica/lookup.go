@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// log finds the log of a partition of this broker.
+// log returns a partition's local log, or false if this broker has none.
 func (m *Manager) log(tp kafka.TopicPartition) (*storage.Log, bool) {
 	p, err := m.Partition(tp)
 	if err != nil {
@@ -25,8 +25,8 @@ func (m *Manager) Bounds(tp kafka.TopicPartition) (start, highWatermark int64, o
 	return log.VisibleStartOffset(), log.HighWatermark(), true
 }
 
-// TimestampAt returns the timestamp of the batch that holds an offset, in Unix milliseconds. If that batch lies in the
-// bucket only, it returns the timestamp of the first batch on disk. It reads no more than a batch's header.
+// TimestampAt returns the base timestamp of the batch that contains offset, in Unix milliseconds. If that batch is only
+// in the bucket, it uses the first local batch instead. It does not decode the records.
 func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool) {
 	log, ok := m.log(tp)
 	if !ok {

@@ -10,20 +10,21 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// keepCommitted is called before a follower truncates its log to an offset. If that removes committed records, it keeps
-// a copy. A linked log follows its source, whose losses the link reports.
+// keepCommitted saves a copy of the records that a follower is about to truncate, if some of them are committed, and
+// logs the loss. to is the truncation offset. It skips linked logs, because the link reports the losses of its source.
 func (p *Partition) keepCommitted(log *storage.Log, epoch kafka.LeaderEpoch, to int64) error {
 	// Records below the local log start offset do not count as lost: those offsets are in the bucket or have expired.
 	from, committed := max(to, log.LocalLogStartOffset()), log.HighWatermark()
 	if from >= committed || p.Linked() {
 		return nil
 	}
-	if current := p.state.Load().epoch; current != epoch { // the high watermark may belong to the new epoch
+	// In another leader epoch, the high watermark read above may not apply to this truncation.
+	if current := p.state.Load().epoch; current != epoch {
 		return fmt.Errorf("cannot truncate %s in leader epoch %d: the current epoch is %d: %w",
 			p.topicPartition, epoch, current, kafka.FencedLeaderEpoch)
 	}
 	var directory string
-	// The records above the high watermark are kept too: a follower learns late what is committed.
+	// Keep the records above the high watermark too: a follower's high watermark lags, so they may be committed.
 	if first := max(from, log.LogStartOffset(), p.erasedEnd(log)); first < log.EndOffset() {
 		var err error
 		if directory, err = p.manager.options.Logs.KeepLost(log, first); errors.Is(err, storage.ErrNoSpace) {
@@ -39,15 +40,17 @@ func (p *Partition) keepCommitted(log *storage.Log, epoch kafka.LeaderEpoch, to 
 	return nil
 }
 
-// erasedEnd returns the offset below which an erasure may cover records of the log. Such records are not kept as lost
-// records, because the broker may have confirmed that it has no copy outside its logs.
+// erasedEnd returns the offset below which the log may contain records that an erasure covers. Those must be left out
+// when lost records are saved, because the broker may already have confirmed that it has no copy of them outside its
+// logs.
 func (p *Partition) erasedEnd(log *storage.Log) (end int64) {
 	for _, e := range p.manager.newest().Erasures {
 		if e.TopicID != p.id.ID || int(p.id.Partition) >= len(e.Partitions) {
 			continue
 		}
 		covered, history := e.Partitions[p.id.Partition], log.Epochs()
-		if log.LatestEpoch() < covered.Epoch { // lost records of earlier epochs are covered at any offset
+		// An erasure covers all records from leader epochs before its own, whatever their offsets.
+		if log.LatestEpoch() < covered.Epoch {
 			return log.EndOffset()
 		}
 		at := slices.IndexFunc(history, func(entry epochs.Start) bool { return entry.Epoch >= covered.Epoch })

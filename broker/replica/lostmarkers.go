@@ -10,18 +10,19 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// A restore, a recovery or an unclean election can lose the marker of a transaction whose records survive. Two kinds of
-// such transactions are recognized without a coordinator: one with uploaded records, and one that only a follower
-// knows. See docs/internals/decisions/0058.
+// A restore, a recovery or an unclean election can lose the marker of a transaction whose records survive. Two cases
+// can be detected without a coordinator: the transaction's records are already uploaded, or it is open on a follower
+// but not on the leader. See docs/internals/decisions/0058.
 
-// Unmarked is a transaction without a marker in one log.
+// Unmarked is a transaction that has records in a log, but no commit or abort marker.
 type Unmarked = storage.OpenTransaction
 
 // LostMarker is a transaction that has ended, but is still open in a log of this broker because its marker was lost.
 type LostMarker struct {
 	Unmarked
 	Partition *Partition
-	// Uploaded is set if the remote segments have the outcome, and Leads if this broker writes the marker.
+	// Uploaded is true if the remote segments record the transaction's outcome. Leads is true if this broker leads the
+	// partition, and so must write the marker.
 	Uploaded, Leads bool
 }
 
@@ -81,15 +82,17 @@ func (s *leadership) uploadedTransactions(log *storage.Log) []Unmarked {
 	return slices.DeleteFunc(log.OpenTransactions(), func(t Unmarked) bool { return !s.isUploaded(t) })
 }
 
-// awaitsMarker reports whether a producer's open transaction has its outcome in the remote segments.
+// awaitsMarker reports whether a producer has a lost marker that must be rewritten: its transaction is open in the log,
+// but the remote segments record its outcome.
 func (s *leadership) awaitsMarker(log *storage.Log, producerID int64) bool {
 	return slices.ContainsFunc(s.uploadedTransactions(log), func(t Unmarked) bool { return t.ProducerID == producerID })
 }
 
-// checkMarked rejects a batch or marker with a retriable code while its producer's lost marker is not written. A batch
-// would join the transaction that has ended, and a marker could give it another outcome.
+// checkMarked returns an error with the given retriable code while the producer's lost marker has not been rewritten.
+// Until then, a new batch would join the transaction that has already ended, and a new marker could change its outcome.
 func (p *Partition) checkMarked(state *leadership, producerID int64, code kafka.Errno) error {
-	if p.log.AwaitsRecall() { // the producer state could arrive between this check and the append
+	// Fail now: otherwise the producer state could finish loading from the bucket between this check and the append.
+	if p.log.AwaitsRecall() {
 		if err := p.log.CheckAppend(); err != nil {
 			return err
 		}

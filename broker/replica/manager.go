@@ -29,11 +29,11 @@ type Options struct {
 	// Hide hides the records of a tiered partition below an offset, and returns false if they are to be removed at once
 	// instead (tiering.Manager.Hide). Nil hides nothing.
 	Hide func(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error)
-	// OpenTier creates the tier state of a led partition, and returns false if the cluster does not support that
-	// (tiering.Manager.OpenTier). Nil creates none.
+	// OpenTier creates the tier state of a partition that this broker leads, and returns false if the cluster does not
+	// support that (tiering.Manager.OpenTier). It may be nil.
 	OpenTier func(ctx context.Context, tp kafka.TopicIDPartition) (bool, error)
-	// BeyondLocalRetention returns the offset below which local.retention.* allows the remote records of a led
-	// partition to be deleted. Only tiered partitions need it. HandOver transfers a partition's leadership to one of
+	// BeyondLocalRetention returns the offset below which the remote records of a partition that this broker leads have
+	// exceeded local.retention.*. Only tiered partitions need it. HandOver transfers a partition's leadership to one of
 	// the given in-sync followers.
 	BeyondLocalRetention func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error)
 	HandOver             func(context.Context, kafka.TopicIDPartition, kafka.LeaderEpoch, []kafka.BrokerID) error
@@ -43,10 +43,11 @@ type Options struct {
 	// FlushByFailureDomain makes commits wait for a flush while a partition's ISR is within one failure domain. Otherwise
 	// logs keep their flush policy.
 	FlushByFailureDomain bool
-	// HeaderOnlyValidation skips the inner records of batches (firn.record.validation=header).
+	// HeaderOnlyValidation validates only the header and checksum of produced batches, except in compacted topics
+	// (firn.record.validation=header).
 	HeaderOnlyValidation bool
-	// RemoteFetchMaxWait is how long a fetch waits for the object store although its own wait is shorter
-	// (remote.fetch.max.wait.ms, KIP-1018).
+	// RemoteFetchMaxWait returns how long a fetch may wait for the object store or the disk, even if its own max wait is
+	// shorter (remote.fetch.max.wait.ms, KIP-1018).
 	RemoteFetchMaxWait func() time.Duration
 	// Registered reports whether an image contains the registration of this process. Until then, the broker leads no
 	// replicated partition: records in a new leader epoch would let a log that has lost its tail win an election. Nil
@@ -58,14 +59,15 @@ type Options struct {
 	// ReplicaLagTimeMax returns how long a follower may fail to catch up before it is out of sync
 	// (replica.lag.time.max.ms). ChangeISR requires it.
 	ReplicaLagTimeMax func() time.Duration
-	// Heavy is notified of live traffic, and throttles lagging consumers and followers. It may be nil.
+	// Heavy is the budget for background work. It is notified of live traffic, and throttles lagging consumers and
+	// followers. It may be nil.
 	Heavy *heavy.Budget
 	// ReadByRack redirects consumers to a follower in their rack (replica.selector.class, KIP-392). It requires InTouch,
 	// which reports whether this broker is receiving metadata updates.
 	ReadByRack bool
 	InTouch    func() bool
-	// Registerer takes the metrics; nil registers nothing. Series per partition are left out while there are more
-	// than MaxPartitionSeries partitions (firn.metrics.partitions.max).
+	// Registerer registers the metrics, and may be nil. Per-partition series are omitted while there are more than
+	// MaxPartitionSeries partitions (firn.metrics.partitions.max).
 	Registerer         prometheus.Registerer
 	MaxPartitionSeries int
 	// Committed is called when a partition's high watermark has moved; it must return at once. May be nil.
@@ -86,7 +88,7 @@ type Manager struct {
 	waiters   *purgatory.Purgatory[*Partition]
 	settled   chan struct{}                    // always closed; used for waits that are already complete
 	sessions  *purgatory.Purgatory[*Session]   // delayed fetches with a session, keyed by session
-	copying   *purgatory.Purgatory[*Partition] // fetches of other replicas that have no session
+	copying   *purgatory.Purgatory[*Partition] // delayed follower fetches without a session
 	isrQueue  *isrQueue
 	cold      *coldLane
 	draining  atomic.Bool
@@ -94,8 +96,8 @@ type Manager struct {
 	led       leadersChanged
 	copies    leadersChanged
 	copied    atomic.Int64                   // bytes sent to followers
-	counts    map[kafka.TopicID]*topicCounts // used by Apply only
-	totals    topicCounts                    // for all topics, including deleted ones
+	counts    map[kafka.TopicID]*topicCounts // guarded by applying
+	totals    topicCounts                    // the counters summed over all topics, including deleted ones
 
 	fetches fetchCounts
 	recheck chan struct{} // signals that delayed operations must be rechecked
@@ -110,8 +112,9 @@ type Manager struct {
 	applying chan struct{}
 	unserved chan struct{} // signals that a partition has no usable log
 	corrupt  chan struct{} // signals that a log has a corrupt segment
-	narrowed []*Partition  // partitions for flushNarrowed; guarded by applying
-	// withheld are replicas whose logs are neither used nor deleted before the broker is registered; applying guards it.
+	narrowed []*Partition  // partitions just switched to group commit, for flushNarrowed; guarded by applying
+	// withheld is the set of replicas whose possibly stale logs must be neither used nor deleted until the broker has
+	// registered again (see leaveUnseen). It is guarded by applying.
 	withheld map[kafka.TopicIDPartition]bool
 
 	mu     sync.RWMutex // guards the fields below
@@ -151,7 +154,8 @@ func NewManager(options Options) *Manager {
 	return m
 }
 
-// Partition finds a partition by its topic's name. A partition that exists elsewhere is NOT_LEADER_OR_FOLLOWER.
+// Partition returns this broker's replica of a partition. The error is NOT_LEADER_OR_FOLLOWER if only other brokers
+// have the partition, and UNKNOWN_TOPIC_OR_PARTITION if it does not exist.
 func (m *Manager) Partition(tp kafka.TopicPartition) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -164,7 +168,8 @@ func (m *Manager) Partition(tp kafka.TopicPartition) (*Partition, error) {
 	return nil, kafka.UnknownTopicOrPartition
 }
 
-// PartitionOf is like Partition, but for a topic name that lies in a request's frame; it does not allocate.
+// PartitionOf is like Partition, but takes the topic name as bytes from a request buffer. It does not allocate if the
+// partition is found.
 func (m *Manager) PartitionOf(topic []byte, partition int32) (*Partition, error) {
 	m.mu.RLock()
 	p, ok := m.byName[kafka.TopicPartition{Topic: string(topic), Partition: partition}]
@@ -175,7 +180,7 @@ func (m *Manager) PartitionOf(topic []byte, partition int32) (*Partition, error)
 	return m.Partition(kafka.TopicPartition{Topic: string(topic), Partition: partition})
 }
 
-// PartitionByID finds a partition by its topic's id: a stale id is UNKNOWN_TOPIC_ID.
+// PartitionByID is like Partition, but takes a topic id. The error is UNKNOWN_TOPIC_ID if no topic has that id.
 func (m *Manager) PartitionByID(tp kafka.TopicIDPartition) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -203,8 +208,8 @@ func (m *Manager) Partitions() []*Partition {
 	return all
 }
 
-// Drain completes all waiting and future fetches immediately, so that a stopping node releases its clients. Waits for a
-// flush continue, because they end on their own.
+// Drain makes all waiting and future fetches complete immediately, so that a stopping node releases its clients. Waits
+// from AwaitCommit continue, because they end on their own.
 func (m *Manager) Drain() {
 	m.draining.Store(true)
 	m.WakeAll()
@@ -272,7 +277,7 @@ func (m *Manager) registered(img *image.Image) bool {
 func (m *Manager) reset(next *image.Image) {
 	var gone []*Partition
 	for _, p := range m.Partitions() {
-		// The image may skip a deletion and its undo.
+		// The topic may have been deleted and restored by an undo since the previous image. Its FirstEpoch reveals that.
 		topic, ok := next.TopicInfoByID(p.id.ID)
 		reattached := p.Attached() && (topic.Name != p.topicPartition.Topic || topic.Source != p.source)
 		if !ok || p.LeaderEpoch() < topic.FirstEpoch || reattached {

@@ -39,7 +39,7 @@ type topicCounts struct {
 	fetchRequests, fetchFailed     atomic.Int64
 }
 
-// topicSeries joins a counter with its name.
+// topicSeries pairs the description of a per-topic metric with the accessor for its counter.
 type topicSeries struct {
 	description *prometheus.Desc
 	value       func(*topicCounts) *atomic.Int64
@@ -49,7 +49,8 @@ type topicSeries struct {
 // deleted partitions disappear with the next scrape.
 type collector struct {
 	manager *Manager
-	// maxPartitions bounds the series per partition, and those per topic.
+	// maxPartitions is the number of partitions above which per-partition series are omitted. It limits topics and
+	// per-topic series in the same way.
 	maxPartitions int
 
 	topics []topicSeries
@@ -169,7 +170,7 @@ func gauge(metrics chan<- prometheus.Metric, description *prometheus.Desc, value
 	metrics <- prometheus.MustNewConstMetric(description, prometheus.GaugeValue, float64(value), labels...)
 }
 
-// collectTotals exports what is counted over all partitions.
+// collectTotals exports the broker-wide partition counts and ISR change counters.
 func (c *collector) collectTotals(partitions []*Partition, metrics chan<- prometheus.Metric) {
 	var leaders, offline, underReplicated, underMinISR, atMinISR, moving int64
 	for _, p := range partitions {
@@ -203,7 +204,7 @@ func (c *collector) collectTotals(partitions []*Partition, metrics chan<- promet
 	}
 }
 
-// isrChanges counts how the ISRs of led partitions change.
+// isrChanges counts the ISR shrinks, expansions and failed change requests on this broker.
 type isrChanges struct{ shrinks, expands, failed atomic.Int64 }
 
 func (c *isrChanges) count(before, after int) {
@@ -239,7 +240,8 @@ func (c *collector) collectPartition(p *Partition, metrics chan<- prometheus.Met
 	gauge(metrics, c.logSegments, int64(len(log.Segments())), topic, partition)
 }
 
-// partitionHealth is the state of a partition's replicas; conditions are 1 or 0, as they are exported.
+// partitionHealth holds a partition's replication metrics. underReplicated, underMinISR and atMinISR are 1 for true and
+// 0 for false.
 type partitionHealth struct {
 	leads, moving                          bool
 	replicas, inSync                       int64
@@ -264,7 +266,7 @@ func (p *Partition) health() partitionHealth {
 	return h
 }
 
-// countAppend updates the metrics for one partition of a Produce request.
+// countAppend updates the produce metrics of the topic and the broker for one attempted append.
 func (p *Partition) countAppend(summary record.Summary, bytes int, err error) {
 	for counts := p.counts; counts != nil; counts = counts.all {
 		counts.produceRequests.Add(1)

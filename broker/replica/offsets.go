@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The timestamps of ListOffsets that are not times.
+// The special timestamp values of a ListOffsets request.
 const (
 	TimestampLatest            int64 = -1
 	TimestampEarliest          int64 = -2
@@ -33,7 +33,7 @@ type OffsetQuery struct {
 	Debugging bool
 }
 
-// limit is the exclusive upper bound of what the query may find.
+// limit returns the exclusive upper bound of the offsets that the query may find.
 func (q OffsetQuery) limit(log *storage.Log) int64 {
 	if q.Debugging {
 		return log.EndOffset()
@@ -44,7 +44,7 @@ func (q OffsetQuery) limit(log *storage.Log) int64 {
 // SearchesRecords reports whether FindOffset searches records for a timestamp, and so may read from the object store.
 func SearchesRecords(timestamp int64) bool { return timestamp >= 0 || timestamp == TimestampMax }
 
-// ShowsRemote reports whether clients see records that only the object store has.
+// ShowsRemote reports whether some records that are visible to clients exist only in the object store.
 func (p *Partition) ShowsRemote() bool { return p.log != nil && showsRemote(p.log) }
 
 // FindOffset handles one partition of ListOffsets. A lookup by timestamp may block on the object store until ctx
@@ -109,12 +109,13 @@ func (p *Partition) findOffset(ctx context.Context, log *storage.Log, state *lea
 	return p.offsetForTimestamp(ctx, log, query)
 }
 
-// at returns an offset with its leader epoch and no timestamp, for lookups such as earliest and latest.
+// at returns a lookup result with an offset, its leader epoch and no timestamp.
 func at(log *storage.Log, offset int64) storage.TimestampOffset {
 	return storage.TimestampOffset{Offset: offset, Timestamp: noTimestamp, Epoch: log.EpochAt(offset)}
 }
 
-// remotePart reports whether records lie below the local log, where only the object store has them.
+// remotePart reports whether the log has records, hidden or not, below its local log start offset. They exist only in
+// the object store.
 func remotePart(log *storage.Log) bool { return log.LogStartOffset() < log.LocalLogStartOffset() }
 
 // offsetForTimestamp searches tiered storage and then the local log. A segment that is uploaded and deleted locally in
@@ -197,7 +198,7 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.
 		}
 	}
 	if start := log.VisibleStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
-		end = epochs.End{Epoch: epoch, EndOffset: start} // as if the hidden records were gone
+		end = epochs.End{Epoch: epoch, EndOffset: start} // respond as if the hidden records were already removed
 	}
 	return end, nil
 }
@@ -208,7 +209,8 @@ func (p *Partition) Behind() bool {
 	return p.log != nil && p.log.HighWatermark() < p.log.EndOffset() && p.commitsAlone()
 }
 
-// commitsAlone reports whether no other replica is waited for.
+// commitsAlone reports whether the leader can commit records without any follower: the ISR has one member, and that
+// meets the minimum.
 func (p *Partition) commitsAlone() bool {
 	state := p.state.Load()
 	return state.isr == 1 && state.minimum <= 1
@@ -219,7 +221,7 @@ func (p *Partition) Await(offset int64) CommitItem {
 	return CommitItem{Partition: p, Offset: offset, LeaderEpoch: p.LeaderEpoch()}
 }
 
-// AwaitTarget returns the log end offset, which covers all appends so far.
+// AwaitTarget returns the offset to pass to Await to wait for all appends so far: the log end offset.
 func (p *Partition) AwaitTarget() int64 {
 	if p.log == nil {
 		return 0
@@ -231,7 +233,8 @@ func (p *Partition) AwaitTarget() int64 {
 // may block on the metastore, so call it from wire.Reply.Finish.
 func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
-	if err == nil { // check a hold later: lifting it would not help a compacted topic
+	// Check for a legal hold only after the cleanup policy, because lifting the hold would not help a compacted topic.
+	if err == nil {
 		err = p.checkOnly(^image.Held, state, image.DeleteRecords)
 	}
 	if err != nil {

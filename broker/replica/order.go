@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// retryWindow is how long a retry is expected: twice the default request timeout of Kafka's clients.
+	// retryWindow is how long a producer is given to retry a rejected batch: twice the default request timeout of Kafka's
+	// clients.
 	retryWindow = time.Minute
 	// maxAwaitedRetries limits the producers whose retries a partition tracks. Further producers may start at any
 	// sequence.
 	maxAwaitedRetries = 4096
 )
 
-// firstBatches keeps the batches of unknown producers in order. The log accepts any sequence from such a producer,
-// because its state may have expired. A later batch in flight could therefore overtake a rejected one that the producer
-// has yet to retry.
+// firstBatches enforces the order of batches from idempotent producers for which the log has no state. The log accepts
+// any sequence from such a producer, because its state may have expired. A later batch in flight could therefore
+// overtake a rejected one that the producer has yet to retry.
 type firstBatches struct {
 	active atomic.Bool // false once there is nothing to check, so that appends skip the mutex
 
@@ -70,7 +71,7 @@ func (f *firstBatches) noteRejected(batch record.Batch, now time.Time) {
 	f.active.Store(true)
 }
 
-// full reports whether awaited is at its limit even after expired entries are removed. It needs mu.
+// full reports whether awaited is at its limit even after expired entries are removed. f.mu must be held.
 func (f *firstBatches) full(now time.Time) bool {
 	if len(f.awaited) >= maxAwaitedRetries {
 		maps.DeleteFunc(f.awaited, func(_ producerEpoch, r awaitedRetry) bool { return r.expired(now) })
@@ -95,9 +96,9 @@ func (f *firstBatches) mayOvertake(batch record.Batch, now time.Time) bool {
 	return now.Sub(f.elected) < retryWindow && len(f.awaited) < maxAwaitedRetries
 }
 
-// checkOrder rejects a batch that may overtake an earlier one of its producer, or the rewrite of that producer's
-// LostMarker. Unlike OUT_OF_ORDER_SEQUENCE_NUMBER, the error is retriable for every client even if there is no earlier
-// one.
+// checkOrder rejects a batch that might overtake an earlier batch of its producer, or whose producer has a LostMarker
+// that must be rewritten first. It uses NOT_ENOUGH_REPLICAS because, unlike OUT_OF_ORDER_SEQUENCE_NUMBER, every client
+// retries that error even if no earlier batch is outstanding.
 func (p *Partition) checkOrder(batch record.Batch) error {
 	if !batch.HasProducerID() {
 		return nil
@@ -113,7 +114,8 @@ func (p *Partition) checkOrder(batch record.Batch) error {
 		p.topicPartition, batch.ProducerID(), batch.BaseSequence(), kafka.NotEnoughReplicas)
 }
 
-// noteRejected remembers a batch that its producer will send again, whole or split. It may not have been validated.
+// noteRejected records the sequence of a rejected batch that its producer will resend, whole or split, if the log has
+// no state for that producer. checkOrder then rejects higher sequences. The batch need not be valid.
 func (p *Partition) noteRejected(batch record.Batch, err error) {
 	if p.log == nil || len(batch) < record.HeaderSize || batch.Magic() != record.Magic || !batch.HasProducerID() {
 		return

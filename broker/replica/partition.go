@@ -24,7 +24,7 @@ const (
 type Partition struct {
 	topicPartition kafka.TopicPartition
 	id             kafka.TopicIDPartition
-	source         kafka.UUID // see image.Topic
+	source         kafka.UUID // on a read replica, the attachment that the topic comes from; zero otherwise
 	manager        *Manager
 	counts         *topicCounts // the topic's counters, shared by its partitions
 
@@ -43,29 +43,34 @@ type Partition struct {
 	throttled   throttled
 	first       firstBatches
 
-	leaderHighWatermark atomic.Int64 // on a follower, from the leader's last response
+	leaderHighWatermark atomic.Int64 // on a follower, the high watermark in the leader's last response
 	leaderStable        atomic.Int64 // the leader's last stable offset; 0 while this follower is behind
-	unprovedFrom        atomic.Int32 // this log has not fetched in this leader epoch or any later one
-	superseded          atomic.Int32 // another broker is known to lead in this epoch; overrides state
-	repeated            atomic.Int64 // the offset up to which repeatDeletion applied a DeleteRecords
-	failedReads         atomic.Int64 // consumer reads that hit a damaged segment: see readsAround
-	isolated            atomic.Bool  // acks=all is rejected; see Manager.Isolate
-	// narrowsBy keeps the leader on group commit until this partition epoch. It is set when the leader requests an ISR
-	// within one failure domain, whose outcome is known by that epoch. Manager.applying guards it.
+	// One more than the latest leader epoch in which this replica may have fetched with this log.
+	unprovedFrom atomic.Int32
+	// The latest epoch in which another broker is known to lead; if it is above state's epoch, this broker no longer acts
+	// as leader.
+	superseded  atomic.Int32
+	repeated    atomic.Int64 // the offset up to which repeatDeletion applied a DeleteRecords
+	failedReads atomic.Int64 // consumer reads that hit a damaged segment: see readsAround
+	isolated    atomic.Bool  // the leader is cut off from its in-sync followers, and rejects acks=all; see Manager.Isolate
+	// narrowsBy is the partition epoch below which the leader must flush before it commits. It is set when the leader
+	// requests an ISR within one failure domain, to the epoch in which the request's outcome is known. Manager.applying
+	// guards it.
 	narrowsBy int32
 
 	// nextFetch is a semaphore held by NextFetch. The fetcher calls that from several goroutines when the leader
 	// epoch changes, and none of them may report the end of a log that another one is discarding.
 	nextFetch    chan struct{}
 	rereplicates atomic.Bool // the log lacks needed old records, and is discarded once that is safe
-	// warned is the last warning about the local logs of the replicas.
+	// warned is the last message logged by survey.warn, which uses it to suppress repeats.
 	warned atomic.Pointer[string]
 
-	reportsLocalStart bool // fetches report a LocalStart, as of the last image; guarded by Manager.applying
+	// Whether this follower's fetches report a LocalStart, as of the last image; guarded by Manager.applying.
+	reportsLocalStart bool
 
 	// Used by the leader of a linked partition: see Copy.
 	sourceEnd  atomic.Pointer[epochs.End]
-	resumedIn  atomic.Int32 // see Copy.JustResumed
+	resumedIn  atomic.Int32 // the leader epoch in which a promoted partition became a copy again
 	truncation atomic.Pointer[sourceTruncation]
 }
 
@@ -86,9 +91,9 @@ type leadership struct {
 	firstEpoch kafka.LeaderEpoch
 	// erasedBelow is the offset below which only remote segments are read, because of an erasure.
 	erasedBelow int64
-	// alwaysInSync says that this process has had this log in the ISR since the first leader epoch.
+	// alwaysInSync is true if this replica has been in the ISR, without a restart, since the first leader epoch.
 	alwaysInSync bool
-	// lastCopy says that no other replica is known to have all committed records of this log: see holdsLastCopy.
+	// lastCopy is true if this replica resigned as the last one known to have all committed records; see holdsLastCopy.
 	lastCopy bool
 	// elsewhere is set if the replica is deleted, but the partition still exists on other brokers.
 	elsewhere bool
@@ -98,13 +103,13 @@ type leadership struct {
 	followers *followers
 }
 
-// TopicPartition is the partition's name.
+// TopicPartition returns the topic name and partition number.
 func (p *Partition) TopicPartition() kafka.TopicPartition { return p.topicPartition }
 
 // ID returns the topic id and partition number.
 func (p *Partition) ID() kafka.TopicIDPartition { return p.id }
 
-// Config returns the topic's settings, resolved.
+// Config returns the topic's effective settings, including those inherited from the broker.
 func (p *Partition) Config() *settings.TopicConfig { return p.config.Load() }
 
 // LeaderEpoch is the epoch of the current leadership.
@@ -186,7 +191,8 @@ func limit(log *storage.Log, isolation Isolation) int64 {
 // groupCommit reports whether the high watermark of the partition waits for the flushed offset.
 func (p *Partition) groupCommit() bool { return p.log.Policy() == storage.FlushGroup }
 
-// advance moves the high watermark as far as the ISR allows, and wakes the waiters. A follower adopts its leader's.
+// advance moves the high watermark as far as replication and flushing allow, and wakes the waiters. On a follower, it
+// moves it towards the leader's high watermark.
 func (p *Partition) advance() {
 	switch state := p.state.Load(); {
 	case state == nil:

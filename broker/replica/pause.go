@@ -10,13 +10,13 @@ import (
 
 // pause holds back the high watermarks of the partitions that a broker leads. Appends and replication continue.
 type pause struct {
-	on atomic.Bool // changed under mu
+	on atomic.Bool // true during a pause; written under mu
 
 	mu       sync.Mutex // guards the field below; no other lock is taken under it
 	deferred map[*Partition]struct{}
 }
 
-// defers reports whether a partition must not advance its high watermark now. Resume advances it then.
+// defers reports whether high watermarks are paused. If so, it remembers the partition, so that Resume advances it.
 func (p *pause) defers(partition *Partition) bool {
 	if !p.on.Load() {
 		return false
@@ -29,8 +29,8 @@ func (p *pause) defers(partition *Partition) bool {
 	return p.on.Load()
 }
 
-// Pause stops the high watermarks of the led partitions until Resume, for a restore point. It does not wait for an
-// advance in progress, so the caller has to confirm that they have stood still.
+// Pause freezes the high watermarks of the partitions that this broker leads until Resume, so that a restore point can
+// be taken. It does not wait for an advance in progress, so the caller must verify that they have not moved.
 func (m *Manager) Pause() {
 	m.pause.mu.Lock()
 	defer m.pause.mu.Unlock()
@@ -51,7 +51,7 @@ func (m *Manager) Resume() {
 	}
 }
 
-// CheckSettled is CheckLeader, but also fails while the high watermark may be below that of the previous leader.
+// CheckSettled is like CheckLeader, but also fails while the high watermark may be below that of the previous leader.
 func (p *Partition) CheckSettled(epoch kafka.LeaderEpoch) error {
 	log, state, err := p.leading(epoch)
 	if err == nil && log.HighWatermark() < state.begin {

@@ -33,7 +33,8 @@ const (
 // isrQueue holds the partitions that need an ISR change.
 type isrQueue struct {
 	some chan struct{} // signals a newly queued partition
-	// Owned by askForISRs: when a request last failed, and when continuing failures are next logged.
+	// lastFailure is when a request last failed, and nextWarning is when continuing failures are next logged. Only the
+	// askForISRs goroutine uses them.
 	lastFailure, nextWarning time.Time
 
 	mu  sync.Mutex // guards the field below; no other lock is taken under it
@@ -44,7 +45,7 @@ func newISRQueue() *isrQueue {
 	return &isrQueue{some: make(chan struct{}, 1), due: map[*Partition]time.Time{}}
 }
 
-// add queues a partition. It keeps an existing backoff.
+// add queues a partition. If it is already queued, it keeps its due time, so a backoff is not cut short.
 func (w *isrQueue) add(p *Partition) {
 	w.mu.Lock()
 	_, known := w.due[p]
@@ -105,7 +106,7 @@ func (m *Manager) askForISRs(ctx context.Context) {
 // pendingISRChange is a partition with its ISR change.
 type pendingISRChange struct {
 	partition *Partition
-	followers *followers // nil if the replica resigns
+	followers *followers // nil if the change is this replica's resignation
 	isrChange command.ISRChange
 }
 
@@ -131,7 +132,7 @@ func (m *Manager) askFor(ctx context.Context, ready []*Partition) {
 		m.logISRRequest(ctx, some, results, err)
 		for i := range some {
 			if err == nil && results[i] == nil {
-				continue // the metadata delivers the new partition epoch
+				continue // accepted; the new ISR and partition epoch arrive with the metadata
 			}
 			some[i].failed()
 		}
@@ -170,7 +171,8 @@ func (m *Manager) logISRRequest(ctx context.Context, asked []pendingISRChange, r
 		"partitions", kafka.ListPartitions(names), "err", cause)
 }
 
-// ask takes the partition's ISR change, if it still has one.
+// ask returns the resignation or ISR change that the partition needs now, or false if it needs none. The ledger then
+// treats an ISR change as in flight.
 func (p *Partition) ask() (pendingISRChange, bool) {
 	if request, wanted := p.resignation(); wanted {
 		return pendingISRChange{partition: p, isrChange: request}, true
@@ -226,7 +228,8 @@ func (m *Manager) learnBrokers(img *image.Image) {
 	})
 }
 
-// tellFollowers applies an update to the ledger of each replicated partition that this broker leads.
+// tellFollowers updates the ledger of each replicated partition that this broker leads. fact returns the update for a
+// partition, or nil to skip it.
 func (m *Manager) tellFollowers(fact func(*Partition) func(*insync.Ledger, time.Time)) {
 	var led []*Partition
 	m.mu.RLock()

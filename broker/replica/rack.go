@@ -18,10 +18,10 @@ type Referral uint8
 const (
 	// NoReferral keeps the consumer on this replica.
 	NoReferral Referral = iota
-	// ToRack immediately redirects it from the leader to a follower in its rack.
+	// ToRack redirects the consumer from the leader to a follower in its rack, and completes the fetch immediately.
 	ToRack
-	// ToLeader redirects it to the leader. This does not complete the fetch early: two brokers that disagree about the ISR
-	// would otherwise redirect the consumer in a tight loop.
+	// ToLeader redirects the consumer from a follower to the leader. This does not complete the fetch early: two brokers
+	// that disagree about the ISR would otherwise redirect the consumer in a tight loop.
 	ToLeader
 )
 
@@ -36,15 +36,16 @@ func (m *Manager) readByRack(f *FetchPartition, params *FetchParams, maxBytes in
 		if near, found := m.nearFollower(log, state, f, params); found {
 			return referred(log, ToRack, near), nil
 		}
-	// A consumer with the current epoch knows the leader, so the leader has redirected it here. This broker may not
-	// have ReadByRack yet, because brokers get the setting one by one.
+	// A consumer with the current epoch knows the leader, so it can only be here because the leader redirected it. Serve
+	// it even without ReadByRack, since brokers get that setting one by one.
 	case m.options.ReadByRack, f.CurrentLeaderEpoch == state.epoch:
 		return m.readAsFollower(log, state, f, params, maxBytes, atLeastOne)
 	}
 	return m.read(f, params, maxBytes, atLeastOne)
 }
 
-// holding is like leading, for a request that any replica may serve.
+// holding returns the log and leadership for a request that any replica may serve. It fails if the replica is deleted
+// or offline, or the requested leader epoch does not match.
 func (p *Partition) holding(requested kafka.LeaderEpoch) (*storage.Log, *leadership, error) {
 	state := p.state.Load()
 	if state.deleted {
@@ -92,7 +93,7 @@ func (m *Manager) nearFollower(log *storage.Log, state *leadership, f *FetchPart
 	return near, found
 }
 
-// noteCorrupt records whether a follower's fetch reports a corrupt segment. It needs mu.
+// noteCorrupt records whether a follower's fetch reports a corrupt segment. f.mu must be held.
 func (f *followers) noteCorrupt(follower kafka.BrokerID, fetch *FetchPartition) {
 	f.corrupt = slices.DeleteFunc(f.corrupt, func(id kafka.BrokerID) bool { return id == follower })
 	if fetch.Corrupt {
@@ -121,7 +122,7 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 	case f.Offset < result.LogStartOffset, m.cutOff.Load():
 	case !state.inSync && f.Partition.Config().CleanupCompact: // the consumer could get stuck in a compaction gap
 	case remote && (!state.inSync || f.Offset >= result.LastStableOffset):
-		// Remote records are committed and stable, however far this log has caught up.
+		// Remote records are committed and stable, even if this follower has not replicated them yet.
 		result.HighWatermark = max(result.HighWatermark, tier.End)
 		result.LastStableOffset = max(result.LastStableOffset, tier.End)
 		return result, &coldRead{partition: f.Partition, isolation: params.Isolation, request: storage.RemoteReadRequest{
@@ -150,8 +151,8 @@ func (f *Fetch) hasNews() bool {
 	return false
 }
 
-// cutOffCheckInterval is how often InTouch is polled. It is short compared with the session timeout after which that
-// turns false.
+// cutOffCheckInterval is how often Options.InTouch is polled. It is short compared with the session timeout after which
+// InTouch returns false.
 const cutOffCheckInterval = time.Second
 
 // watchCutOff tracks whether this broker is cut off from the metadata, until ctx ends. Such a broker would not learn

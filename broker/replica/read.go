@@ -21,14 +21,15 @@ type FetchPartition struct {
 	Offset             int64
 	MaxBytes           int
 	CurrentLeaderEpoch kafka.LeaderEpoch
-	// LastFetchedEpoch lets a follower (or a careful consumer) learn that its log has diverged; −1 if unknown.
+	// LastFetchedEpoch is the leader epoch of the last record that the follower or consumer has fetched, or −1 if unknown.
+	// It is used to detect divergence.
 	LastFetchedEpoch kafka.LeaderEpoch
 	// Cleaned is the offset up to which the follower's log is compacted.
 	Cleaned int64
 	// LogStartOffset is where the follower's log begins.
 	LogStartOffset int64
 	LocalStart     LocalStart
-	// Corrupt says that the follower's log has a corrupt segment that is not uploaded.
+	// Corrupt is true if the follower's log has a corrupt segment that is not uploaded.
 	Corrupt bool
 
 	// Subscription is set for a partition of a session.
@@ -44,9 +45,10 @@ type FetchResult struct {
 	HighWatermark    int64
 	LastStableOffset int64
 	LogStartOffset   int64
-	// Cleaned tells a follower how far all other replicas of a compacted partition are cleaned.
+	// Cleaned is sent to followers of a compacted partition. It is the offset up to which all other replicas are
+	// compacted.
 	Cleaned int64
-	// Epochs tell a follower where the leader epochs of the records start.
+	// Epochs lists, for a follower, the start offsets of the records' leader epochs.
 	Epochs epochs.History
 	// AtEnd is set if the reader has reached the end of what it may read.
 	AtEnd bool
@@ -56,7 +58,8 @@ type FetchResult struct {
 	// Diverging is set instead of records when the reader's log and ours disagree (KIP-595).
 	Diverging *epochs.End
 
-	// The records: a range of a file, or bytes that came from the object store. Hold keeps them valid, too.
+	// Region or Data holds the records, as a range of a file or as bytes from the object store. Hold, if set, keeps them
+	// valid until it is released.
 	Region vfs.Region
 	Data   []byte
 	Hold   Hold
@@ -68,10 +71,11 @@ type FetchResult struct {
 	counted int // the size of records that were counted instead of read
 }
 
-// Hold releases the buffer or file that backs records from the object store. It is nil if there is none.
+// Hold releases the buffer or file that backs records loaded from the object store or the disk. It is nil if there is
+// nothing to release.
 type Hold func()
 
-// Release calls the function. It is called exactly once.
+// Release calls h unless it is nil. Call it exactly once.
 func (h Hold) Release() {
 	if h != nil {
 		h()
@@ -100,12 +104,12 @@ type coldRead struct {
 	request   storage.RemoteReadRequest
 	local     bool // the records are on the local disk
 	ready     bool // the records are remote, but already cached
-	recheck   bool // see storage.ReadRequest
+	recheck   bool // verify the batches again; see storage.ReadRequest.Recheck
 	isolation Isolation
 }
 
-// read reads one partition's local log. cold is set, and no records are returned, when those are only in the object
-// store, or on the disk and not in memory. A follower reads to the end of the log.
+// read reads one partition on its leader. If the records are only in the object store, or are not in the page cache, it
+// returns no records, and cold describes the read that loads them. A follower may read up to the log end offset.
 func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atLeastOne bool) (
 	result FetchResult, cold *coldRead,
 ) {
@@ -152,13 +156,14 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 		return result, nil
 	}
 	result, cold = m.readRecords(log, result, f, params, maxBytes, atLeastOne)
-	if params.sendsEpochs() && (result.Size() > 0 || cold != nil) { // an idle partition does not take the log's lock
+	if params.sendsEpochs() && (result.Size() > 0 || cold != nil) { // skip idle partitions, to avoid taking the log's lock
 		result.Epochs = epochsAhead(log, f)
 	}
 	return result, cold
 }
 
-// sendsEpochs reports whether a result goes to a follower, instead of only being counted.
+// sendsEpochs reports whether results should include leader epoch start offsets: the fetch is from a follower, and is
+// reading records instead of counting them.
 func (p *FetchParams) sendsEpochs() bool { return p.Follower != nil && p.tally == nil }
 
 func isInPendingGap(log *storage.Log, f *FetchPartition) bool {
@@ -176,7 +181,8 @@ func bounds(log *storage.Log) FetchResult {
 	}
 }
 
-// readRecords adds the records that the reader may see to a result of bounds.
+// readRecords adds the records that the reader may see to result, which already has its offsets. If they must first be
+// loaded from the disk or the bucket, it returns a coldRead instead.
 func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPartition, params *FetchParams,
 	maxBytes int, atLeastOne bool,
 ) (FetchResult, *coldRead) {
@@ -212,7 +218,8 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	case err != nil:
 		return failed(fmt.Errorf("fetch %s from %d: %w", f.Partition.topicPartition, f.Offset, err)), nil
 	case params.tally != nil && read.Size > 0:
-		if result.counted = read.Size; read.Final { // as in Kafka, the fetch completes
+		// More records follow in a later segment, so complete the fetch now, as Kafka does.
+		if result.counted = read.Size; read.Final {
 			result.counted = max(read.Size, params.MinBytes)
 		}
 		return result, nil
@@ -226,8 +233,9 @@ func (m *Manager) readRecords(log *storage.Log, result FetchResult, f *FetchPart
 	return result, nil
 }
 
-// outOfRange returns the error code for a fetch that has nothing in common with the log. A follower is told the local
-// log start offset with it, and must know whether remote segments precede that: its metadata may not say so yet.
+// outOfRange returns the error code for a fetch whose offset or epoch is outside the log. A follower gets
+// OFFSET_MOVED_TO_TIERED_STORAGE if remote segments precede the local log. It needs to know that when it restarts its
+// log, and its own metadata may not show it yet.
 func outOfRange(log *storage.Log, params *FetchParams) kafka.Errno {
 	if params.Follower != nil && remotePart(log) {
 		return kafka.OffsetMovedToTieredStorage
@@ -247,7 +255,8 @@ func (p *Partition) readLocal(log *storage.Log, params *FetchParams, req storage
 	return read, err
 }
 
-// readLocal reads only from the page cache while the cold lane is running, and otherwise blocks on the disk.
+// readLocal reads from log. While Run is running, it reads only from the page cache, and fails with vfs.ErrNotResident
+// if the records are not cached. Otherwise it may block on the disk.
 func (m *Manager) readLocal(log *storage.Log, req storage.ReadRequest) (storage.ReadResult, error) {
 	if m.cold.isOpen() {
 		return log.ReadResident(req)
@@ -255,8 +264,8 @@ func (m *Manager) readLocal(log *storage.Log, req storage.ReadRequest) (storage.
 	return log.Read(req)
 }
 
-// divergence compares the reader's last fetched epoch and offset with the log's leader epochs. If the log does not
-// know that epoch, the result has kafka.NoLeaderEpoch.
+// divergence returns where the reader's last fetched epoch ends in log, and whether the reader has diverged from log.
+// If the end of that epoch is unknown, ours.Epoch is kafka.NoLeaderEpoch.
 func divergence(log *storage.Log, f *FetchPartition) (ours epochs.End, differs bool) {
 	history, end := log.EpochsAndEnd()
 	ours = history.EndOf(f.LastFetchedEpoch, end)

@@ -7,9 +7,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ReadCommitted reads a partition that this broker leads like a consumer of committed records, from disk or from the
-// bucket. An offset of −1 is the log start offset. The records are copied to Data, so the result needs no Release. It
-// fails while an earlier leader may have acknowledged more than the high watermark shows.
+// ReadCommitted reads from a partition that this broker leads, as a read_committed consumer would, using the disk or
+// the bucket. An offset of −1 means the log start offset. The records are copied to Data, so the result needs no
+// Release. It fails while the high watermark may be below that of the previous leader.
 func (p *Partition) ReadCommitted(ctx context.Context, offset int64, lastEpoch kafka.LeaderEpoch, maxBytes int) (
 	FetchResult, error,
 ) {

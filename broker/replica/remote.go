@@ -11,13 +11,15 @@ import (
 
 // RemoteLog provides access to the remote segments of tiered partitions.
 type RemoteLog interface {
-	// Poll announces that a consumer's fetch asks for some partitions until it calls end, and sets their ReadyBytes.
+	// Poll registers a consumer's fetch of the given partitions, and sets each one's ReadyBytes to the size of its records
+	// that are already in memory. The caller must call end when the fetch is over.
 	Poll(consumer any, partitions []storage.RemotePoll) (end func())
 	// StartRead begins a read and returns at once; done is called exactly once, from a worker. Cancelling ctx gives
 	// up the wait, not the download.
 	StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 		done func(storage.RemoteReadResult, error))
-	// CheckReadable reads from the object with the first records at or after an offset, bypassing all caches.
+	// CheckReadable tests whether the remote segment with the first records at or after offset can be read, bypassing all
+	// caches.
 	CheckReadable(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
@@ -26,7 +28,7 @@ type RemoteLog interface {
 	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error)
 	// Skips returns the offset ranges at or above from that a reader of the query's time window can skip.
 	Skips(ctx context.Context, tp kafka.TopicIDPartition, from int64, query skip.Query) (skip.List, error)
-	// AdvanceStart moves the log start offset of a tiered partition by a commit of the metastore.
+	// AdvanceStart commits a new log start offset for a tiered partition to the metadata.
 	AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error
 }
 

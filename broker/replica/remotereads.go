@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// maxRemoteReads bounds the remote reads of all fetches, each of which has a goroutine. Further ones wait in their
-	// fetch, but every consumer may have minRemoteReads, so that none waits for the others.
+	// maxRemoteReads limits the concurrent remote reads of all fetches, because each read has a goroutine. Further reads
+	// are queued in their fetch, unless their records are cached. Every consumer may still run minRemoteReads, so that
+	// other consumers cannot starve it.
 	maxRemoteReads = 4096
 	minRemoteReads = 16
-	// A consumer that pipelines fetches gets further reads of one partition only while there are fewer than
-	// fewRemoteReads in all. Otherwise clients that read no responses would have a goroutine for each request.
+	// fewRemoteReads is the total number of remote reads below which a consumer that pipelines fetches may have several
+	// reads of one partition. Without this limit, a client that never reads its responses would hold a goroutine for each
+	// request.
 	fewRemoteReads = 256
 )
 
-// remoteReads are the remote reads of fetches that are in progress. A read outlives the fetch that started it, and the
-// consumer's next fetch takes it over. The read thus keeps its place in the queue, and repeated polls add no work. A
-// consumer is identified by its connection's context.
+// remoteReads tracks the remote reads in progress. A read may outlive the fetch that started it, and the consumer's
+// next fetch then takes it over. The read thus keeps its place in the queue, and repeated polls add no work. A consumer
+// is identified by its connection's context.
 type remoteReads struct {
 	mu        sync.Mutex // guards the fields below, and remoteRead.fetch and rejected; taken before Fetch.mu
 	consumers map[context.Context]map[*Partition]*remoteRead
@@ -33,7 +35,7 @@ type remoteRead struct {
 	cancel   context.CancelFunc
 	ready    bool   // the records are cached; delivering them frees memory for other reads
 	fetch    *Fetch // the fetch that gets the result
-	rejected bool   // the response had no room, so the read returns no records
+	rejected bool   // the records did not fit into the response, so the read returns none
 }
 
 // logView is the leader epoch and erasure state in which a read started. If it changes, the read's result may be stale.
@@ -42,7 +44,7 @@ type logView struct {
 	erasure uint64
 }
 
-// serves reports whether the result of a read is a valid response to a later request.
+// serves reports whether the result of r would also be a valid result for the read later.
 func (r *remoteRead) serves(later *remoteRead) bool {
 	return !r.rejected && r.view == later.view && r.request.Offset == later.request.Offset &&
 		r.request.UpTo <= later.request.UpTo && r.request.MaxBytes <= later.request.MaxBytes

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The backoff for reopening partitions without a log. It grows, because those in a failed log directory never
-// succeed.
+// The bounds of the backoff for reopening partitions without a log. The delay grows, because retries in a failed log
+// directory never succeed.
 const (
 	openAgainMin = time.Second
 	openAgainMax = time.Minute
@@ -33,7 +33,8 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			if retry.Sleep(ctx, openAgainMin) != nil {
 				return
 			}
-			// A new partition need not wait as long as those that can never be served.
+			// End the backoff early if another partition fails, so that it is not delayed by partitions that can never be
+			// opened.
 			if retry.SleepUntil(ctx, wait-openAgainMin, m.unserved) != nil {
 				return
 			}
@@ -74,7 +75,8 @@ func (m *Manager) reportUnserved(fresh []opening, logs []storage.CreatedLog) {
 	}
 }
 
-// reportStillUnserved warns of the partitions that have had no usable log for a minute.
+// reportStillUnserved logs a warning that lists the partitions without a usable log. keepOpening calls it after about a
+// minute of retries.
 func (m *Manager) reportStillUnserved() {
 	var names []kafka.TopicPartition
 	var cause error
@@ -96,8 +98,8 @@ func (m *Manager) isReplaceable(spec *image.Partition) bool {
 	return spec.Leader != kafka.NoBroker && spec.Leader != own && !spec.CountsOn(own)
 }
 
-// openAgain tries to replace the partitions that lack a usable log. It reports whether any came online, and whether
-// any remain.
+// openAgain tries to reopen or recreate the logs that are missing, offline or corrupt. served reports whether any
+// partition came online, and left whether any is still faulty.
 func (m *Manager) openAgain() (served, left bool) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
@@ -130,7 +132,7 @@ func (m *Manager) openAgain() (served, left bool) {
 		if created.Err == nil {
 			made, names = append(made, fresh[i]), append(names, fresh[i].partition.topicPartition)
 		} else if before, _ := m.PartitionByID(fresh[i].partition.id); before.log != nil {
-			unmade = append(unmade, fresh[i]) // the partition's old log is gone
+			unmade = append(unmade, fresh[i]) // the old log is gone, so the Partition that refers to it must be replaced too
 		}
 	}
 	if len(names) > 0 {

@@ -7,9 +7,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The local logs of a tiered partition start at different offsets. A replica that lacks records which the bucket does
-// not keep is re-replicated when its leader says so (localstarts.go). Like one with a corrupt log it resigns first, and
-// discards its log only when the partition no longer counts on it.
+// The local logs of a tiered partition start at different offsets. If a replica lacks records that the bucket does not
+// keep, its leader tells it to replicate its log again (localstarts.go). Like a replica with a corrupt log, it resigns
+// first (resign.go), and discards its log only when it is neither in the ISR nor eligible for election.
 
 // LocalStart is the local log start offset of a follower, if it reports one.
 type LocalStart struct {
@@ -22,10 +22,12 @@ func (p *Partition) neededFrom(tier *image.TierState) int64 {
 	if p.Config().RemoteStorageEnable {
 		return tier.End
 	}
-	return min(tier.VisibleStart(), tier.End) // the remote segments stay as long as records are hidden
+	// Hidden records need not be local, because the remote segments stay as long as any are hidden.
+	return min(tier.VisibleStart(), tier.End)
 }
 
-// lacksRecords reports whether the local log starts above neededFrom.
+// lacksRecords reports whether the local log of a tiered partition starts above neededFrom, and so lacks records that
+// every replica must have on disk.
 func (p *Partition) lacksRecords(state *leadership) bool {
 	return state.tier != nil && p.log.LocalLogStartOffset() > p.neededFrom(state.tier)
 }
@@ -35,8 +37,8 @@ func (p *Partition) isDisablingTier(state *leadership) bool {
 	return state.tier != nil && state.tier.Segments > 0 && !p.Config().RemoteStorageEnable
 }
 
-// corruptWhileDisabling reports whether the remote segments that are to be deleted may have the only intact copy of
-// some local records.
+// corruptWhileDisabling reports whether the local log is corrupt while tiered storage is being disabled. The remote
+// segments that are due for deletion may then hold the only intact copy of some records.
 func (p *Partition) corruptWhileDisabling(state *leadership) bool {
 	return p.log != nil && p.isDisablingTier(state) && p.log.Damage() != nil
 }
@@ -51,7 +53,8 @@ func (p *Partition) localStart(state *leadership) LocalStart {
 	return LocalStart{Offset: p.log.SettledLocalStart(), Reported: true}
 }
 
-// refreshLocalStart makes the fetcher send a new report after a change of the metadata. It needs Manager.applying.
+// refreshLocalStart makes the fetcher update the local log start offset that this follower reports, after a metadata
+// change. The caller must hold Manager.applying.
 func (p *Partition) refreshLocalStart(state *leadership) {
 	before := p.reportsLocalStart
 	p.reportsLocalStart = state.leader != p.manager.options.BrokerID && p.localStart(state).Reported
@@ -93,7 +96,8 @@ func hasSpareReplica(spec *image.Partition) bool {
 	return len(spec.ISR) == len(spec.Replicas) && len(spec.ISR) > max(spec.Minimum(), 1)
 }
 
-// discardForRereplication empties the log once nobody relies on it. An error means that the replica must not fetch.
+// discardForRereplication empties the log once the replica is neither in sync nor eligible, and has not fetched in the
+// current leader epoch. An error means that the replica must not fetch.
 func (p *Partition) discardForRereplication(state *leadership) error {
 	if !p.lacksRecords(state) {
 		p.rereplicates.Store(false)

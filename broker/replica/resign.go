@@ -26,7 +26,7 @@ func (p *Partition) resigns() bool {
 	case !found || !p.manager.registered(img):
 		return false
 	case len(spec.Replicas) > 1 && (spec.Leader == own || spec.Leader == kafka.NoBroker) && p.logIsOffline():
-		return true // even as the last in-sync replica, so that an unclean election avoids this log
+		return true // resign even as the last in-sync replica, so that an unclean election avoids this log
 	case !spec.CountsOn(own):
 		return log != nil && p.damage() != nil && p.manager.isReplaceable(spec) && !p.mayBeReplaced(spec)
 	case err != nil:
@@ -46,7 +46,8 @@ func (p *Partition) resignation() (request command.ISRChange, wanted bool) {
 	}
 	request = command.Resignation(p.id, p.logIsOffline())
 	if _, err := p.usableLog(); err == nil && found && seen.CountsOn(p.manager.options.BrokerID) {
-		request.PartitionEpoch = ^seen.PartitionEpoch // older controllers ignore it
+		// The complement of the epoch makes the resignation conditional; older controllers ignore the condition.
+		request.PartitionEpoch = ^seen.PartitionEpoch
 	}
 	return request, true
 }
@@ -70,14 +71,16 @@ func (p *Partition) offerResignation() {
 	}
 }
 
-// mayBeReplaced reports whether the log is corrupt and may restart empty. That requires a leader epoch in which it
-// has not fetched, or a leader that saw the old log catch up could add the empty one to the ISR.
+// mayBeReplaced reports whether the log is corrupt and may be replaced with an empty one now. The replica must not have
+// fetched in the current leader epoch. Otherwise a leader that saw the old log catch up could add the empty one to the
+// ISR.
 func (p *Partition) mayBeReplaced(spec *image.Partition) bool {
 	return p.damage() != nil && p.manager.isReplaceable(spec) && int32(spec.Epoch) >= p.unprovedFrom.Load()
 }
 
-// checkMayFetch returns an error if the follower must not report its log end offset by fetching. This keeps a corrupt
-// log from rejoining the ISR.
+// checkMayFetch returns an error if the follower must not fetch, because its log is offline, closed, or corrupt and
+// outside the ISR. This keeps a corrupt log from rejoining the ISR. Otherwise it records in unprovedFrom that the
+// replica fetches in this leader epoch.
 func (p *Partition) checkMayFetch(state *leadership) error {
 	unfit := func() error {
 		err := p.log.Err()
@@ -95,11 +98,11 @@ func (p *Partition) checkMayFetch(state *leadership) error {
 	for from, next := p.unprovedFrom.Load(), int32(state.epoch)+1; from < next; from = p.unprovedFrom.Load() {
 		p.unprovedFrom.CompareAndSwap(from, next)
 	}
-	return unfit() // check again: corruption found after this sees the new unprovedFrom
+	return unfit() // check again to close a race: for corruption found any later, mayBeReplaced sees the new unprovedFrom
 }
 
-// holdsLastCopy reports whether this replica has resigned as the last one with all committed records, and has not been
-// counted on since. Any other leader is then the result of an unclean election.
+// holdsLastCopy reports whether this replica has resigned as the last one with all committed records, and has been
+// neither in sync nor eligible since. Any other leader is then the result of an unclean election.
 func (p *Partition) holdsLastCopy(previous *leadership, spec *image.Partition) bool {
 	own := p.manager.options.BrokerID
 	if previous != nil && previous.lastCopy {
@@ -109,15 +112,17 @@ func (p *Partition) holdsLastCopy(previous *leadership, spec *image.Partition) b
 		len(spec.Witnesses) == 1 && spec.Witnesses[0] == own
 }
 
-// noteRepaired deletes what was kept of a corrupt log when the replica has caught up with another one, and has all
-// committed records again. If it lacks some, or leads before that, the corrupt log may have their only copy.
+// noteRepaired deletes the saved files of a replaced corrupt log once the replica is back in sync and has all committed
+// records again. It keeps the files if the replica still lacks some of those records, or leads as the only in-sync
+// replica, because they may then be the only copy.
 func (p *Partition) noteRepaired(next *leadership) {
 	m, logs := p.manager, p.manager.options.Logs
 	switch {
 	case next.leader == m.options.BrokerID && next.isr == 1:
 		logs.KeepReplaced(p.topicPartition, p.id.ID)
 	case !next.inSync || next.isr == 1:
-	case next.linked() || !logs.LacksReplaced(p.log): // a linked log follows its source, whose losses the link reports
+	case next.linked() || !logs.LacksReplaced(p.log):
+		// A linked log only needs to match its source; the link reports records that the source has lost.
 		logs.Repaired(p.topicPartition, p.id.ID)
 	case next.leader != kafka.NoBroker && m.registered(m.newest()): // otherwise the ISR may predate this restart
 		logs.KeepReplaced(p.topicPartition, p.id.ID)

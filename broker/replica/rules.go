@@ -8,7 +8,8 @@ func (p *Partition) Forbids(op image.Operation) bool {
 	return p.topicStates(p.state.Load().link).Forbid(op)
 }
 
-// topicStates is image.Image.States without a lock or a lookup, and without image.Erasing.
+// topicStates returns the states that restrict operations on the topic. Unlike image.Image.States it needs no lock or
+// lookup, but it omits image.Erasing.
 func (p *Partition) topicStates(link *image.TopicLink) image.States {
 	cfg := p.config.Load()
 	return link.States() | image.Attached.If(p.Attached()) | image.Held.If(cfg.Hold) |

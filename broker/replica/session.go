@@ -15,7 +15,7 @@ import (
 // fetch finds nothing new for the client. Partitions get their share of a response in queue order.
 type Session struct {
 	waiting  atomic.Int32 // number of waiting fetches; appends request a flush for them
-	follower atomic.Bool  // a follower's session, which waits for appends instead of commits
+	follower atomic.Bool  // true for a follower's session, which waits for appends instead of commits
 
 	mu     sync.Mutex // guards the fields below and those of the subscriptions
 	queue  []*Subscription
@@ -23,9 +23,9 @@ type Session struct {
 	stale  []*Subscription // scratch buffer for Resolve
 	later  []*Subscription // scratch buffer for pending
 	closed bool            // no new subscriptions are accepted
-	// inSyncFirst is set for every second response to a follower, which then puts the partitions that producers wait
-	// for before those that are catching up. The other responses keep the queue order, or busy partitions could keep
-	// the rest out of the ISR forever.
+	// inSyncFirst is true for every second response to a follower. That response serves the partitions that producers wait
+	// for before those that are catching up. The other responses keep the queue order, because otherwise busy partitions
+	// could keep the rest out of the ISR forever.
 	inSyncFirst bool
 }
 
@@ -38,12 +38,12 @@ type Subscription struct {
 	wanted  FetchPartition
 	changes uint64 // counts the partition's changes, to detect one during a read
 	queued  bool
-	gone    bool // forgotten, and to be left out of the queue
+	gone    bool // set by Forget; the subscription is skipped until Settle drops it from the queue
 	place   int  // index in subscribers.list; guarded by subscribers.mu
 }
 
-// Want adds a subscription, or updates its offset, epochs and size limit. Resolve looks up its partition. It must not
-// run concurrently with another call that modifies the session.
+// Want adds a subscription, or updates its offset, epochs and size limit. A new subscription has no partition until
+// Resolve is called. Want must not run concurrently with another call that modifies the session.
 func (s *Session) Want(sub *Subscription, wanted FetchPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,8 +56,8 @@ func (s *Session) Want(sub *Subscription, wanted FetchPartition) {
 	sub.enqueue()
 }
 
-// Resolve looks up the partitions of subscriptions that have none or a deleted one, because topics can be created or
-// recreated during a session. It has the same concurrency rule as Want.
+// Resolve calls find for each queued subscription whose partition is missing or deleted, because topics can be created
+// or recreated during a session. It must not run concurrently with another call that modifies the session.
 func (s *Session) Resolve(find func(*Subscription) (*Partition, error)) {
 	s.mu.Lock()
 	stale := s.stale[:0]
@@ -83,8 +83,8 @@ func (s *Session) Resolve(find func(*Subscription) (*Partition, error)) {
 	s.stale = stale
 }
 
-// Withhold makes a subscription return an error until Resolve finds its partition again. It has the same concurrency
-// rule as Want.
+// Withhold makes a subscription return err until Resolve finds its partition again. It must not run concurrently with
+// another call that modifies the session.
 func (s *Session) Withhold(sub *Subscription, err error) {
 	sub.unfollow()
 	s.mu.Lock()
@@ -110,7 +110,8 @@ func (s *Session) Close() {
 	s.closed = true
 }
 
-// pending appends the queued partitions, which may have news for the client, to into.
+// pending appends the requests of the queued subscriptions to into. These are the partitions that may have new data for
+// the client.
 func (s *Session) pending(into []FetchPartition) []FetchPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +139,7 @@ func (sub *Subscription) catchesUp() bool {
 	return p != nil && p.log != nil && sub.wanted.Offset < p.log.HighWatermark()
 }
 
-// asOfNow returns the subscription's request with its current change count. It needs the session's lock.
+// asOfNow returns the subscription's request with its current change count. The session's lock must be held.
 func (sub *Subscription) asOfNow() FetchPartition {
 	wanted := sub.wanted
 	wanted.seen = sub.changes
@@ -178,7 +179,7 @@ func (s *Session) Settle(partitions []FetchPartition, results []FetchResult) {
 	s.served = s.served[:0]
 }
 
-// enqueue adds the subscription to the session's queue, unless it is already queued. It needs the session's lock.
+// enqueue adds the subscription to the session's queue, unless it is already queued. The session's lock must be held.
 func (sub *Subscription) enqueue() {
 	if !sub.queued {
 		sub.queued = true
@@ -246,7 +247,8 @@ func (s *Session) audience() audience {
 	return consumers
 }
 
-// mark queues an audience's subscriptions, and appends the sessions with a waiting fetch to into.
+// mark queues the partition in the subscribed sessions that who selects, and appends those that have a waiting fetch to
+// into.
 func (f *subscribers) mark(who audience, into []*Session) []*Session {
 	if f.count.Load() == 0 {
 		return into
@@ -272,7 +274,8 @@ func (p *Partition) changed() {
 	p.wake(everybody)
 }
 
-// wake rechecks the delayed fetches of an audience.
+// wake rechecks the partition's delayed fetches in the sessions that who selects, and all follower fetches without a
+// session. Consumer fetches without a session are left to changed.
 func (p *Partition) wake(who audience) {
 	if p.manager.copying.Len() > 0 {
 		p.manager.copying.Check(p)

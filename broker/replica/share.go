@@ -58,15 +58,16 @@ func (q Queue) ErasureIndex() (index uint64) {
 	return index
 }
 
-// Read returns at least one batch from an offset on. A result without records means that there is none below its high
-// watermark or last stable offset, unless cold is set: the records are then only on disk or in the bucket.
+// Read returns batches starting at offset, including the first even if it exceeds maxBytes. If cold is true, the result
+// has no records because they must be loaded from the disk or the bucket; use Load. Otherwise an empty result without
+// an error means that no records follow below the high watermark or last stable offset.
 func (q Queue) Read(offset int64, maxBytes int, isolation Isolation) (result FetchResult, cold bool) {
 	result, pending := q.read(offset, maxBytes, &FetchParams{Isolation: isolation})
 	return q.verified(result), pending != nil
 }
 
-// Count returns the size of the records from an offset on, for a fetch that waits for more. known is false if that
-// cannot be told without the disk or the bucket, or if a read would fail.
+// Count returns the size of the records starting at offset, for a share fetch that is waiting for more bytes. known is
+// false if counting would need the disk or the bucket, or if a read would fail.
 func (q Queue) Count(tally *storage.Tally, offset int64, maxBytes int, isolation Isolation) (size int, known bool) {
 	result, pending := q.read(offset, maxBytes, &FetchParams{Isolation: isolation, tally: tally})
 	return result.Size(), pending == nil && result.Err == nil
@@ -128,7 +129,7 @@ func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteR
 			return storage.RemoteReadResult{}, retry.Sleep(ctx, coldQueueBackoff)
 		}
 	} else if err := retry.Sleep(ctx, m.traffic.Remote.Wait()); err == nil {
-		read.request.Consumer = read.partition.id.ID // the queues of a topic count as one consumer
+		read.request.Consumer = read.partition.id.ID // all share group reads of a topic count as one consumer
 		m.options.Remote.StartRead(ctx, read.partition.id, read.request, done)
 	}
 	defer context.AfterFunc(ctx, func() { done(storage.RemoteReadResult{}, ctx.Err()) })()
@@ -139,16 +140,16 @@ func (m *Manager) awaitCold(ctx context.Context, read coldRead) (storage.RemoteR
 	return pending.result, pending.err
 }
 
-// Wake reevaluates the conditions of AwaitCondition.
+// Wake reevaluates the conditions of the AwaitCondition calls that wait on this partition.
 func (q Queue) Wake() { q.manager.waiters.Check(q.Partition) }
 
 // AwaitCondition waits until holds returns true, ctx ends or the timeout passes. holds is called whenever one of the
-// partitions changes, the longest waiter first, under the rules of purgatory.Operation.
+// partitions changes, and the oldest waiter is checked first. Like a purgatory.Operation, holds must not block.
 func (m *Manager) AwaitCondition(ctx context.Context, timeout time.Duration, partitions []*Partition,
 	holds func() bool,
 ) {
 	c := &condition{ctx: ctx, holds: holds, done: make(chan struct{})}
-	own := new(Partition) // a key that wakes no other operation
+	own := new(Partition) // a private purgatory key, so that a cancellation wakes only this operation
 	if m.waiters.Watch(c, timeout, append(partitions[:len(partitions):len(partitions)], own)...) {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// noteStart records a follower's log start offset, and reports whether it has changed. It needs mu.
+// noteStart records a follower's log start offset, and reports whether it has changed. f.mu must be held.
 func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	if start == f.starts[follower] {
 		return false
@@ -24,9 +24,10 @@ func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	return true
 }
 
-// AwaitDeletion returns once no later leader can bring back the records below an offset. It waits for the in-sync
-// replicas, and for the eligible ones on unfenced brokers. If another replica still has the records, it commits the
-// offset to the metadata. The start of a tiered log needs neither, as it is in the metadata already.
+// AwaitDeletion waits until no future leader can bring back the records below offset. It waits for the in-sync
+// replicas, and the eligible ones on unfenced brokers, to delete them. If another replica still has the records, it
+// commits the offset to the metadata. It returns at once for a tiered log, whose start offset is already in the
+// metadata.
 func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
 	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
 		return nil
@@ -82,7 +83,8 @@ func (p *Partition) repeatDeletion(deleted image.Deletion) error {
 	if start <= p.log.LogStartOffset() {
 		return nil
 	}
-	if p.log.SetHighWatermark(start) < start { // only committed records are deleted, but group commit waits for the disk
+	// The deleted records were committed, but under group commit the high watermark cannot advance without a flush.
+	if p.log.SetHighWatermark(start) < start {
 		if err := p.log.Flush(); err != nil {
 			return err
 		}
@@ -131,8 +133,9 @@ func (d *deletion) late() error {
 		kafka.RequestTimedOut)
 }
 
-// followTierStart takes the log start offset of a tiered log from the metadata, which owns it. Local files below it are
-// deleted by the next retention run. That run also moves the start of a follower that has not replicated so far yet.
+// followTierStart sets the log start offset of a tiered log from the metadata, which is authoritative. The next
+// retention run deletes the local files below it. A follower whose high watermark is still below that offset is also
+// left to retention.
 func (p *Partition) followTierStart(state *leadership) {
 	var err error
 	switch tier := state.tier; {

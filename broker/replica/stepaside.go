@@ -11,16 +11,17 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// A broker whose disk hangs, or that is cut off, cannot follow the metadata and would go on acting as a leader. The
-// methods here end that without Apply. They take no lock of a log, since a write that hangs holds it.
+// A broker whose disk hangs, or that is cut off from the controller, cannot apply metadata changes and would go on
+// acting as a leader. The methods in this file make it step down without Apply. They take no log's lock, since a hung
+// write may hold it.
 
-// ErrIsolated rejects acks=all, and consumers that are ahead of the log, on a leader that has lost both the controller
-// and its in-sync followers.
+// ErrIsolated is returned by a leader that has lost contact with both the controller and its in-sync followers. It is
+// the error for acks=all, and for consumers whose position is beyond the log.
 var ErrIsolated = fmt.Errorf("this broker is isolated from the controller and from the in-sync followers: %w",
 	kafka.NotLeaderOrFollower)
 
-// fetchCounts counts the fetch requests of other brokers. Brokers that share a counter all appear active while any of
-// them is.
+// fetchCounts counts follower fetch requests by broker id, modulo the array's length. Brokers that share a counter all
+// appear active while any of them is.
 type fetchCounts [64]atomic.Uint32
 
 func (c *fetchCounts) of(broker kafka.BrokerID) *atomic.Uint32 { return &c[uint(broker)%uint(len(c))] }
@@ -51,8 +52,9 @@ func (m *Manager) Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) 
 	return true
 }
 
-// Isolate rejects acks=all for the partitions whose in-sync followers are all silent, and accepts it for the others. It
-// returns the likely new leader of each isolated partition. Internal topics are left to their coordinators.
+// Isolate marks each partition that this broker leads as isolated if it has in-sync followers and silent is true for
+// all of them, and clears the mark on all other partitions. An isolated partition rejects acks=all. The result maps
+// each one to its likely new leader. Internal topics are left to their coordinators.
 func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID {
 	img, own := m.newest(), m.options.BrokerID
 	successors := map[kafka.TopicIDPartition]kafka.BrokerID{}

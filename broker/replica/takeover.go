@@ -1,8 +1,8 @@
 package replica
 
-// lead starts a leadership. Remote records are committed, but after a power loss or an unclean election the local log
-// may end below the remote end offset, or have different records there. Such a log is discarded and restarts at the
-// remote end offset before it serves, so that no offset has two records.
+// lead prepares the log for this broker to lead in next.epoch. Remote records are committed, but after a power loss or
+// an unclean election the local log may end below the remote end offset, or have different records there. Such a log is
+// discarded and restarts at the remote end offset before it serves, so that no offset has two records.
 func (p *Partition) lead(previous, next *leadership) {
 	// A metadata snapshot may skip epochs, in which other brokers may have led.
 	continues := previous != nil && previous.leader == next.leader && previous.epoch+1 == next.epoch
@@ -27,6 +27,6 @@ func (p *Partition) lead(previous, next *leadership) {
 		p.log.Lead(next.epoch)
 	}
 	if next.tier != nil {
-		p.log.SetHighWatermark(max(next.tier.End, next.hiddenEnd())) // only committed records are hidden
+		p.log.SetHighWatermark(max(next.tier.End, next.hiddenEnd())) // uploaded and hidden records are known to be committed
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (m *Manager) Traffic() *quota.Traffic { return &m.traffic }
 
 // throttled records whether a replica's traffic counts against the leader and follower replication quotas (KIP-73).
-// Only a follower that lacks committed records is delayed, because producers wait for the others.
+// Only a follower that lacks committed records is delayed, because delaying a caught-up follower would delay producers.
 type throttled struct{ leading, following atomic.Bool }
 
 func (p *Partition) applyThrottles(cfg *settings.TopicConfig) {
@@ -22,7 +22,8 @@ func (p *Partition) applyThrottles(cfg *settings.TopicConfig) {
 	p.throttled.following.Store(cfg.ThrottledFollowers.Has(p.id.Partition, broker))
 }
 
-// withholds reports whether a quota limits a reader to the log's offsets, without records.
+// withholds reports whether a fetch must get offsets but no records for a partition, because a client quota or the
+// leader replication quota is exceeded.
 func (m *Manager) withholds(f *FetchPartition, params *FetchParams, highWatermark int64) bool {
 	return params.NoRecords || params.Follower != nil && f.Offset < highWatermark &&
 		f.Partition.throttled.leading.Load() && m.traffic.Leader.Wait() > 0

@@ -11,10 +11,11 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// VerificationGuard is an alias; see storage.Log.BeginVerification.
+// VerificationGuard ties an append to the coordinator's verification of its transaction; see
+// storage.Log.BeginVerification.
 type VerificationGuard = storage.VerificationGuard
 
-// TransactionStart is an alias; see storage.TransactionStart.
+// TransactionStart describes records that may start a transaction; see storage.TransactionStart.
 type TransactionStart = storage.TransactionStart
 
 // NoGuard is the guard of records that need no verification.
@@ -27,7 +28,7 @@ func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard
 	if err == nil {
 		err = p.check(state, image.JoinTransaction)
 	}
-	if err != nil || p.Attached() { // Append rejects the records
+	if err != nil || p.Attached() { // a read replica needs no verification, because Append rejects the records anyway
 		return NoGuard, err
 	}
 	return log.BeginVerification(start), nil
@@ -47,8 +48,9 @@ type Marker struct {
 	ProducerEpoch    int16
 	Type             record.ControlType
 	CoordinatorEpoch int32
-	// TransactionVersion is the transaction.version of the transaction. From 2 on ProducerEpoch is above the epoch of
-	// its records, and so a late marker cannot end the transaction after it (KIP-890, KIP-1228).
+	// TransactionVersion is the transaction.version of the transaction. From version 2 on, ProducerEpoch is higher than
+	// the epoch of the transaction's records, so a delayed marker cannot end the producer's next transaction (KIP-890,
+	// KIP-1228).
 	TransactionVersion int8
 }
 
@@ -69,7 +71,7 @@ func (m *Manager) WriteMarkers(ctx context.Context, markers []Marker, timeout ti
 	}
 }
 
-// AppendedMarkers are markers that wait until they are committed.
+// AppendedMarkers tracks appended transaction markers until they are committed.
 type AppendedMarkers struct {
 	errs    []error
 	waiting []int // for each item of commit, its index in errs
@@ -92,7 +94,7 @@ func (m *Manager) AppendMarkers(markers []Marker, timeout time.Duration) *Append
 	return appended
 }
 
-// Done is closed when the wait is over.
+// Done returns a channel that is closed when every marker is committed or has failed, or the wait times out.
 func (a *AppendedMarkers) Done() <-chan struct{} { return a.commit.Done() }
 
 // Errs returns the result of each marker, as WriteMarkers does. Call it after Done is closed.
@@ -112,7 +114,8 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if err != nil {
 		return CommitItem{}, err
 	}
-	if p.Attached() { // the transaction has no records here, and must be able to end
+	// A read replica has no records of the transaction; succeed without a marker, so that the transaction can end.
+	if p.Attached() {
 		return CommitItem{Partition: p, LeaderEpoch: state.epoch}, nil
 	}
 	if err := p.check(state, image.EndTransaction); err != nil {
@@ -130,7 +133,7 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	return CommitItem{Partition: p, Offset: appended.RequiredOffset, LeaderEpoch: appended.LeaderEpoch}, err
 }
 
-// OpenTransaction is a transaction without a marker, in one leadership of a partition.
+// OpenTransaction is a transaction that has no marker yet in a partition, as seen by the leader in LeaderEpoch.
 type OpenTransaction struct {
 	TopicPartition   kafka.TopicPartition
 	LeaderEpoch      kafka.LeaderEpoch
@@ -140,8 +143,9 @@ type OpenTransaction struct {
 	CoordinatorEpoch int32 // coordinator epoch of the producer's last marker, or −1
 }
 
-// OpenTransactions returns the open transactions of led partitions whose last stable offset is below the high
-// watermark. It omits linked partitions, and transactions whose outcome is in the remote segments: see LostMarkers.
+// OpenTransactions returns the open transactions in the partitions that this broker leads and whose last stable offset
+// is below the high watermark. It omits linked partitions, and transactions whose outcome is in the remote segments:
+// see LostMarkers.
 func (m *Manager) OpenTransactions() (open []OpenTransaction) {
 	for _, p := range m.Partitions() {
 		log, state, err := p.leading(kafka.NoLeaderEpoch)

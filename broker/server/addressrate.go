@@ -10,13 +10,13 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// maxTurnedAway is how many connections over their quota are held at a time. Each takes a file descriptor, so further
-// ones are closed at once.
+// maxTurnedAway limits how many connections are held open at a time to delay clients that exceed their connection rate
+// quota. Each takes a file descriptor, so further ones are closed at once.
 const maxTurnedAway = 256
 
-// addressRate is the quota on new connections of an address (KIP-612).
+// addressRate enforces the per-address quota on the connection creation rate (KIP-612).
 type addressRate struct {
-	connect func(netip.Addr) time.Duration // nil without a quota
+	connect func(netip.Addr) time.Duration // set by LimitAddresses; nil disables the quota
 	held    atomic.Int32
 }
 
@@ -46,7 +46,7 @@ func (s *Server) turnsAway(ctx context.Context, l listener, accepted net.Conn, h
 	}
 	s.serving.Go(func() {
 		_ = retry.Sleep(ctx, wait)
-		_ = accepted.Close() // no response is pending
+		_ = accepted.Close() // the error does not matter: nothing was written
 		s.rate.held.Add(-1)
 	})
 	return true

@@ -13,22 +13,22 @@ type Config struct {
 	MaxRequestBytes int32
 	// ConnectionLimits bound how many connections there are; Server.SetConnectionLimits changes them later.
 	ConnectionLimits
-	// MaxInFlightReplies is how many responses may be pending on a connection before reading pauses (15).
+	// MaxInFlightReplies is how many responses may be pending on a connection before reading pauses. The default is 15.
 	MaxInFlightReplies int
-	// MaxInFlightBytes limits the memory of all requests being read or handled and, separately, of all unsent
-	// responses (queued.max.request.bytes; 1 GiB each). At the limit, reading or handling waits.
+	// MaxInFlightBytes limits the memory of all requests being read or handled and, separately, of all unsent responses
+	// (queued.max.request.bytes; 1 GiB each by default). At the limit, reading or handling waits.
 	MaxInFlightBytes int64
 	// MaxInFlightBytesPerConnection limits the memory of one connection's queued responses (128 MiB).
 	MaxInFlightBytesPerConnection int64
-	// MaxPooledBytes bounds the idle memory kept for coming requests (64 MiB).
+	// MaxPooledBytes limits the memory of idle buffers that are kept for reuse. The default is 64 MiB.
 	MaxPooledBytes int64
 	// IdleTimeout closes a connection that is idle, or whose client does not read its responses
 	// (connections.max.idle.ms, 10 min).
 	IdleTimeout time.Duration
-	// FrameTimeout is how long a client may stall while sending a request, or while reading a response that holds
-	// memory (30 s).
+	// FrameTimeout is how long a client may stall while sending a request, or while the server holds memory for its unread
+	// responses. The default is 30 s.
 	FrameTimeout time.Duration
-	// GracePeriod bounds how long a stop waits for requests in flight (30 s).
+	// GracePeriod limits how long a shutdown waits for requests in flight. The default is 30 s.
 	GracePeriod time.Duration
 	// SendBuffer and ReceiveBuffer are the sockets' buffer sizes in bytes (socket.send.buffer.bytes,
 	// socket.receive.buffer.bytes); −1 leaves them to the operating system.
@@ -38,7 +38,7 @@ type Config struct {
 	RestAfter time.Duration
 }
 
-// ConnectionLimits bound how many connections there are.
+// ConnectionLimits limit the number of connections and the rate at which they are accepted.
 type ConnectionLimits struct {
 	// MaxConnections bounds the connections of all listeners (max.connections, unlimited). At the bound new ones wait to
 	// be accepted.
@@ -48,8 +48,8 @@ type ConnectionLimits struct {
 	MaxConnectionsPerIP int
 	// MaxConnectionsPerIPOverrides replaces MaxConnectionsPerIP for some addresses (max.connections.per.ip.overrides).
 	MaxConnectionsPerIPOverrides map[string]int
-	// MaxConnectionCreationRate bounds how many connections of all listeners are accepted a second
-	// (max.connection.creation.rate, unlimited); more wait to be accepted.
+	// MaxConnectionCreationRate limits the connections accepted per second over all listeners
+	// (max.connection.creation.rate, unlimited by default). Further connections wait to be accepted.
 	MaxConnectionCreationRate int
 	// MaxConnectionsPerListener and MaxConnectionCreationRatePerListener are additional limits for single listeners, by
 	// their names in upper case (listener.name.NAME.max.connections, listener.name.NAME.max.connection.creation.rate).
@@ -64,7 +64,7 @@ func Defaults() Config {
 		ConnectionLimits: ConnectionLimits{
 			MaxConnections: math.MaxInt32, MaxConnectionsPerIP: math.MaxInt32, MaxConnectionCreationRate: math.MaxInt32,
 		},
-		MaxInFlightReplies:            15, // three times the clients' default of 5
+		MaxInFlightReplies:            15, // three times the clients' default max.in.flight.requests.per.connection
 		MaxInFlightBytes:              1 << 30,
 		MaxInFlightBytesPerConnection: 128 << 20,
 		MaxPooledBytes:                64 << 20,

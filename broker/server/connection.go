@@ -38,17 +38,20 @@ type connection struct {
 	requests int64  // number of requests handled
 	clientID string // client id of the last request
 	hurry    func() // Reply.Hurry of the last request; may be nil
-	// afterProduce says that the previous request was a Produce request.
+	// afterProduce is true if the previous request was a Produce request.
 	afterProduce  bool
 	queue         chan pendingReply
 	queuedReplies atomic.Int64   // replies in the queue or being sent by the writer
 	unsent        []pendingReply // ready responses that the reader holds back (see mayWait); empty while queuedReplies > 0
 	writer        chan struct{}  // closed when the writer has ended; nil while there is none
-	holds         chan struct{}  // wakes a writer that waits for memory when held grows; nil without a writer
-	// queuedBytes limits the bytes of queued responses. held counts the bytes of all unsent responses.
+	// Signalled when held grows, so that the writer stops waiting for memory; nil without a writer.
+	holds chan struct{}
+	// queuedBytes limits the bytes of queued responses. held is the memory of the connection's unsent responses, not
+	// counting those smaller than countedFrom.
 	queuedBytes *semaphore.Weighted
 	held        atomic.Int64
-	// mutedUntil is when requests are read again, in nanoseconds since the connection was opened.
+	// mutedUntil is the end of the throttle time, during which no requests are read, in nanoseconds since the connection
+	// was opened.
 	mutedUntil atomic.Int64
 }
 
@@ -57,9 +60,9 @@ type pendingReply struct {
 	wire.Reply
 	api    *apiMetrics
 	times  times
-	bytes  int64 // counted in connection.held, and charged to Server.responseMemory
-	heavy  int64 // the part of bytes that is counted in Server.heavyResponseBytes instead
-	queued int64 // counted in connection.queuedBytes
+	bytes  int64 // the response's memory, as counted in connection.held and, except for heavy, in Server.responseMemory
+	heavy  int64 // the part of bytes that belongs to catch-up reads, counted in Server.heavyResponseBytes
+	queued int64 // the amount acquired from connection.queuedBytes
 }
 
 // times records when a request reached each stage, relative to the opening of its connection.
@@ -109,7 +112,8 @@ func (c *connection) tune() {
 	}
 }
 
-// serve runs the connection until it is closed and cleaned up, or until it is idle (see resting).
+// serve handles requests until the connection is closed and cleaned up, and then returns true. It returns false if the
+// connection has become idle, so that the caller can park it without goroutines (see resting).
 func (c *connection) serve() (closed bool) {
 	// Cancellation must also interrupt reads and writes in progress.
 	stopWatching := context.AfterFunc(c.info.Context, func() { _ = c.conn.Close() })
@@ -139,7 +143,8 @@ func (c *connection) serve() (closed bool) {
 }
 
 func (c *connection) startWriter() {
-	c.queue = make(chan pendingReply, c.server.config.MaxInFlightReplies-1) // the writer holds one more
+	// -1 for the reply that the writer is working on.
+	c.queue = make(chan pendingReply, c.server.config.MaxInFlightReplies-1)
 	c.queuedBytes = semaphore.NewWeighted(c.server.config.MaxInFlightBytesPerConnection)
 	c.writer, c.holds = make(chan struct{}), make(chan struct{}, 1)
 	go c.writeReplies()
@@ -177,8 +182,8 @@ func (c *connection) stopReading() {
 	_ = c.conn.SetReadDeadline(time.Unix(1, 0))
 }
 
-// mute stops reading requests for the client's throttle time. A partly received request is still handled, because the
-// client sent it before it learned of the throttling.
+// mute stops reading requests for the client's throttle time. A request that the reader is in the middle of reading is
+// still handled, because the client sent it before it learned of the throttling.
 func (c *connection) mute(wait time.Duration) {
 	c.mutedUntil.Store(max(c.mutedUntil.Load(), int64(c.clock()+wait)))
 	_ = c.conn.SetReadDeadline(time.Unix(1, 0)) // wakes the reader, which then checks mutedUntil
@@ -218,7 +223,8 @@ var errDraining = errors.New("the server is shutting down")
 // preempt it, and then wake thousands of times a second.
 const longestTurn = time.Millisecond
 
-// readRequests handles requests one after the other. It returns why it ended.
+// readRequests reads and handles requests in order until an error occurs. It returns errSilent if the connection has
+// become idle.
 func (c *connection) readRequests() error {
 	for turn := time.Now(); ; {
 		if c.frames.carried == 0 || c.queuedReplies.Load() > 0 { // no need to yield: the reader will block soon anyway
@@ -300,11 +306,12 @@ func (c *connection) awaitRoom(key int16) (taken int64, err error) {
 	return responseReservation, nil
 }
 
-// countedFrom is the size from which a response in memory counts against the limits. Smaller ones are bounded by the
-// number of replies in flight.
+// countedFrom is the smallest in-memory response size that counts against the memory limits. The memory of smaller
+// responses is bounded by the number of replies in flight.
 const countedFrom = 4 << 10
 
-// charge replaces the reservation of taken bytes with the actual size of the response.
+// charge accounts for the actual memory of a built response, and releases the provisional reservation, whose size is
+// taken.
 func (c *connection) charge(reply *pendingReply, taken int64) {
 	if size := reply.Response.BytesInMemory(); size >= countedFrom {
 		reply.bytes, reply.heavy = size, reply.Response.HeavyBytesInMemory()
@@ -398,8 +405,8 @@ func (c *connection) sendUnsent() error {
 	return err
 }
 
-// enqueue hands a reply to the writer. It blocks while too many replies, or too many bytes of them, are in flight:
-// then the client is not read from.
+// enqueue hands a reply to the writer. It blocks while too many replies or bytes are queued, which stops the reader
+// from accepting further requests.
 func (c *connection) enqueue(reply pendingReply) error {
 	if c.writer == nil {
 		c.startWriter()

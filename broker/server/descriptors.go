@@ -30,17 +30,17 @@ func newDoorkeeper(logger *slog.Logger, listener string, share int) *descriptorG
 	}
 }
 
-// admits reports whether a connection is accepted, and closes it otherwise.
+// admits reports whether enough file descriptors remain to keep a new connection. If not, it closes the connection.
 func (d *descriptorGuard) admits(accepted net.Conn) bool {
 	if _, isTCP := accepted.(*net.TCPConn); !isTCP {
-		return true // it has no descriptor
+		return true // an in-memory connection uses no file descriptor
 	}
 	err := d.leave()
 	if err == nil {
 		return true
 	}
 	d.tell(err)
-	_ = accepted.Close() // no response is pending
+	_ = accepted.Close() // the error does not matter: nothing was written
 	return false
 }
 

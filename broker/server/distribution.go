@@ -11,7 +11,7 @@ const (
 	subBucketBits  = 2
 	largestOctave  = 32 // 2³² µs are more than an hour, and no request has 4 GiB
 	bucketCount    = (largestOctave - subBucketBits + 2) * subBuckets
-	firstHistogram = 6 // the first bound of the exported histogram is 2⁶ µs
+	firstHistogram = 6 // the exponent of the exported histogram's first bound, 2⁶ µs
 	histogramStep  = 2 // each exported bound is four times the previous one
 	lastHistogram  = 24
 )
@@ -89,7 +89,7 @@ func (s *sample) quantile(q float64, since *sample) (value float64, known bool) 
 		if here > 0 && below+here >= rank {
 			from, to := lowerBound(i), lowerBound(i+1)
 			if i < subBuckets {
-				to = from // such a bucket is one value
+				to = from // each of the first buckets holds a single value
 			}
 			return from + (to-from)*(rank-below)/here, true
 		}
@@ -98,7 +98,8 @@ func (s *sample) quantile(q float64, since *sample) (value float64, known bool) 
 	return lowerBound(bucketCount - 1), true
 }
 
-// histogram gives the cumulative counts below the bounds of the exported histogram, in seconds.
+// histogram returns the cumulative counts for a Prometheus histogram, keyed by upper bound in seconds. The recorded
+// values must be microseconds.
 func (s *sample) histogram() map[float64]uint64 {
 	counts := make(map[float64]uint64)
 	bucket, below := 0, uint64(0)

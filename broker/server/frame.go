@@ -15,19 +15,21 @@ import (
 )
 
 const (
-	// uncountedFrame is the largest frame that is not counted against the memory limits: such frames are bounded by the
-	// number of connections.
+	// uncountedFrame is the largest frame that does not count against the memory limits. Each connection holds at most one
+	// frame, which bounds their total memory.
 	uncountedFrame = 4 << 10
 	// directFrame is the largest frame that is always allocated in full based on its length prefix alone.
 	directFrame = 64 << 10
-	// firstStep is how much of a larger frame must arrive before more memory is allocated.
+	// firstStep is the initial buffer size for a frame above directFrame. The buffer grows only after that many bytes have
+	// arrived.
 	firstStep = 4 << 10
-	// smallFrame is the largest frame for which the response to the previous request may wait.
+	// smallFrame is the largest pipelined request for which the previous response may be held back, to send both responses
+	// in one write.
 	smallFrame = 256 << 10
 	// growth is the factor by which a full frame buffer grows.
 	growth = 32
-	// minBytesPerSecond is the minimum average rate for receiving a frame, beyond FrameTimeout. It keeps a client
-	// from trickling a frame forever.
+	// minBytesPerSecond is the slowest rate at which a client may send a frame: the whole frame must arrive within
+	// FrameTimeout plus its transfer time at this rate. It keeps a client from trickling a frame forever.
 	minBytesPerSecond = 4 << 10
 )
 
@@ -36,7 +38,7 @@ var (
 	errFrameTimeout = errors.New("timed out reading a request")
 )
 
-// frameSizeError says that a length prefix is out of bounds.
+// frameSizeError is returned for a request whose length prefix is out of bounds.
 type frameSizeError struct {
 	size  int32
 	limit int32
@@ -57,7 +59,7 @@ func (e *frameSizeError) Error() string {
 type frame struct {
 	*wire.Buffer
 	size    int   // the frame's size; the buffer may be larger
-	counted int64 // bytes taken from a budget
+	counted int64 // the bytes reserved from budget
 	budget  *memory.Pool
 	waited  time.Duration // time spent waiting for the budget
 }
@@ -70,11 +72,11 @@ func (f frame) Bytes() []byte { return f.Buffer.Bytes()[:f.size] }
 type frameReader struct {
 	connection *connection
 	prefix     [lengthPrefixSize + wire.PrefixSize]byte
-	carried    int           // bytes of the next frame's prefix that came with the last frame
+	carried    int           // the number of bytes of the next frame that are already in prefix
 	lastRead   time.Time     // when bytes last arrived
-	deadline   time.Time     // as set on the connection; the zero time means none
-	frameBegan time.Time     // zero between two frames
-	resumed    time.Duration // when the reader began, since the connection was opened
+	deadline   time.Time     // the read deadline set on the connection; zero means none
+	frameBegan time.Time     // when the current frame began to arrive; zero between frames
+	resumed    time.Duration // when the reader last started or resumed, relative to the opening of the connection
 	frameSize  int32
 	lastSize   int32 // size of the last frame that was read completely
 	holding    bool  // memory is reserved for the current frame
@@ -106,7 +108,7 @@ func (r *frameReader) next() (frame, error) {
 	return r.body(int(r.frameSize))
 }
 
-// begin reads at least the length of the next frame into prefix.
+// begin reads at least the length field of the next frame into r.prefix, and returns the number of bytes there.
 func (r *frameReader) begin() (filled int, err error) {
 	r.frameBegan, r.frameSize = time.Time{}, 0
 	if r.carried > 0 {
@@ -124,7 +126,7 @@ func (r *frameReader) begin() (filled int, err error) {
 	return filled, nil
 }
 
-// nextIsSmall reports whether a frame follows whose size is known already and that is quick to read and handle.
+// nextIsSmall reports whether the next frame's prefix has already arrived, and declares at most smallFrame bytes.
 func (r *frameReader) nextIsSmall() bool {
 	return r.carried == len(r.prefix) && binary.BigEndian.Uint32(r.prefix[:]) <= smallFrame
 }
@@ -133,7 +135,8 @@ func (r *frameReader) nextIsSmall() bool {
 func (r *frameReader) body(size int) (frame, error) {
 	f := frame{size: size}
 	step := size
-	if size > directFrame && size/2 > int(r.lastSize) { // a similar previous frame justifies allocating at once
+	// Allocate a large frame in steps, unless the previous one was at least half as large.
+	if size > directFrame && size/2 > int(r.lastSize) {
 		step = firstStep
 	} else if err := r.count(&f, size); err != nil {
 		return frame{}, err
@@ -207,7 +210,8 @@ func (r *frameReader) release(f frame) {
 	}
 }
 
-// fill reads at least atLeast bytes into p. io.EOF is the end between two frames.
+// fill reads at least atLeast bytes into p. If the client closes the connection, it returns io.EOF between frames and
+// io.ErrUnexpectedEOF within a frame.
 func (r *frameReader) fill(p []byte, atLeast int) (int, error) {
 	filled := 0
 	for filled < atLeast {
@@ -229,7 +233,7 @@ func (r *frameReader) fill(p []byte, atLeast int) (int, error) {
 			continue
 		}
 		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded): // unlike ETIMEDOUT, which means that the peer is dead
+		case errors.Is(err, os.ErrDeadlineExceeded): // does not match ETIMEDOUT, which means that the peer is dead
 			r.deadline = time.Time{} // expired; arm decides whether that is a timeout
 		case err == io.EOF && !r.frameBegan.IsZero():
 			return filled, io.ErrUnexpectedEOF
@@ -305,7 +309,8 @@ func (r *frameReader) due(now time.Time) (time.Time, error) {
 	}
 	paused := r.lastRead.Add(config.FrameTimeout)
 	whole := r.frameBegan.Add(config.FrameTimeout)
-	if !r.holding || !r.connection.server.requests.Contended() { // no other request needs the frame's memory
+	// Allow extra time for a large frame, unless other requests are waiting for its memory.
+	if !r.holding || !r.connection.server.requests.Contended() {
 		whole = whole.Add(time.Duration(r.frameSize) * time.Second / minBytesPerSecond)
 	}
 	if whole.Before(paused) {
@@ -314,7 +319,8 @@ func (r *frameReader) due(now time.Time) (time.Time, error) {
 	return paused, errFrameTimeout
 }
 
-// active is when the connection was last in use.
+// active returns when the connection was last in use: the latest of its last read, its last write and the end of its
+// throttle time. It returns now while responses are pending.
 func (r *frameReader) active(now time.Time) time.Time {
 	if r.connection.queuedReplies.Load() > 0 || len(r.connection.unsent) > 0 {
 		return now // the client waits for us

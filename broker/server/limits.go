@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// connectionSlots counts connections, in all and by address.
+// connectionSlots counts and limits the open connections, in total and per address.
 type connectionSlots struct {
 	all *limit.Gate
 
@@ -31,10 +31,11 @@ func (s *connectionSlots) change(limits ConnectionLimits) {
 	s.all.SetWidth(limits.MaxConnections)
 }
 
-// errAddressFull says that an address has as many connections as it may have.
+// errAddressFull means that an address has reached max.connections.per.ip or its override.
 var errAddressFull = errors.New("the address has reached its connection limit")
 
-// take counts a connection of the address until forget, or fails with errAddressFull.
+// take counts a new connection from address, or returns errAddressFull at the limit. Call forget when the connection
+// closes.
 func (s *connectionSlots) take(address string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +65,7 @@ const maxLinesPerSecond = 10
 type pacer struct {
 	mu   sync.Mutex // guards the fields below
 	rate int
-	next time.Time // the time up to which the rate has been used
+	next time.Time // a virtual clock that each event advances by 1/rate seconds; it may not pass the current time
 }
 
 func newPacer(rate int) *pacer { return &pacer{rate: rate} }
@@ -76,7 +77,7 @@ func (p *pacer) change(rate int) {
 	p.rate = rate
 }
 
-// recheck limits each sleep, so that a change of the rate takes effect.
+// recheck is the longest that pacer.wait sleeps at a time, so that it notices a change of the rate.
 const recheck = time.Second
 
 // wait blocks until the rate allows one event, or ctx ends.

@@ -9,10 +9,11 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 )
 
-// limitReminder is how often a listener logs that its connections wait for a limit.
+// limitReminder is the minimum interval between a listener's warnings that new connections are waiting at a connection
+// limit.
 const limitReminder = time.Minute
 
-// listenerLimits holds back the new connections of one listener.
+// listenerLimits enforces one listener's limits on the number of connections and their creation rate.
 type listenerLimits struct {
 	name  string
 	slots *limit.Gate
@@ -39,9 +40,9 @@ func (l *listenerLimits) change(limits ConnectionLimits) {
 	l.pacer.change(own(limits.MaxConnectionCreationRatePerListener))
 }
 
-// Exempt exempts the inter-broker listener from MaxConnections and MaxConnectionCreationRate, so that clients of other
-// listeners cannot keep brokers out (KIP-402). Its own limits and those of addresses still apply. It is called between
-// Listen and Run.
+// Exempt exempts the named inter-broker listener from MaxConnections and MaxConnectionCreationRate, so that clients of
+// other listeners cannot keep brokers out (KIP-402). The per-listener and per-address limits still apply. Call it
+// between Listen and Run.
 func (s *Server) Exempt(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +97,7 @@ func (s *Server) enter(ctx context.Context, l *listenerLimits, slots *limit.Gate
 	return slots.Enter(ctx)
 }
 
-// releaseSlot returns what takeSlot took.
+// releaseSlot removes a connection from the counts that takeSlot added it to.
 func (s *Server) releaseSlot(l *listenerLimits, address string) {
 	if !l.exempt {
 		s.slots.all.Leave()

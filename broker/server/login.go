@@ -9,19 +9,19 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// loginMemory is the request memory for unauthenticated clients. It has room for a thousand large tokens at once.
-// Passwords and most tokens are too small to count.
+// loginMemory is the request memory shared by all unauthenticated clients. It is enough for a thousand large SASL
+// tokens at once. Passwords and most tokens are below uncountedFrame, and use none of it.
 const loginMemory = 16 << 20
 
 var errLoginTimeout = errors.New("the client did not authenticate in time")
 
-// RequireLogins requires SASL authentication on the listeners that logins has. Until a client has authenticated, only
-// its ApiVersions requests are dispatched. Call it before Run.
+// RequireLogins requires SASL authentication on the listeners configured in logins. Until a client has authenticated,
+// only its ApiVersions requests are dispatched. Call it before Run.
 func (s *Server) RequireLogins(logins *login.Service) {
 	s.logins, s.ofLogins = logins, memory.NewPool(loginMemory)
 }
 
-// beginSession gives a connection a session if its listener has SASL.
+// beginSession starts a SASL session for the connection if its listener requires authentication.
 func (c *connection) beginSession() {
 	if listener := c.server.logins.Listener(c.info.Listener); listener != nil {
 		c.session = listener.NewSession(c.info, c.cut)

@@ -8,12 +8,12 @@ import (
 // errNoResponse indicates a bug in a handler: a reply that needs a response has none.
 var errNoResponse = errors.New("the handler returned no response")
 
-// responseReservation is the memory reserved for a response before its size is known. The reservation is then
-// corrected, even if that exceeds the limit. A writer whose connection holds responses never waits, so that they are
-// sent and their memory is released.
+// responseReservation is the memory reserved for a response before its size is known. Once the response is built, its
+// actual size is charged instead, even if that exceeds the limit. A writer does not wait for the reservation while its
+// connection has unsent responses in memory, because only sending them frees that memory.
 const responseReservation = 1 << 20
 
-// suspend implements wire.Conn.Suspend.
+// suspend implements wire.Conn.Suspend. It releases the request's reserved response memory until resume is called.
 func (c *connection) suspend() (resume func()) {
 	c.info.BeforeWait()
 	c.server.responseMemory.Adjust(-responseReservation)
@@ -125,7 +125,8 @@ func (c *connection) send(batch []pendingReply) error {
 	return nil
 }
 
-// sentTogether is how many bytes of responses are built before they are sent.
+// sentTogether is the amount of response memory at which the writer stops building further responses and sends those
+// that it has.
 const sentTogether = 256 << 10
 
 // completeSome builds responses in order until they reach sentTogether bytes or one fails, and returns their number.

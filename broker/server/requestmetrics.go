@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// lowestCode is the least error code, UNKNOWN_SERVER_ERROR.
+	// lowestCode is the lowest Kafka error code, UNKNOWN_SERVER_ERROR.
 	lowestCode = -1
 	// codeSlots is the number of error codes counted separately; Kafka 4.4 has fewer than 140. Higher codes share the
 	// last slot.
@@ -65,10 +65,10 @@ func (m *apiMetrics) recordResponse(reply *pendingReply, began, ended time.Durat
 
 func slotOf(code kafka.Errno) int { return min(max(int(code)-lowestCode, 0), codeSlots-1) }
 
-// stages are the distributions that are exported, in Kafka's names.
+// stages lists the distributions that are exported for each API, under Kafka's metric names.
 var stages = [...]struct {
 	name, help string
-	scale      float64 // from the unit recorded to the one exported
+	scale      float64 // the factor that converts recorded values to the exported unit
 	of         func(*apiMetrics) *distribution
 }{
 	{"totaltimems", "Time from the last byte of a request to the last byte of its response.", 1e-3,
@@ -90,11 +90,11 @@ var stages = [...]struct {
 // totalStage is the index of the stage that is also exported as a histogram.
 const totalStage = 0
 
-// quantiles are those that the JMX exporter publishes of Kafka's histograms.
+// quantiles lists the quantiles to export. They match those that the JMX exporter publishes for Kafka.
 var quantiles = [...]float64{0.5, 0.75, 0.95, 0.98, 0.99, 0.999}
 
-// quantileWindow is the period that quantiles cover, up to a factor of two. Windows only advance at a scrape, so rare
-// scrapes lengthen them.
+// quantileWindow is the interval at which a window rotates. Exported quantiles cover the last one to two intervals.
+// Windows rotate only during a scrape, so infrequent scrapes lengthen that period.
 const quantileWindow = time.Minute
 
 // requestCollector exports the metrics of all APIs that have received requests.
@@ -141,12 +141,12 @@ func newRequestCollector() *requestCollector {
 	return c
 }
 
-// add exports the sum of some metrics of one API under a name.
+// add registers the sum of parts for export, with name as the "request" label.
 func (c *requestCollector) add(name string, parts ...*apiMetrics) {
 	c.apis = append(c.apis, &exportedAPI{name: name, parts: parts})
 }
 
-// sum adds up a counter of all parts.
+// sum returns the total of one counter over a.parts.
 func (a *exportedAPI) sum(counter func(*apiMetrics) *atomic.Int64) (sum int64) {
 	for _, part := range a.parts {
 		sum += counter(part).Load()

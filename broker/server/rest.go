@@ -12,15 +12,16 @@ const (
 	// restAfter is how long a connection is idle before it releases its goroutines. It exceeds the usual heartbeat
 	// interval.
 	restAfter = 6 * time.Second
-	// greetings is the number of initial requests after which a connection releases its goroutines at once. Many
-	// connections only ever send ApiVersions and Metadata.
+	// greetings is the number of initial requests after each of which a connection releases its goroutines without waiting
+	// for restAfter. Many connections only ever send ApiVersions and Metadata.
 	greetings = 2
 )
 
-// errSilent ends the reader of an idle connection, which resting then takes over.
+// errSilent ends the reader of an idle connection without closing it. The connection is then parked in Server.resting.
 var errSilent = errors.New("the client is idle")
 
-// resting holds idle TCP connections. They have no goroutines, whose stacks are most of a connection's memory.
+// resting parks idle TCP connections until they become readable. A parked connection has no goroutines, whose stacks
+// would be most of its memory.
 type resting struct {
 	resume func(*connection) // serves a connection again, on a goroutine of its own
 
@@ -36,8 +37,8 @@ type rest struct {
 	alarm      *time.Timer
 }
 
-// take holds a connection until it is readable or until a deadline. If it returns false, the caller still owns the
-// connection.
+// take parks a connection, and resumes it when it becomes readable or at the given time. If take returns false, the
+// caller still owns the connection.
 func (r *resting) take(c *connection, until time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,7 +73,7 @@ func (r *resting) wake(socket int32) {
 	}
 }
 
-// end resumes all connections, and takes none from then on.
+// end resumes all parked connections, and makes later calls of take return false.
 func (r *resting) end() {
 	r.mu.Lock()
 	r.over = true
@@ -83,7 +84,7 @@ func (r *resting) end() {
 		r.wake(socket)
 	}
 	if watch != nil {
-		_ = watch.close() // no sockets are left in it
+		_ = watch.close() // the error does not matter: no sockets are being watched
 		r.watching.Wait()
 	}
 }

@@ -24,7 +24,7 @@ func newWatch() (*watch, error) {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	w := &watch{file: os.NewFile(uintptr(fd), "epoll"), fd: fd}
-	if err := w.file.SetReadDeadline(time.Time{}); err != nil { // Go's poller has not registered the descriptor
+	if err := w.file.SetReadDeadline(time.Time{}); err != nil { // fails if Go's poller could not register the descriptor
 		return nil, errors.Join(err, w.close())
 	}
 	return w, nil

@@ -19,7 +19,8 @@ const (
 	// smallRegion is the largest file region that is copied and sent with the surrounding bytes. That costs one
 	// system call for the read, and saves two for sending.
 	smallRegion = 16 << 10
-	// maxCopied bounds the memory of such regions for each connection. It does not count against the limits.
+	// maxCopied is the total size of copied small file regions at which a connection flushes them and frees their buffers.
+	// That memory does not count against the response memory limits.
 	maxCopied = 64 << 10
 	// copyBuffer is the read size for regions that cannot use sendfile.
 	copyBuffer = 256 << 10
@@ -31,8 +32,8 @@ const contendedStall = 2 * time.Second
 // errSendTimeout means that the client has stopped reading its responses.
 var errSendTimeout = errors.New("timed out sending a response to the client")
 
-// sender puts responses on a connection: bytes with as few writes as possible, regions of files with sendfile where
-// the connection is plain TCP. It is used by one goroutine at a time.
+// sender writes responses to a connection. It combines in-memory bytes into as few writes as possible, and sends large
+// file regions with sendfile if the connection is plain TCP. It is used by one goroutine at a time.
 type sender struct {
 	conn    net.Conn
 	raw     syscall.RawConn // nil where the socket cannot be used directly
@@ -47,10 +48,10 @@ type sender struct {
 	vectors [][]byte    // bytes to be written next
 	buffers net.Buffers // the unwritten part of vectors
 	copies  []*wire.Buffer
-	copied  int64 // bytes of copies
+	copied  int64 // the total size of the buffers in copies
 	file    fileSender
 
-	deadline time.Time // as set on the connection; the zero time means none
+	deadline time.Time // the write deadline set on the connection; zero means none
 	progress time.Time // when a write last made progress
 	opened   time.Time
 	sentAt   atomic.Int64 // time of the last send, in nanoseconds since opened; read by the reader
@@ -196,7 +197,7 @@ func (s *sender) flush() error {
 	return nil
 }
 
-// reset forgets what was added, after a flush or a failure.
+// reset discards the pending output and releases the buffers of copied regions. Call it after a flush or a failure.
 func (s *sender) reset() {
 	clear(s.vectors)
 	s.vectors, s.buffers = s.vectors[:0], nil
@@ -216,10 +217,12 @@ func (s *sender) begin() {
 	}
 }
 
-// retry returns nil if a write that failed after n bytes should continue, and renews the deadline. An expired
-// deadline alone is not a timeout, because renewing it for each write would cost more than the write.
+// retry handles an error from a write that sent n bytes. If the write should continue, it renews the deadline and
+// returns nil. The deadline is not renewed for each write, which would be too costly, so its expiry alone does not mean
+// that the client has stalled.
 func (s *sender) retry(err error, n int64) error {
-	if !errors.Is(err, os.ErrDeadlineExceeded) { // includes ETIMEDOUT, which means that the peer is dead
+	// Any other error is fatal, including ETIMEDOUT, which means that the peer is dead.
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
 	now := time.Now()

@@ -13,10 +13,10 @@ import (
 
 const sendfileSupported = true
 
-// errSendfileUnsupported says that this file cannot be sent without reading it.
+// errSendfileUnsupported means that sendfile cannot be used for a file, which must be copied through memory instead.
 var errSendfileUnsupported = errors.New("the file system does not support sendfile")
 
-// maxSendfile bounds one system call, so that a stop or a deadline is noticed in between.
+// maxSendfile is the maximum number of bytes passed to one sendfile call.
 const maxSendfile = 4 << 20
 
 // fileSender is the state of one sendfile, kept in the sender so that the function handed to RawConn.Write is made once
@@ -26,12 +26,12 @@ type fileSender struct {
 	offset    int64
 	remaining int64
 	err       error
-	budget    *heavy.Budget // nil unless the region is a step of background work
+	budget    *heavy.Budget // nil unless the region belongs to a throttled catch-up read
 	step      func(socket uintptr) (done bool)
 }
 
-// sendFile sends size bytes of file from position on, always at an explicit offset: the file's own position is shared
-// by all readers of a segment and never used. It returns how many bytes went out, also with an error.
+// sendFile sends size bytes of file, starting at position. It never uses the file's own offset, which all readers of a
+// segment share. It returns the number of bytes sent, even with an error.
 func (s *sender) sendFile(file *os.File, position, size int64, budget *heavy.Budget) (int64, error) {
 	f := &s.file
 	if f.step == nil {

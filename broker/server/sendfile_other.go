@@ -11,10 +11,10 @@ import (
 
 const sendfileSupported = false
 
-// errSendfileUnsupported says that this file cannot be sent without reading it.
+// errSendfileUnsupported means that sendfile cannot be used for a file, which must be copied through memory instead.
 var errSendfileUnsupported = errors.New("sendfile is used on Linux only")
 
-// fileSender has nothing to keep where there is no sendfile.
+// fileSender is empty on platforms where sendfile is not used.
 type fileSender struct{}
 
 func (s *sender) sendFile(*os.File, int64, int64, *heavy.Budget) (int64, error) {

@@ -21,12 +21,12 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Dispatch handles one request. It is called from the connection's reader, one request at a time and in order; what may
-// take long is returned as a Reply that waits. The request's Body is valid until Dispatch returns. The context is the
-// connection's.
+// Dispatch handles one request. The connection's reader calls it for one request at a time, in order, so slow work
+// should be deferred through the Reply's Wait and Finish. The request's Body is valid until Dispatch returns. ctx ends
+// with the connection.
 type Dispatch func(ctx context.Context, req *wire.Request) wire.Reply
 
-// Network is where the server listens: TCP, or the memory network of tests.
+// Network opens the server's listeners. It is TCP in production, and may be an in-memory network in tests.
 type Network interface {
 	Listen(ctx context.Context, address string) (net.Listener, error)
 }
@@ -38,7 +38,7 @@ type Server struct {
 	network        Network
 	config         Config
 	dispatch       Dispatch
-	logins         *login.Service // may be nil
+	logins         *login.Service // nil unless RequireLogins was called
 	metrics        *metrics
 	pool           *wire.Pool
 	slots          *connectionSlots
@@ -46,7 +46,7 @@ type Server struct {
 	rate           addressRate
 	requests       *memory.Pool  // memory for all requests being read or handled
 	responseMemory *memory.Pool  // memory for all unsent responses
-	ofLogins       *memory.Pool  // replaces requests for unauthenticated clients
+	ofLogins       *memory.Pool  // memory for the requests of unauthenticated clients
 	draining       chan struct{} // closed when shutdown begins
 	lastID         atomic.Uint64
 	serving        sync.WaitGroup // all connections, including idle ones
@@ -57,7 +57,7 @@ type Server struct {
 
 	mu          sync.Mutex // guards the fields below
 	listeners   []listener
-	limits      ConnectionLimits // for listeners that are opened later
+	limits      ConnectionLimits // the current limits, which Listen applies to new listeners
 	connections map[*connection]struct{}
 	started     bool // Run has taken over the listeners
 	closed      bool
@@ -95,8 +95,8 @@ func New(
 	return s
 }
 
-// Listen opens a listener under a name and returns its address. It is called before Run; until then, connections wait
-// in the kernel.
+// Listen opens a named listener and returns its address. Call it before Run. Until Run starts, new connections wait in
+// the kernel's backlog.
 func (s *Server) Listen(ctx context.Context, name, address string) (net.Addr, error) {
 	opened, err := s.network.Listen(ctx, address)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Server) SetConnectionLimits(limits ConnectionLimits) {
 	}
 }
 
-// Close closes the listeners of a server that is not going to run. Run does it itself.
+// Close closes the listeners. It is needed only if Run is never called, because Run closes them when it stops.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,8 +186,8 @@ const (
 	acceptBackoffMax = time.Second // a lack of file descriptors does not pass quickly
 )
 
-// accept takes connections of one listener until ctx ends. Errors such as a lack of file descriptors are waited out:
-// they are no reason to stop a broker.
+// accept accepts connections on l until ctx ends. connections is the parent of their contexts. It retries errors such
+// as a lack of file descriptors with a backoff, and fails only if the listener is closed unexpectedly.
 func (s *Server) accept(ctx, connections context.Context, l listener) error {
 	backoff := retry.Backoff{Min: acceptBackoffMin, Max: acceptBackoffMax}
 	for {
@@ -233,7 +233,7 @@ func (s *Server) admit(ctx, connections context.Context, l listener, accepted ne
 			s.metrics.rejected.Inc()
 			s.warn("rejected connection", "remote", accepted.RemoteAddr().String(), "reason", err)
 		}
-		_ = accepted.Close() // no response is pending
+		_ = accepted.Close() // the error does not matter: nothing was written
 		return nil
 	}
 	c := newConnection(connections, s, l.name, accepted)
@@ -257,7 +257,7 @@ func (s *Server) serve(c *connection) {
 	}
 	defer s.serving.Done()
 	c.endSession()
-	s.releaseSlot(c.limits, c.address) // before the metrics report the close
+	s.releaseSlot(c.limits, c.address) // release the slot before the metrics report the connection as closed
 	c.metrics.open.Dec()
 	c.metrics.closed.Inc()
 	s.mu.Lock()
@@ -265,7 +265,7 @@ func (s *Server) serve(c *connection) {
 	delete(s.connections, c)
 }
 
-// warn logs something that clients can provoke at will, at a bounded rate.
+// warn logs a rate-limited warning. Use it for events that clients can trigger at will.
 func (s *Server) warn(message string, attributes ...any) {
 	if allowed, suppressed := s.logLimit.Allow(); allowed {
 		if suppressed > 0 {
@@ -275,7 +275,7 @@ func (s *Server) warn(message string, attributes ...any) {
 	}
 }
 
-// hostOf is the part of an address that connections are counted by.
+// hostOf returns the host of an address without its port. It is the key for per-address connection limits.
 func hostOf(address net.Addr) string {
 	if tcp, ok := address.(*net.TCPAddr); ok {
 		return tcp.AddrPort().Addr().Unmap().String()

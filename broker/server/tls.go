@@ -12,8 +12,8 @@ import (
 
 // TLS secures the connections of a listener.
 type TLS interface {
-	// Accept performs the TLS handshake with a timeout, and logs failures. principal is "" if SASL identifies the
-	// client. Until Forget, it calls cut if the client is no longer trusted.
+	// Accept performs the TLS handshake with a timeout, and logs failures. principal is "" if SASL identifies the client.
+	// If the client stops being trusted before Forget is called, the implementation calls cut to close the connection.
 	Accept(ctx context.Context, conn net.Conn, cut func()) (_ *tls.Conn, principal string, err error)
 	Forget(conn *tls.Conn)
 }
@@ -37,7 +37,7 @@ type tlsLayer struct {
 	owner   *connection
 	with    TLS
 	above   *tls.Conn // nil until the handshake is over
-	probing bool      // Read must not block
+	probing bool      // set by readReady, to make Read non-blocking
 	small   []byte    // the sender's buffer for small responses
 
 	mu     sync.Mutex // guards the field below: TLS also writes while it reads, when the client changes its keys
@@ -106,7 +106,7 @@ func (c *connection) cut() {
 	}
 }
 
-// read is frameReader.read through TLS.
+// read reads decrypted bytes into p. Like frameReader.read, it sends any held responses before it blocks.
 func (t *tlsLayer) read(p []byte) (int, error) {
 	c := t.owner
 	if err := c.info.Context.Err(); err != nil {
@@ -155,14 +155,15 @@ func (t *tlsLayer) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// collectIn buffers outgoing TLS records in memory until take is called.
+// collectIn makes the given slice the buffer for outgoing TLS records until take is called. It keeps any records that
+// are already buffered.
 func (t *tlsLayer) collectIn(memory []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sealed = append(memory[:0], t.sealed...)
 }
 
-// take returns the records that are to be sent.
+// take removes and returns the buffered outgoing TLS records.
 func (t *tlsLayer) take() []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,7 +178,7 @@ func (t *tlsLayer) end() {
 		return
 	}
 	t.with.Forget(t.above)
-	_ = t.above.CloseWrite() // after a TLS failure, the pending alert is sent instead
+	_ = t.above.CloseWrite() // only buffers close_notify; the Write below sends it
 	if t.SetWriteDeadline(time.Now().Add(lingerMax)) == nil {
 		_, _ = t.Conn.Write(t.take())
 	}

@@ -1,19 +1,22 @@
 package server
 
 const (
-	// recordBytes is the most that a record of TLS carries, recordOverhead the most that a cipher adds to it.
+	// recordBytes is the maximum plaintext size of a TLS record, and recordOverhead the most bytes that encryption adds to
+	// it.
 	recordBytes    = 16 << 10
 	recordOverhead = 64
-	// sealedTogether is how much is encrypted for one system call. All memory for that fits into 256 KiB.
+	// sealedTogether is the number of plaintext bytes encrypted for one write system call. It is chosen so that the buffer
+	// fits into 256 KiB.
 	sealedTogether = 14 * recordBytes
-	// sealedPiece is the read size for file regions. It leaves one record of room for the preceding bytes.
+	// sealedPiece is the read size for file regions sent over TLS. It is one TLS record less than sealedTogether, so that
+	// the response bytes before the region fit into the same write.
 	sealedPiece = sealedTogether - recordBytes
 	// smallMemory is the size of the buffer that a busy connection keeps for small responses, such as those to
 	// Produce, because using the pool allocates.
 	smallMemory = 2 << 10
 )
 
-// flushSealed is flush through TLS.
+// flushSealed encrypts the pending output and writes it to the socket. It implements flush for TLS connections.
 func (s *sender) flushSealed() error {
 	left := 0
 	for _, vector := range s.vectors {
@@ -53,7 +56,7 @@ func (s *sender) seal(size int, joined []byte) error {
 		if first := s.buffers[0]; len(first) >= len(record) {
 			record, s.buffers[0] = first[:len(record)], first[len(record):]
 		} else {
-			_, _ = s.buffers.Read(record) // the buffers hold at least size bytes
+			_, _ = s.buffers.Read(record) // cannot fall short: the buffers hold at least size bytes
 		}
 		if _, err := s.tls.above.Write(record); err != nil {
 			return err

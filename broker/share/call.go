@@ -20,14 +20,14 @@ type Request struct {
 	Epoch      int32
 	Partitions []PartitionRequest
 	Forgotten  []kafka.TopicIDPartition
-	Renews     bool   // the acknowledgements may renew locks
+	Renews     bool   // true if the acknowledgements may include the RENEW type
 	Fetch      *Fetch // nil for ShareAcknowledge
 	Quota      Quota  // charged for the dead letters that the member causes; may be nil
 	// Find returns a partition if the client may read it. It is called again before records are acquired.
 	Find func(kafka.TopicIDPartition) (*replica.Partition, error)
 }
 
-// PartitionRequest is a partition that a request names.
+// PartitionRequest is one partition of a Request, with its acknowledgements.
 type PartitionRequest struct {
 	ID   kafka.TopicIDPartition
 	Acks []window.Acknowledgement
@@ -38,7 +38,7 @@ type Result struct {
 	ID          kafka.TopicIDPartition
 	Err, AckErr error
 	Acquired    []window.Range
-	Records     replica.FetchResult // the caller releases them
+	Records     replica.FetchResult // the acquired batches, which the caller must release
 }
 
 // Call is a request in progress. The caller ends it with either Results or Cancel.
@@ -52,12 +52,13 @@ type Call struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
 
-	mu        sync.Mutex // guards the field below, and the closing of done; a leaf
+	mu        sync.Mutex // guards the field below and the closing of done; no other lock is taken under it
 	cancelled bool
 }
 
-// Start applies a request's acknowledgements and starts its fetch. The session ends with the connection of its latest
-// fetch. An error concerns the whole request, which has then changed nothing.
+// Start applies a request's acknowledgements and starts its fetch. connection is the context of the client's
+// connection; a share session ends when the connection of its latest fetch closes. An error applies to the whole
+// request, and means that nothing was changed.
 func (m *Manager) Start(connection context.Context, request Request) (*Call, error) {
 	c := &Call{manager: m, request: request, rules: m.options.Settings(request.Member.Group), done: make(chan struct{})}
 	if err := c.enter(connection); err != nil {
@@ -148,7 +149,8 @@ func (c *Call) run() {
 var errNotStored = fmt.Errorf("the group's coordinator has not stored the acknowledgements in time; "+
 	"they may still take effect: %w", kafka.RequestTimedOut)
 
-// awaitStored waits until the acknowledgements are committed. It reports false after a timeout.
+// awaitStored waits until the coordinator has stored the acknowledgements or they have failed, and sets each item's
+// AckErr. It returns false after a timeout.
 func (c *Call) awaitStored() bool {
 	var waiting []*item
 	var keys []*replica.Partition
@@ -177,10 +179,11 @@ func (c *Call) awaitStored() bool {
 // Done is closed when the results are ready.
 func (c *Call) Done() <-chan struct{} { return c.done }
 
-// LockDuration returns for how long the call locks records.
+// LockDuration returns the duration of the acquisition locks on the records that the call acquires.
 func (c *Call) LockDuration() time.Duration { return c.rules.LockDuration }
 
-// Results returns the partitions that the request named, and others with records or an error.
+// Results returns the results of the partitions that the request lists, and of any other partitions in the session that
+// have records or an error. Call it after Done is closed.
 func (c *Call) Results() []Result {
 	results := slices.Grow([]Result(nil), len(c.request.Partitions))
 	for i := range c.items {

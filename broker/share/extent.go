@@ -17,7 +17,7 @@ import (
 // responses that send parts of it.
 type extent struct {
 	window.Read
-	positions  []positions // the byte range of each of Batches in records
+	positions  []positions // positions[i] is the byte range of Batches[i] within records
 	isolation  replica.Isolation
 	records    replica.FetchResult
 	references atomic.Int32
@@ -72,7 +72,7 @@ func (e *extent) release() {
 	}
 }
 
-// index returns the first batch that ends above an offset.
+// index returns the index in e.Batches of the first batch that ends above offset.
 func (e *extent) index(offset int64) int {
 	return sort.Search(len(e.Batches), func(i int) bool { return e.Batches[i].End > offset })
 }
@@ -91,7 +91,8 @@ func (e *extent) within(offset int64, maxBytes int, atLeastOne bool) window.Read
 	return read
 }
 
-// slice returns the batches from one offset to another. The result keeps the extent alive until it is released.
+// slice returns the batches that span firstOffset through lastOffset, inclusive. The result keeps the extent alive
+// until it is released.
 func (e *extent) slice(firstOffset, lastOffset int64) replica.FetchResult {
 	start, end := e.positions[e.index(firstOffset)].start, e.positions[e.index(lastOffset)].end
 	e.references.Add(1)

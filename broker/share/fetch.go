@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxEmptyReads bounds the reads of a partition in one attempt that find nothing to deliver. The fetch then returns
-// empty, and the next one continues.
+// maxEmptyReads limits how many times one attempt reads a partition without finding deliverable records. The fetch then
+// responds, even if empty, and the next fetch continues from there.
 const maxEmptyReads = 4
 
 // Fetch holds the bounds of a ShareFetch request. With MaxRecords 0 it acquires nothing and does not wait.
@@ -20,7 +20,7 @@ type Fetch struct {
 	MaxWait               time.Duration
 	MinBytes, MaxBytes    int
 	MaxRecords, BatchSize int64
-	Exact                 bool // see window.Request
+	Exact                 bool // MaxRecords is a strict limit; see window.Request
 }
 
 func (c *Call) fetches() bool {
@@ -40,7 +40,8 @@ type attempt struct {
 	bytes   int
 	last    *entry // the last partition that had records
 	respond bool
-	// coordinator is set if the fetch waits for the group coordinator, and loading if it waits for the disk or the bucket.
+	// coordinator is true if the fetch is waiting for the group coordinator. loading is true if it is waiting for the disk
+	// or the bucket.
 	coordinator, loading bool
 }
 
@@ -74,12 +75,12 @@ func (c *Call) fetch(began time.Time) {
 	}
 }
 
-// want returns what to read in a partition. proven is false while the fetch waits for the coordinator to confirm this
-// leader.
+// want returns the offsets to read from a partition in order to acquire the given number of records. proven is false
+// while the fetch waits for the coordinator to confirm this leader.
 //
-// A leader that has been replaced without knowing it would hand out records that its successor has finished. Records
-// are therefore acquired only after a coordinator request (a round) that started after the request arrived. That is
-// usually the round that stores the request's acknowledgements.
+// A leader that has been replaced without knowing it would deliver records that were already acknowledged to its
+// successor. Records are therefore acquired only after a successful coordinator request that started after the fetch
+// arrived. That is usually the request that stores the fetch's acknowledgements.
 func (c *Call) want(it *item, records int64) (wanted window.Wanted, proven bool) {
 	if !it.fetched || it.Err != nil {
 		return wanted, true
@@ -123,7 +124,8 @@ func (c *Call) requestProofs(items []item) {
 	}
 }
 
-// hasMinBytes reports whether an attempt is worthwhile before MaxWait has passed.
+// hasMinBytes reports whether the fetch should try to acquire records before MaxWait has passed: MinBytes is at most 1
+// or is available, the available size is unknown, or a partition has an error.
 func (c *Call) hasMinBytes() bool {
 	missing := min(c.request.Fetch.MinBytes, c.request.Fetch.MaxBytes)
 	if missing <= 1 {
@@ -173,7 +175,8 @@ func (c *Call) attempt() (a attempt) {
 	return a
 }
 
-// take reads and acquires records of a partition. It reports whether another read may find some.
+// take reads and acquires records from one partition, and adds them to a. It returns true if it acquired none, but
+// reading again may find some.
 func (c *Call) take(it *item, wanted window.Wanted, a *attempt) (again bool) {
 	if _, it.Err = c.request.Find(it.ID); it.Err != nil {
 		return false
@@ -208,7 +211,8 @@ func (c *Call) take(it *item, wanted window.Wanted, a *attempt) (again bool) {
 func (c *Call) acquire(p *partition, read window.Read, records int64) window.Acquisition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed != nil || c.ctx.Err() != nil { // a session stops its fetch before it releases its records
+	// A session cancels its fetch before it releases its records, so this check keeps it from acquiring more afterwards.
+	if p.closed != nil || c.ctx.Err() != nil {
 		return window.Acquisition{}
 	}
 	got := p.window.Acquire(read, window.Request{

@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// maxReadBytes bounds one read, and so the headers that a fetch walks. A single batch may be larger.
+	// maxReadBytes limits the size of one read of the log, and so the number of batch headers that a fetch scans. A single
+	// batch may be larger.
 	maxReadBytes = 4 << 20
-	// keepIdle is how long loaded records stay in memory without a fetch. keepAtMost bounds how long records that have
-	// since been removed from the log can still be delivered.
+	// keepIdle is how long records loaded from the disk or the bucket stay cached without being fetched. keepAtMost limits
+	// their total time in the cache, and so how long they can still be delivered after their removal from the log.
 	keepIdle, keepAtMost = time.Second, 5 * time.Second
 	// loadTimeout limits a read from the disk or the bucket, so that a hung read does not block the partition.
 	loadTimeout = time.Minute
 )
 
-// history holds one read from the disk or the bucket for all members. The next read starts exactly where it ends, so
-// tiered storage sees one sequential reader and reads ahead.
+// history caches one read from the disk or the bucket, which all members of the group share. The next read normally
+// starts where this one ends, so tiered storage sees one sequential reader and reads ahead.
 type history struct {
 	loading             bool
 	extent              *extent
@@ -31,7 +32,8 @@ type history struct {
 	erasureIndex        uint64 // the queue's ErasureIndex before the read
 }
 
-// drop discards a cached read. The caller holds mu. The release may close a file, so it happens outside that lock.
+// drop discards a cached read. The caller holds p.mu. Releasing the records may close a file, so that runs on another
+// goroutine unless the manager is closed.
 func (p *partition) drop(h *history) {
 	if e := h.extent; e != nil && !p.manager.spawn(e.release) {
 		e.release()
@@ -46,7 +48,8 @@ func (p *partition) historyFor(wanted window.Wanted) *history {
 	return &p.history[0]
 }
 
-// read returns the wanted records, which the caller releases, or nil while they are being loaded.
+// read returns the wanted records, which the caller must release. If they have to be loaded from the disk or the
+// bucket, it starts the load and returns nil. A later call returns the load's records or error.
 func (p *partition) read(wanted window.Wanted, maxBytes int, isolation replica.Isolation) (*extent, error) {
 	if e := p.loaded(wanted.Start, isolation); e != nil {
 		return e, nil

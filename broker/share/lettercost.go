@@ -11,16 +11,18 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Quota is a member's producer_byte_rate.
+// Quota is a member's producer_byte_rate quota, to which the dead letters that it causes are charged.
 type Quota interface {
 	// Produced charges bytes, and returns the time until the quota is no longer exceeded.
 	Produced(bytes int, now time.Time) time.Duration
 }
 
-// maxLetterGroup bounds the group's name in a dead letter, the only header whose size a client chooses freely.
+// maxLetterGroup limits the length of the group name in a dead letter's headers. It is the only header whose size a
+// client can choose freely.
 const maxLetterGroup = 512
 
-// shortGroup replaces the end of a long name with a hash, so that different groups keep different names.
+// shortGroup shortens a group name to at most maxLetterGroup bytes. It replaces the end with a hash, so that different
+// groups keep different names.
 func shortGroup(group string) string {
 	if len(group) <= maxLetterGroup {
 		return group

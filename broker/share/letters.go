@@ -17,9 +17,10 @@ import (
 
 // DeadLetters writes to dead-letter topics (KIP-1191).
 type DeadLetters interface {
-	// Target returns where the letters of a source partition go, or an error that wraps ErrUnusableTopic.
+	// Target returns the partition of a dead-letter topic that receives the dead letters of the given source partition.
+	// The error wraps ErrUnusableTopic if the topic cannot accept dead letters; other errors are retried.
 	Target(ctx context.Context, topic string, source int32) (Target, error)
-	// Append returns once a batch is committed.
+	// Append appends a batch to a partition of a dead-letter topic, and returns once it is committed.
 	Append(ctx context.Context, to kafka.TopicIDPartition, batch record.Batch) error
 }
 
@@ -30,13 +31,14 @@ type Target struct {
 	Compacted bool
 }
 
-// ErrUnusableTopic means that the dead-letter topic cannot be used, so records are finished without dead letters.
+// ErrUnusableTopic means that the dead-letter topic is missing or does not accept dead letters. The failed records are
+// then marked as done without dead letters.
 var ErrUnusableTopic = errors.New("it cannot take dead letters")
 
 // letterBatchBytes is the size at which a batch of dead letters is sent.
 const letterBatchBytes = 1 << 20
 
-// writeLetters writes dead letters, with retries, until no record waits for one.
+// writeLetters writes the partition's pending dead letters, with retries, until none remain or the partition is closed.
 func (p *partition) writeLetters() {
 	m := p.manager
 	for backoff := newBackoff(); ; {
@@ -58,7 +60,8 @@ func (p *partition) writeLetters() {
 		if len(letters) == 0 {
 			return
 		}
-		// Until the rejection is stored, another leader may deliver the record and have it accepted.
+		// Wait until the coordinator has stored the rejection. Before that, another leader could still deliver the record,
+		// and a member could accept it.
 		saved := false
 		m.options.Replicas.AwaitCondition(p.ctx, m.options.WriteTimeout, []*replica.Partition{p.queue.Partition},
 			func() bool { saved, _ = p.outcome(stores); return saved })
@@ -87,7 +90,7 @@ func (p *partition) sendLetters(letters []window.Letter, rules *settings.Deliver
 			p.saveSoon()
 		})
 	}
-	if rules.DeadLetterTopic == "" { // the setting was removed
+	if rules.DeadLetterTopic == "" { // the group's dead-letter topic has been unset since the records failed
 		finish(letters)
 		return nil
 	}
@@ -121,7 +124,8 @@ func (p *partition) sendLetters(letters []window.Letter, rules *settings.Deliver
 	return err
 }
 
-// buildLetters returns a batch of the first letters, at least one.
+// buildLetters builds a batch from the longest prefix of letters that fits, and at least one. If copyRecord is set,
+// each dead letter includes the original key and value, unless they are too large.
 func (p *partition) buildLetters(letters []window.Letter, target Target, copyRecord bool) (record.Batch, error) {
 	builder, now := record.NewBuilder(record.PlainProducer()), p.manager.options.Now().UnixMilli()
 	source := sourceRecords{partition: p, end: letters[len(letters)-1].Offset + 1}
@@ -147,7 +151,8 @@ func (p *partition) buildLetters(letters []window.Letter, target Target, copyRec
 	return builder.Build(), nil
 }
 
-// ensureKey gives a keyless letter for a compacted topic a key of its own, and a value so that it is no tombstone.
+// ensureKey returns the key and value for a dead letter. If the target is compacted and key is nil, it generates a
+// unique key, and replaces a nil value with an empty one so that the record is not a tombstone.
 func (p *partition) ensureKey(target Target, letter window.Letter, key, value []byte) (newKey, newValue []byte) {
 	if key != nil || !target.Compacted {
 		return key, value
@@ -162,7 +167,7 @@ func (p *partition) ensureKey(target Target, letter window.Letter, key, value []
 // letterHeaders returns a dead letter's headers, and an upper bound on its size without key and value.
 func (p *partition) letterHeaders(letter window.Letter) (headers []record.Header, size int) {
 	const recordOverhead, headerOverhead = 21, 4 // attributes, deltas and lengths
-	// Consumers of dead letters match on these texts, so they are Kafka's.
+	// These messages must match Kafka's exactly, because consumers of dead letters compare them.
 	message := "Offset delivery count exceeded the threshold."
 	if letter.Rejected {
 		message = "Offset rejected by client."
@@ -182,7 +187,8 @@ func (p *partition) letterHeaders(letter window.Letter) (headers []record.Header
 	return headers, recordOverhead + size
 }
 
-// sourceRecords reads the records that dead letters copy, in offset order.
+// sourceRecords reads the original records whose keys and values are copied into dead letters. Offsets must be
+// requested in ascending order.
 type sourceRecords struct {
 	partition *partition
 	end       int64

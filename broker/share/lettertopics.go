@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// lettersRPC is used instead of Produce because brokers need no Write permission on topics.
+// lettersRPC sends dead letters to the leader of a dead-letter partition. It is used instead of Produce so that brokers
+// need no Write permission on the topic.
 const lettersRPC = rpc.Method[letterBatch, bool](rpc.DeadLetters)
 
 type letterBatch struct {
@@ -27,14 +28,15 @@ const (
 	letterTimeout = 10 * time.Second
 	// maxLetterBytes keeps a batch within the size limit of an RPC.
 	maxLetterBytes = rpc.MaxRequestBytes - 4<<10
-	// letterProduceVersion allows every codec that the topic may require.
+	// letterProduceVersion is the Produce version with which dead letters are validated. It is recent enough for every
+	// codec.
 	letterProduceVersion = 9
 )
 
 // LetterTopics implements DeadLetters on the topics of a cluster.
 type LetterTopics struct {
 	Image func() *image.Image
-	// CatchUp returns once the image has every acknowledged change.
+	// CatchUp waits until Image reflects every metadata change that the controller has acknowledged.
 	CatchUp  func(context.Context) error
 	Layers   func(*image.Image) settings.BrokerLayers
 	Replicas *replica.Manager
@@ -51,7 +53,8 @@ func (t *LetterTopics) Target(ctx context.Context, name string, source int32) (T
 	}
 	ctx, cancel := context.WithTimeout(ctx, letterTimeout)
 	defer cancel()
-	if err := t.CatchUp(ctx); err != nil { // stale metadata must not drop letters
+	// Refresh the metadata first, so that a stale image does not cause dead letters to be dropped.
+	if err := t.CatchUp(ctx); err != nil {
 		return Target{}, err
 	}
 	prefix, create := t.Policy()
@@ -98,7 +101,7 @@ func (t *LetterTopics) Append(ctx context.Context, to kafka.TopicIDPartition, ba
 	return err
 }
 
-// Serve accepts dead letters for the partitions that this broker leads.
+// Serve registers the RPC handler that appends dead letters to the partitions that this broker leads.
 func (t *LetterTopics) Serve() {
 	lettersRPC.Serve(t.Brokers, func(ctx context.Context, letters letterBatch) (bool, error) {
 		p, err := t.Replicas.PartitionByID(letters.To)

@@ -48,7 +48,7 @@ type Manager struct {
 
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
-	spawning sync.RWMutex // keeps spawn from racing with Close; a leaf
+	spawning sync.RWMutex // keeps spawn from racing with Close; no other lock is taken under it
 	running  sync.WaitGroup
 
 	mu         sync.Mutex // guards the fields below, and all sessions
@@ -87,7 +87,7 @@ func (m *Manager) Drain() {
 	}
 }
 
-// Close forgets all partitions and waits for the manager's goroutines.
+// Close drains the manager, closes all share partitions and waits for its goroutines to exit.
 func (m *Manager) Close() error {
 	m.Drain()
 	m.spawning.Lock()
@@ -111,7 +111,8 @@ func (m *Manager) spawn(work func()) bool {
 	return true
 }
 
-// now is the clock of record locks, which steps of the wall clock do not affect.
+// now returns the monotonic time since the manager started. Lock deadlines use it, so that changes of the wall clock do
+// not affect them.
 func (m *Manager) now() time.Duration { return time.Since(m.started) }
 
 func (m *Manager) allPartitions() []*partition {
@@ -120,13 +121,14 @@ func (m *Manager) allPartitions() []*partition {
 	return slices.Collect(maps.Values(m.partitions))
 }
 
-// join adds a session to a group's partition, which it creates if necessary. The caller holds mu.
+// join returns a group's share partition for queue, and increments its session count. It creates the partition if there
+// is none, or if the existing one is closed or from another leader epoch. The caller holds mu.
 func (m *Manager) join(group string, queue replica.Queue) *partition {
 	key := partitionKey{group, queue.ID()}
 	p := m.partitions[key]
 	if p != nil && p.queue != queue {
 		p.mu.Lock()
-		p.close(kafka.NotLeaderOrFollower) // the change of leader epoch wakes its waiters
+		p.close(kafka.NotLeaderOrFollower) // no Wake is needed: the change of leader epoch wakes the old partition's waiters
 		p.mu.Unlock()
 	}
 	if p == nil || p.ctx.Err() != nil {
@@ -137,7 +139,8 @@ func (m *Manager) join(group string, queue replica.Queue) *partition {
 	return p
 }
 
-// evict forgets a partition that is closed, or that has no session and nothing left to store.
+// evict removes a share partition from the manager if it is closed, or if it has no sessions and no state or dead
+// letters left to write. Otherwise it does nothing.
 func (m *Manager) evict(p *partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

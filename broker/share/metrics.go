@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// keepStats is how long the counters of a group outlive its last partition here.
+	// keepStats is how long a group's counters are kept after its last share partition on this broker has closed.
 	keepStats = time.Hour
-	// maxIdleStats limits how many groups without an open partition keep their counters.
+	// maxIdleStats is the number of tracked groups above which a group's counters are dropped as soon as its last share
+	// partition closes.
 	maxIdleStats = 1000
 )
 
@@ -25,17 +26,17 @@ type groupStats struct {
 
 type stats struct {
 	group      string
-	partitions int       // guarded by groupStats.mu
-	closedAt   time.Time // guarded by groupStats.mu
+	partitions int       // the number of the group's open share partitions; guarded by groupStats.mu
+	closedAt   time.Time // when one of the group's share partitions last closed; guarded by groupStats.mu
 
-	mu sync.Mutex // guards the field below; a leaf
+	mu sync.Mutex // guards the field below; no other lock is taken under it
 	totals
 }
 
 type totals struct {
 	window.Counts
-	written, dropped int64   // dead letters
-	lastDrop         failure // cleared by a written letter
+	written, dropped int64   // numbers of dead letters
+	lastDrop         failure // when and why dead letters were last dropped; its error is cleared when one is written
 }
 
 func (g *groupStats) open(group string) *stats {
@@ -107,7 +108,7 @@ type collector struct {
 	sessions, partitions, records, letters *prometheus.Desc
 }
 
-// NewCollector returns the metrics of a Manager.
+// NewCollector returns a Prometheus collector for the metrics of m.
 func NewCollector(m *Manager) prometheus.Collector {
 	return &collector{
 		manager:  m,

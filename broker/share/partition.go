@@ -16,14 +16,17 @@ import (
 // saveDelay is the longest delay before a change that no client waits for is written to the coordinator.
 const saveDelay = 500 * time.Millisecond
 
-// errUnassigned closes a partition for which the coordinator has no state. Fetches find it empty.
+// errUnassigned is the reason for closing a share partition for which the coordinator has no state. Fetches get no
+// records from it, but no error either.
 var errUnassigned = errors.New("the partition was never assigned in the group")
 
-// round numbers a partition's requests to the coordinator. Each write carries the whole state. A round that succeeds
-// therefore stores all earlier changes, and proves that no other leader had opened the partition when it started.
+// round is the sequence number of a share partition's request to the coordinator. Each write carries the whole state,
+// so a successful one stores all earlier changes. A successful request also proves that no newer leader had opened the
+// partition when the request started.
 type round uint64
 
-// partition is one group's state in one partition, for one leader epoch and one state epoch.
+// partition is a share partition: one group's delivery state for one topic partition. It lasts for one leader epoch and
+// one state epoch.
 type partition struct {
 	manager     *Manager
 	group       string
@@ -32,19 +35,20 @@ type partition struct {
 	stats       *stats
 	ctx         context.Context // ends when the partition is closed
 	cancel      context.CancelFunc
-	sessions    int // guarded by the manager's mu
+	sessions    int // the number of sessions that use the partition; guarded by the manager's mu
 
 	mu         sync.Mutex     // guards the fields below; never held during a read of the log
-	closed     error          // why it was closed
+	closed     error          // why the partition was closed; nil while it is open
 	window     *window.Window // nil until the start offset is known
 	stateEpoch int32
 	deciding   bool // the start offset is being looked up
 
-	started, saved round         // the latest round that has started, and the latest that has succeeded
-	needed         round         // the latest round that was requested
-	opened         round         // the first round that stores the start offset
-	saveBy         time.Duration // when to write the changes that no request waits for; 0 if there are none
-	failing        failure       // the current run of failed coordinator requests
+	started, saved round // the latest coordinator request that has started, and the latest that has succeeded
+	needed         round // the latest coordinator request that save has scheduled
+	// The coordinator request that stores a newly chosen start offset; fetches wait until it succeeds.
+	opened  round
+	saveBy  time.Duration // when to write the changes that no request waits for; 0 if there are none
+	failing failure       // the current run of failed coordinator requests
 
 	history        [2]history // cached reads: one for new records, one for redeliveries
 	writingLetters bool
@@ -61,8 +65,8 @@ func newPartition(m *Manager, group string, queue replica.Queue) *partition {
 	return p
 }
 
-// save schedules another request to the coordinator, and returns its round number. The caller holds mu, and flushes the
-// saver later.
+// save schedules another request to the coordinator, and returns its sequence number. The caller holds mu, and must
+// call saver.flush later to send it.
 func (p *partition) save() round {
 	if p.needed <= p.started && p.closed == nil && !p.deciding {
 		p.needed = p.started + 1
@@ -77,9 +81,9 @@ func (p *partition) saveSoon() {
 	}
 }
 
-// nextRound returns the number of the next request to the coordinator. It also schedules that request if the partition
-// is not open yet, or if a member is new to it: the group may have been reset, which nothing else reveals while there
-// are no records to acquire.
+// nextRound returns the number of the next request to the coordinator. It also schedules that request if none has been
+// sent yet, or if newMember is set. The group's offsets may have been reset before a new member arrived, and without
+// records to acquire, no other request would reveal that.
 func (p *partition) nextRound(newMember bool) round {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,7 +130,8 @@ func (p *partition) changed() {
 	}
 }
 
-// update changes an open partition outside of a request, and then lets everything that waits for it continue.
+// update calls change under p.mu, unless the partition is closed. It then wakes the partition's waiters, sends the
+// scheduled coordinator requests, and evicts the partition if it is no longer needed.
 func (p *partition) update(change func()) {
 	p.mu.Lock()
 	if p.closed == nil {
@@ -160,8 +165,9 @@ func (p *partition) tick() {
 	})
 }
 
-// acknowledge applies a member's acknowledgements, and returns the round that stores them. Acknowledgements below the
-// start offset change nothing but wait too, because that start offset may not be stored yet.
+// acknowledge applies a member's acknowledgements, and returns the number of the coordinator request that will store
+// them. Acknowledgements below the start offset change nothing, but must wait for that request too, because the start
+// offset may not be stored yet.
 func (p *partition) acknowledge(owner window.Owner, acks []window.Acknowledgement, rules *settings.Delivery) (
 	round, error,
 ) {
@@ -203,7 +209,7 @@ func (p *partition) holds(owner window.Owner) bool {
 	return p.closed == nil && p.window != nil && p.window.Held()[owner] > 0
 }
 
-// fail closes the partition and tells its waiters. The next request opens it again, if this broker still leads.
+// fail closes the partition with err and wakes its waiters. The next request opens it again if this broker still leads.
 func (p *partition) fail(err error) { p.update(func() { p.close(err) }) }
 
 // close marks the partition as closed with an error. The caller holds mu.

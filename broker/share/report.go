@@ -9,16 +9,17 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// reportAfter is how long a failure must last to be logged and reported. A change of leader takes less.
+// reportAfter is how long a failure must last before it is logged and listed by Problems. It is longer than a normal
+// leader change.
 const reportAfter = 30 * time.Second
 
-// failure is a series of failed attempts.
+// failure records when a series of failed attempts began, and its latest error. A nil err means no failure.
 type failure struct {
 	since time.Time
 	err   error
 }
 
-// note adds an attempt, and reports whether the failure is worth reporting.
+// note records a failed attempt, and reports whether the failures have lasted for reportAfter.
 func (f *failure) note(err error) bool {
 	if f.err == nil {
 		f.since = time.Now()
@@ -36,8 +37,9 @@ type Problem struct {
 	Err   error
 }
 
-// Problems returns the groups whose state cannot be stored, whose dead letters cannot be written, and whose latest dead
-// letters were dropped within the last hour.
+// Problems returns three lists of groups: those whose state has failed to be stored for reportAfter, those whose dead
+// letters have failed to be written for that long, and those whose latest dead letters were dropped within the last
+// hour.
 func (m *Manager) Problems() (unstored, unwritten, dropped []Problem) {
 	add := func(to *[]Problem, group string, f failure, applies bool) {
 		if applies {
@@ -71,7 +73,7 @@ type Holding struct {
 	Members      map[string]int64 // acquired records by member id
 }
 
-// Holdings returns a group's open partitions on this broker, in no order.
+// Holdings returns a Holding for each of a group's open share partitions on this broker, in no particular order.
 func (m *Manager) Holdings(group string) []Holding {
 	m.mu.Lock()
 	members := map[window.Owner]string{}

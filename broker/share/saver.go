@@ -15,12 +15,13 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// maxRequestItems limits the total number of partitions, ranges and epochs in a request; only the last partition may
-// exceed it. That keeps it below the size limits of requests and of batches in __consumer_offsets.
+// maxRequestItems limits the total number of partitions, state batches and leader epochs in a coordinator request. The
+// last partition added may exceed it. It keeps the request below the size limits of requests and of batches in
+// __consumer_offsets.
 const maxRequestItems = 2000
 
-// saver sends the partitions' state reads and writes (rounds) to the group coordinators. Each group has one request in
-// flight, and whatever is requested meanwhile goes into its next one.
+// saver sends the state reads and writes of share partitions to the group coordinators. Each group has at most one
+// request in flight, and partitions scheduled meanwhile are batched into the next one.
 type saver struct {
 	manager *Manager
 
@@ -81,10 +82,11 @@ func (s *saver) run(group string) {
 
 // exchange is one read request and one write request to the coordinator, for several partitions of a group.
 type exchange struct {
-	manager          *Manager
-	read             kmsg.ReadShareGroupStateRequest
-	write            kmsg.WriteShareGroupStateRequest
-	reading, writing []*partition // each partition has its own topic entry in the request
+	manager *Manager
+	read    kmsg.ReadShareGroupStateRequest
+	write   kmsg.WriteShareGroupStateRequest
+	// The partitions in read and write, parallel to their Topics: each has its own topic entry.
+	reading, writing []*partition
 	items            int
 	failed           bool
 }
@@ -105,7 +107,8 @@ func (e *exchange) add(p *partition) {
 		p.fail(err)
 		return
 	}
-	const tagItems = 4 // decoding a tagged field takes much memory, which the coordinator limits
+	// Count a tagged field as several items: decoding it takes much memory, which the coordinator limits.
+	const tagItems = 4
 
 	if !opens { // lineage was read after the window, so it has the epochs of all records in the write
 		lineage = lineage.Recent()
@@ -225,7 +228,8 @@ func (p *partition) open(state *kmsg.ReadShareGroupStateResponseTopicPartition) 
 	return nil
 }
 
-// decideStart applies share.auto.offset.reset.
+// decideStart chooses the start offset of a share partition that has none, according to share.auto.offset.reset. It
+// retries until it succeeds or the partition is closed.
 func (p *partition) decideStart() {
 	for backoff := newBackoff(); p.ctx.Err() == nil; _ = retry.Sleep(p.ctx, backoff.Next()) {
 		start, err := p.findStart()
@@ -252,7 +256,7 @@ func (p *partition) findStart() (int64, error) {
 		return found.Offset, err
 	}
 	options := &p.manager.options
-	_ = options.CatchUp(ctx) // without a controller the settings cannot have changed lately
+	_ = options.CatchUp(ctx) // ignore a failure: without a controller, the settings cannot have changed recently
 	rules := options.Settings(p.group)
 	if rules.OffsetReset == "earliest" {
 		return find(replica.TimestampEarliest)
@@ -261,7 +265,8 @@ func (p *partition) findStart() (int64, error) {
 		item := p.queue.Await(p.queue.AwaitTarget())
 		<-options.Replicas.AwaitCommit([]replica.CommitItem{item}, time.Second).Done()
 	}
-	latest, err := find(replica.TimestampLatest) // first, so that no record slips between the two look-ups
+	// Look this up first, so that a record appended between the two lookups is not skipped.
+	latest, err := find(replica.TimestampLatest)
 	if age, timed := rules.ResetAge(); timed && err == nil {
 		if offset, err := find(max(options.Now().Add(-age).UnixMilli(), 0)); err != nil || offset >= 0 {
 			return offset, err

@@ -20,10 +20,12 @@ const (
 	FinalEpoch   int32 = -1
 )
 
-// maxUnknown limits how many unknown partitions a session keeps. Any others get their error once, and are dropped.
+// maxUnknown limits how many partitions a session keeps that cannot be looked up, such as unknown ones. Further such
+// partitions get their error once, and are then dropped from the session.
 const maxUnknown = 1024
 
-// Member identifies a session. Another principal cannot use or replace it.
+// Member is the key of a share session. It includes the principal, so that one principal cannot use or replace
+// another's session.
 type Member struct{ Principal, Group, ID string }
 
 // session is a member's set of partitions on this broker. The manager's mu guards it.
@@ -43,9 +45,10 @@ type session struct {
 }
 
 type entry struct {
-	id        kafka.TopicIDPartition
-	fetched   bool       // if false, the entry stays only while the member holds records
-	partition *partition // nil unless this broker leads it
+	id kafka.TopicIDPartition
+	// Whether the session fetches the partition; if not, the entry stays only while the member holds records.
+	fetched   bool
+	partition *partition // nil unless this broker leads the partition
 }
 
 // admit finds or opens the session of a request, and advances its epoch. The caller holds mu.
@@ -73,7 +76,8 @@ func sessionBytes(member Member, partitions int) int64 {
 	return int64(1<<10 + len(member.Group) + 256*partitions)
 }
 
-// checkRoom rejects a fetch that opens or extends a session beyond the memory for sessions. The caller holds mu.
+// checkRoom returns SHARE_SESSION_LIMIT_REACHED if a fetch would open or extend a session beyond the memory limit for
+// sessions. s is nil for a new session. The caller holds mu.
 func (m *Manager) checkRoom(s *session, r *Request) error {
 	if r.Fetch == nil || r.Epoch == FinalEpoch || s == nil && r.Epoch != InitialEpoch {
 		return nil
@@ -128,7 +132,8 @@ func (m *Manager) watch(connection context.Context, s *session) {
 	s.unwatch = context.AfterFunc(connection, func() { m.spawn(func() { m.end(s, connection) }) })
 }
 
-// end closes a session and releases its records. lost is the connection that has closed, or nil.
+// end closes a session and releases its records. If a closed connection is the cause, lost is its context; end then
+// does nothing if the session has moved to another connection or the manager is draining.
 func (m *Manager) end(s *session, lost context.Context) { //nolint:revive // lost only identifies a connection
 	m.mu.Lock()
 	if s.ended || lost != nil && (s.connection != lost || m.draining) {
@@ -156,7 +161,8 @@ func (e *entry) detach(left []*partition) []*partition {
 	return left
 }
 
-// leave removes a session from partitions. It releases its records first, so that they are stored before an eviction.
+// leave removes a session from the share partitions in left. It releases the session's records first, so that a
+// partition is not evicted before that change is stored.
 func (m *Manager) leave(s *session, left []*partition) {
 	for _, p := range left {
 		p.release(s.owner)
@@ -200,7 +206,8 @@ func (s *session) items(r *Request) []item {
 	return items
 }
 
-// attach gives items their share partitions, and returns those that the session leaves. The caller holds mu.
+// attach sets the share partition of each item, opening it if necessary. It returns the closed or outdated partitions
+// that the session must leave. The caller holds mu.
 func (m *Manager) attach(s *session, items []item) (left []*partition) {
 	unknown := 0
 	for i := range items {
@@ -216,7 +223,8 @@ func (m *Manager) attach(s *session, items []item) (left []*partition) {
 				e.fetched = e.fetched && unknown <= maxUnknown
 			}
 			continue
-		case s.ended || s.entries[e.id] != e || it.queue.Err() != nil: // changed since the look-up
+		case s.ended || s.entries[e.id] != e || it.queue.Err() != nil:
+			// The session or the leadership has changed since the partition was looked up.
 			it.Err = kafka.NotLeaderOrFollower
 			continue
 		case e.partition == nil:
@@ -227,7 +235,8 @@ func (m *Manager) attach(s *session, items []item) (left []*partition) {
 	return left
 }
 
-// prune removes the partitions that the member neither fetches nor holds records of.
+// prune removes from the session the partitions that the member neither fetches nor holds records of. It then calls
+// leave for them and for those in left.
 func (m *Manager) prune(s *session, left []*partition) {
 	m.mu.Lock()
 	s.order = slices.DeleteFunc(s.order, func(e *entry) bool {
@@ -238,7 +247,7 @@ func (m *Manager) prune(s *session, left []*partition) {
 		delete(s.entries, e.id)
 		return true
 	})
-	if cap(s.order) > 4*len(s.order)+64 { // neither a slice nor a map shrinks by itself
+	if cap(s.order) > 4*len(s.order)+64 { // reallocate to free memory, because slices and maps do not shrink by themselves
 		s.order, s.entries = append([]*entry(nil), s.order...), maps.Collect(maps.All(s.entries))
 	}
 	if !s.ended {
@@ -248,7 +257,7 @@ func (m *Manager) prune(s *session, left []*partition) {
 	m.leave(s, left)
 }
 
-// rotate makes the next fetch of a session start after an entry.
+// rotate makes the session's next fetch start with the partition after served, so that all partitions get their turn.
 func (m *Manager) rotate(s *session, served *entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -267,8 +276,9 @@ type item struct {
 	tally     storage.Tally // counts the available bytes towards MinBytes
 
 	named, added, fetched bool
-	reopened              bool // the member's records belonged to an earlier leader epoch or state epoch
-	loading               bool // its next records are being loaded
+	// The session's share partition was closed or outdated, so the member's earlier acquisitions are void.
+	reopened bool
+	loading  bool // the partition's next records are being loaded from the disk or the bucket
 
 	stores round // the coordinator request that stores the acknowledgements; 0 if there are none
 	proof  round // the coordinator request that must succeed before records are acquired

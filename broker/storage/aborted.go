@@ -10,12 +10,12 @@ import (
 )
 
 // AbortedTransactions returns the aborted transactions that overlap [start, end), ordered by first offset, so that
-// read_committed consumers can skip their records. end must not exceed the last stable offset, so that every
-// transaction in the range is decided. Its marker may be in a later segment.
+// read_committed consumers can skip their records. It includes transactions whose markers are in later segments. end
+// must not exceed the last stable offset, so that every transaction in the range is decided.
 func (l *Log) AbortedTransactions(start, end int64) ([]AbortedTransaction, error) {
 	for {
 		found, err := l.abortedTransactions(start, end)
-		if err != errSegmentRemoved { // the log start has moved meanwhile, and the next look-up sees it
+		if err != errSegmentRemoved { // retry if a segment was removed during the lookup
 			return found, err
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AppendWithEpochs calls appendAll, which appends fetched batches, and takes the start offsets of their epochs from the
-// leader's history, leaders. If compaction has removed an epoch's first batches, only the leader knows its start
-// offset. Recovery cannot find that offset in the batches, so it is written to the epoch file before they are appended.
-// A history that contradicts the batches is ignored.
+// AppendWithEpochs calls appendAll, which must append the fetched batches in records, and takes the start offsets of
+// their epochs from leaders, the leader's epoch history. If compaction has removed an epoch's first batches, only the
+// leader knows its start offset. Recovery could not derive that offset from the batches, so it is written to the epoch
+// file before the append. A history that contradicts the batches is ignored.
 func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders epochs.History,
 	appendAll func() error,
 ) error {
@@ -29,15 +29,16 @@ func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders 
 	if err == nil {
 		err = appendAll()
 	}
-	if l.adoptEpochs(epoch, from, first.BaseOffset(), leaders) { // some batches may have been appended
+	// Even after an error, because some batches may have been appended.
+	if l.adoptEpochs(epoch, from, first.BaseOffset(), leaders) {
 		err = errors.Join(err, l.Flush())
 	}
 	return err
 }
 
-// announceEpochs makes the next flush write the epochs that the log will have once records are appended, and reports
-// whether it did so. That is unnecessary if the batches alone imply the epochs. Writing them early is safe, because
-// recovery ignores entries beyond the log end.
+// announceEpochs makes the next flush write the epoch history that the log will have once records are appended, and
+// returns true. It does nothing and returns false if the batches alone imply that history, or the log is not following
+// in epoch. Writing the history early is safe, because recovery ignores entries beyond the log end.
 func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders epochs.History) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,7 +55,8 @@ func (l *Log) announceEpochs(epoch kafka.LeaderEpoch, records []byte, leaders ep
 	return true
 }
 
-// adoptEpochs corrects the epochs from an offset to the log end, and reports whether the epoch file must be rewritten.
+// adoptEpochs merges the leader's epoch history into the log's, for the offsets between from and the log end.
+// firstBatch is the base offset of the first fetched batch. It reports whether the epoch file must be rewritten.
 func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leaders epochs.History) (stale bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +70,7 @@ func (l *Log) adoptEpochs(epoch kafka.LeaderEpoch, from, firstBatch int64, leade
 	return stale
 }
 
-// epochsToWrite returns the entries of the epoch file. It needs mu.
+// epochsToWrite returns the entries to write to the epoch file. l.mu must be held.
 func (l *Log) epochsToWrite() epochs.History {
 	if l.announcedEpochs != nil {
 		return l.announcedEpochs
@@ -84,7 +86,7 @@ func (l *Log) epochsToWrite() epochs.History {
 func (e *leaderEpochs) adopt(leaders epochs.History, from, firstBatch, end int64) bool {
 	kept := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].StartOffset >= from })
 	if kept == len(e.entries) {
-		return false // no epoch has started
+		return false // no epoch starts at or after from
 	}
 	candidates := slices.Clone(e.entries[kept:])
 	for _, entry := range leaders {
@@ -99,7 +101,8 @@ func (e *leaderEpochs) adopt(leaders epochs.History, from, firstBatch, end int64
 	for _, entry := range candidates {
 		merged.assign(entry.Epoch, entry.StartOffset)
 	}
-	contradicted := func(own epochs.Start) bool { // an emptied log keeps an entry without a batch at its log start offset
+	// Ignore entries below firstBatch: an emptied log keeps one at its log start offset, without a batch.
+	contradicted := func(own epochs.Start) bool {
 		return own.StartOffset >= firstBatch && merged.entries.At(own.StartOffset) != own.Epoch
 	}
 	if merged.entries.Latest() != e.entries.Latest() || slices.ContainsFunc(e.entries[kept:], contradicted) ||

@@ -18,7 +18,9 @@ type AppendOptions struct {
 	Guard VerificationGuard
 	// TransactionVersion is the transaction.version that a marker was written under.
 	TransactionVersion int8
-	// UseReserve allows the append on a full disk. It is for the markers that let a deleted log be uploaded and removed.
+	// UseReserve allows the append even if the disk is down to its reserved free space. It is for transaction markers that
+	// the broker writes on its own to end transactions that were left open, for example so that a deleted log can be
+	// uploaded and removed.
 	UseReserve bool
 	// Ceiling is the lowest base offset for the batch. If it is above the log end offset, the offsets between are
 	// skipped.
@@ -41,9 +43,9 @@ type AppendInfo struct {
 // can lose with acks=0 and acks=1. Larger flushes gain little throughput.
 const maxUnflushedBytes = 1 << 20
 
-// Append writes one validated batch of a producer at the end of the log. It assigns the base offset and the leader
-// epoch in place, both of which lie outside the batch's checksum. A producer's retry of one of its last five batches
-// is no error, and is not written again.
+// Append writes one validated batch at the end of the log, as the leader. It sets the base offset and leader epoch in
+// place; the checksum covers neither. If an idempotent producer retries one of its last five batches, Append writes
+// nothing and returns the original offsets.
 func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOptions) (AppendInfo, error) {
 	skips := opts.Ceiling > l.endOffset.Load()
 	if skips {
@@ -58,7 +60,7 @@ func (l *Log) Append(batch record.Batch, summary record.Summary, opts AppendOpti
 	if err != nil {
 		return info, l.handleAppendError(err)
 	}
-	if flushNow || skips { // an offset gap must be durable: see saveGaps
+	if flushNow || skips { // flush after skipping offsets too, because the gap must be durable; see saveGaps
 		err = l.Flush() // as in Kafka, flush.messages makes the producer wait
 	}
 	return info, err
@@ -145,7 +147,7 @@ func (l *Log) writable(opts AppendOptions) error {
 	return l.checkLeading(opts.LeaderEpoch)
 }
 
-// usable returns an error if the log cannot accept appends now. It needs mu.
+// usable returns an error if the log cannot accept appends now. l.mu must be held.
 func (l *Log) usable() error {
 	if err := l.Err(); err != nil {
 		return err
@@ -156,7 +158,8 @@ func (l *Log) usable() error {
 	return l.checkRecalled()
 }
 
-// checkRecalled rejects appends until the producer state has been read from the bucket. It does not need mu.
+// checkRecalled returns a retriable error while the log is waiting for its producer state to be read from the bucket.
+// l.mu need not be held.
 func (l *Log) checkRecalled() error {
 	if l.needsRemoteState.Load() {
 		return fmt.Errorf("append to %s: waiting for the producer state before offset %d from the object store: %w",

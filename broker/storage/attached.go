@@ -13,11 +13,11 @@ func (m *Manager) NewAttached(tp kafka.TopicPartition, id kafka.TopicID) *Log {
 	return l
 }
 
-// SetAttached sets the offsets and leader epochs of a log from NewAttached. Both offsets may move back.
+// SetAttached sets the start offset, end offset and leader epochs of a log from NewAttached. Both offsets may decrease.
 func (l *Log) SetAttached(remote RemoteRange, history epochs.History) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.flushedOffset.Store(noUnstable) // so that nobody requests a flush
+	l.flushedOffset.Store(noUnstable) // a flushed offset above every real one keeps callers from requesting a flush
 	l.localStart.Store(remote.EndOffset)
 	l.endOffset.Store(remote.EndOffset)
 	l.highWatermark.Store(remote.EndOffset)

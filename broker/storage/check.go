@@ -18,7 +18,7 @@ type checkMode struct {
 	always     bool        // also check bytes that were written or checked recently
 	resident   bool        // fail with vfs.ErrNotResident instead of waiting for the disk
 	background bool        // yield to live traffic
-	first      *firstScrub // receives each batch; it may be nil
+	first      *firstScrub // if not nil, receives each batch, for the first scrub of a segment without saved checksums
 }
 
 // checkUntrusted checks the batches at the file positions [from, to) for corruption. It normally skips those that were
@@ -52,7 +52,8 @@ func (v *segmentView) acquireChecked() error {
 	})
 }
 
-// errDoubtful means that the checks of a batch were inconclusive, and headerSums must decide.
+// errDoubtful means that a batch's leader epoch disagrees with the log's epoch history. Either may be corrupt, so the
+// segment's header checksums (headerSums) must decide.
 var errDoubtful = errors.New("the batch has an unexpected leader epoch")
 
 // errHeaderSum is the cause in a CorruptError if the batch headers do not match headerSums.
@@ -128,7 +129,7 @@ type batchOrder struct {
 
 	nextOffset int64
 	epoch      kafka.LeaderEpoch
-	sum        uint32 // header sum of the batches that walk has verified
+	sum        uint32 // the checksum of the base offsets and leader epochs of the batches that walk has verified
 }
 
 func (v *segmentView) order() batchOrder { return v.segment.order(v.size, v.endOffset) }
@@ -146,7 +147,7 @@ func (o *batchOrder) add(header record.Batch, position int64) error {
 		return fmt.Errorf("the batch ends at offset %d, and the segment at %d", next, o.endOffset)
 	case epoch < o.epoch:
 		return fmt.Errorf("leader epoch %d after %d", epoch, o.epoch)
-	case o.epochs != nil && o.epochs.At(base) != epoch: // the epoch file may be the corrupt one
+	case o.epochs != nil && o.epochs.At(base) != epoch: // either the batch or the epoch file may be corrupt
 		return errDoubtful
 	}
 	o.nextOffset, o.epoch = next, epoch
@@ -161,7 +162,8 @@ func (v *segmentView) endOfSearch(last batchPlace, err error) (int64, error) {
 	return last.end(), err
 }
 
-// checkSize compares the size of a sealed segment's file with the one that the log remembers.
+// checkSize returns a *CorruptError if size, the actual size of a sealed segment's file, differs from the recorded
+// size.
 func (s *segment) checkSize(size int64) error {
 	if size == s.state.Size {
 		return nil

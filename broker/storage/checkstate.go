@@ -13,7 +13,8 @@ import (
 // checkState holds a segment's checksums, as saved in the state database. Kafka's index files have no checksum, and a
 // wrong entry would skip records in a search by time, or serve aborted records as committed ones.
 //
-// Earlier releases ignore it, and leave it outdated. That costs at most a rebuild of the indexes.
+// Earlier releases do not update it, so it may be outdated after a downgrade. That costs at most a rebuild of the
+// indexes.
 type checkState struct {
 	Size, EndOffset int64 // the segment's size and end offset when the checksums were computed
 	CheckedAt       int64 // time of the seal or last scrub, in ms; foundCorrupt for a corrupt segment
@@ -22,7 +23,7 @@ type checkState struct {
 }
 
 const (
-	checkStateSize = 1 + 3*8 + 2*4 + 1 // excluding the header marks
+	checkStateSize = 1 + 3*8 + 2*4 + 1 // the encoded size, excluding Headers.marks
 	headerMarkSize = 8
 	foundCorrupt   = -1
 )
@@ -60,23 +61,26 @@ func parseCheckState(data []byte) *checkState {
 	return c
 }
 
-// indexCRC returns the checksum of a segment's indexes, which may be mapped.
+// indexCRC returns the checksum of a segment's indexes. They may be memory-mapped, so it returns a memory fault as an
+// error.
 func indexCRC(offsets, times, aborted []byte) (crc uint32, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)
 	return record.UpdateCRC(record.UpdateCRC(record.UpdateCRC(0, offsets), times), aborted), nil
 }
 
-// noteIndexes records the checksums of the indexes that were written to the segment's files. The argument holds those
-// indexes: it is s itself, or a reindexed copy.
+// noteIndexes records the checksums of the indexes that were written to the files of s. The argument is the segment
+// that holds those indexes in memory: s itself, or a reindexed copy. It does nothing if the header checksums are
+// unknown.
 func (s *segment) noteIndexes(of *segment) {
 	if !of.headers.unknown {
-		crc, _ := indexCRC(of.indexes.offsets, of.indexes.times, of.indexes.aborted) // only a memory map can fail
+		// Cannot fail, because these indexes are not memory-mapped.
+		crc, _ := indexCRC(of.indexes.offsets, of.indexes.times, of.indexes.aborted)
 		s.noteChecked(crc, of.headers)
 	}
 }
 
-// noteChecked records the segment's checksums and the time of the check. It needs Log.mu unless the segment is
+// noteChecked records the segment's checksums and the time of the check. Log.mu must be held unless the segment is
 // sealed.
 func (s *segment) noteChecked(indexCRC uint32, headers headerSums) {
 	s.setCheckState(checkState{
@@ -84,7 +88,7 @@ func (s *segment) noteChecked(indexCRC uint32, headers headerSums) {
 	})
 }
 
-// setCheckState sets the segment's checkState. The log's next checkpoint saves it.
+// setCheckState sets the segment's checkState, and marks it for saveCheckStates to write to the state database.
 func (s *segment) setCheckState(state checkState) {
 	if s.damage.Load() != nil {
 		state.CheckedAt = foundCorrupt
@@ -126,8 +130,8 @@ func (v *segmentView) checkIndexes(maps *indexMaps) error {
 	return nil
 }
 
-// mismatch returns the error for a batch that contradicts the index. The batch is wrong if the index is known to be
-// intact.
+// mismatch returns the error for a batch at position that contradicts the offset index. It is a *CorruptError for the
+// batch if the index is known to be intact, and otherwise errIndexMismatch.
 func (v *segmentView) mismatch(position int64) error {
 	if v.headers.unknown {
 		return errIndexMismatch

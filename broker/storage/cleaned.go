@@ -15,28 +15,30 @@ const (
 	copies     = 2
 )
 
-// String names the copy.
+// String returns "local" or "remote".
 func (c Copy) String() string { return [copies]string{"local", "remote"}[c] }
 
-// Cleaned is the log cleaner's progress in one copy.
+// Cleaned is the log cleaner's progress in the local or the remote copy of a log.
 type Cleaned struct {
 	// Offset is the first dirty offset. Below it each key occurs once, except in records that must be retained for now.
 	Offset int64
 	Left   Leftovers
 }
 
-// Leftovers describe what a later pass may remove from the clean part even if nothing is dirty: tombstones, and markers
-// of transactions without records. All fields are 0 if that is unknown, and the next pass computes them.
+// Leftovers describes the tombstones, and the markers of transactions without records, that remain in the compacted
+// part of a log. A later cleaner pass may remove them even if nothing is dirty. All fields are 0 if they are unknown,
+// and the next pass computes them.
 type Leftovers struct {
-	// FirstDue and LastDue are the earliest and the latest time at which a leftover can be removed, in Unix
-	// milliseconds, or math.MaxInt64 if there is none.
+	// FirstDue and LastDue are the earliest and the latest time at which a remaining tombstone or marker becomes
+	// removable, in Unix milliseconds, or math.MaxInt64 if there is none.
 	FirstDue, LastDue int64
-	// Held is the end offset of the first leftover whose retention has not started, because another copy is not
-	// compacted that far. It is math.MaxInt64 if there is none.
+	// Held is the end offset of the first tombstone or marker whose delete retention has not started, because another copy
+	// of the log is not compacted that far. It is math.MaxInt64 if there is none.
 	Held int64
 }
 
-// Cleaned returns the log cleaner's progress in a copy. The offset is at least the start offset of that copy.
+// Cleaned returns the log cleaner's progress in the local or the remote copy of the log. The offset is at least the
+// start offset of that copy.
 func (l *Log) Cleaned(of Copy) Cleaned {
 	cleaned := l.cleaned.Load()[of]
 	start := l.logStart.Load()
@@ -47,9 +49,10 @@ func (l *Log) Cleaned(of Copy) Cleaned {
 	return cleaned
 }
 
-// SetCleaned records the log cleaner's progress in a copy. A truncation lowers it.
+// SetCleaned records the log cleaner's progress in the local or the remote copy of the log. The offset is capped at the
+// log end offset, and a later truncation lowers it.
 func (l *Log) SetCleaned(of Copy, cleaned Cleaned) error {
-	release := l.holdSegments() // a truncation must not come in between
+	release := l.holdSegments() // keep a truncation from lowering the end offset before the progress is saved
 	defer release()
 	if err := l.Err(); err != nil {
 		return err
@@ -83,7 +86,7 @@ func (l *Log) lowerCleaned(endOffset int64) error {
 // saveCleaned stores the log cleaner's progress. The caller must hold Log.swapping.
 func (l *Log) saveCleaned(all *[copies]Cleaned) error {
 	if l.retired.Load() {
-		return nil // the log is deleted, and so are its keys
+		return nil // the log is deleted; do not recreate its keys in the state database
 	}
 	err := l.env.store.Set(l.keys.kind(cleanedKind), appendCleaned(nil, all))
 	if err == nil {

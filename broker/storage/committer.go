@@ -52,7 +52,7 @@ func (c *committer) request(r *residence) {
 	c.enqueue(r)
 }
 
-// enqueue adds a log to the ready queue or, if it is being flushed, requests another flush. It needs mu.
+// enqueue adds a log to the ready queue or, if it is being flushed, requests another flush. c.mu must be held.
 func (c *committer) enqueue(r *residence) {
 	if r.queue.flushing {
 		r.queue.again = true
@@ -141,11 +141,11 @@ func (c *committer) flushReady(ctx context.Context, group *errgroup.Group) error
 			return nil
 		case <-c.work:
 		}
-		if c.idle.Add(-1) == 0 { // the next log must not wait for this flush
+		if c.idle.Add(-1) == 0 { // keep a worker idle, so that the next log need not wait for this flush
 			c.addWorker(ctx, group)
 		}
 		for r := c.take(); r != nil && ctx.Err() == nil; r = c.take() {
-			_ = r.log.Flush() // reported by directory.fail, and to every caller by Log.Err
+			_ = r.log.Flush() // Flush handles its own failures, by scheduling a retry or taking the log offline
 			c.done(r)
 		}
 	}
@@ -162,7 +162,8 @@ func (c *committer) becomeIdle() bool {
 	return false
 }
 
-// take removes the first ready log and lets another worker look for the next one.
+// take dequeues the first ready log and marks it as flushing, or returns nil. If more logs are ready, it wakes another
+// worker.
 func (c *committer) take() *residence {
 	c.mu.Lock()
 	defer c.mu.Unlock()

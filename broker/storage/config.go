@@ -15,7 +15,8 @@ type Config struct {
 	SegmentJitterMs    int64 // segment.jitter.ms: segments roll up to this much earlier
 	SegmentIndexBytes  int32 // segment.index.bytes; 0 = Kafka's default of 10 MiB
 	IndexIntervalBytes int32 // index.interval.bytes; 0 = an entry for every batch
-	// FlushMessages is flush.messages: an append that leaves so many records unflushed waits for a flush; 0 = off.
+	// FlushMessages is flush.messages: an append waits for a flush if it leaves at least this many records unflushed. 0
+	// disables it.
 	FlushMessages   int64
 	FlushMs         int64         // flush.ms: unflushed records are flushed after that time; 0 = off
 	FileDeleteDelay time.Duration // file.delete.delay.ms: how long a deleted log's files are kept
@@ -25,7 +26,7 @@ type Config struct {
 	Linked bool
 }
 
-// Kafka's defaults for settings whose zero would be an illegal value.
+// Kafka's defaults for the Config fields in which 0 means unset.
 const (
 	defaultSegmentBytes      = 1 << 30
 	defaultSegmentMs         = int64(7 * 24 * time.Hour / time.Millisecond)
@@ -62,7 +63,7 @@ const (
 	FlushSoon
 )
 
-// String prints the setting's value.
+// String returns "group", "os" or "soon".
 func (p FlushPolicy) String() string {
 	switch p {
 	case FlushOS:
@@ -78,7 +79,8 @@ func (p FlushPolicy) String() string {
 type Store interface {
 	// Get returns the value of key, or nil when there is none.
 	Get(key []byte) ([]byte, error)
-	// Set stores a value; it is visible at once and durable some time later, in the order of the calls.
+	// Set stores a value. It is visible at once, but becomes durable only later. Writes become durable in the order of the
+	// calls.
 	Set(key, value []byte) error
 	// Delete removes a key, which need not exist.
 	Delete(key []byte) error
@@ -91,8 +93,8 @@ type Store interface {
 type RecoveryCut struct {
 	TopicPartition  kafka.TopicPartition
 	Offset          int64  // the log end offset after the cut
-	File            string // where the first bad batch was
-	Position        int64  // of the first bad batch in File
+	File            string // the segment file with the first invalid batch
+	Position        int64  // the byte position of the first invalid batch in File
 	Bytes           int64  // bytes removed, including later segments
 	SegmentsRemoved int
 	Reason          string

@@ -21,8 +21,8 @@ type Damaged struct {
 	Err                   error
 }
 
-// Damage returns why the log needs a repair: it is offline, or a segment is corrupt or missing. It returns nil for a
-// healthy log, and if the whole log directory has failed.
+// Damage returns why the log needs a repair: it is offline, or a segment is corrupt or missing. It returns nil if the
+// log is healthy, and also if its whole log directory has failed.
 func (l *Log) Damage() error { return l.DamageAbove(math.MinInt64) }
 
 // DamageAbove is like Damage, but ignores sealed segments that end at or below offset.
@@ -76,7 +76,8 @@ func (s *segment) fault() error {
 // FailedReads returns the number of reads that have failed on damaged segments, not counting the scrubber's reads.
 func (l *Log) FailedReads() int64 { return l.failedReads.Load() }
 
-// HasRoomForCopy reports whether the disk has room to keep the log's files while the log is replicated again.
+// HasRoomForCopy reports whether the disk has enough free space to keep the log's files while the log is replicated
+// again.
 func (l *Log) HasRoomForCopy() bool { return l.dir().roomForCopy(l) == nil }
 
 // DamagedLogs returns the online logs that have damaged segments, and a channel that is signaled when another log may
@@ -87,7 +88,8 @@ func (m *Manager) DamagedLogs() (logs []*Log, more <-chan struct{}) {
 	}), m.env.damaged
 }
 
-// DropCorrupt deletes the local segments below an offset. The caller has verified their copies in the bucket.
+// DropCorrupt repairs the log by deleting the local segments below end, including the corrupt ones. The caller must
+// have verified their copies in the bucket.
 func (l *Log) DropCorrupt(end int64) error {
 	removed, err := l.MoveLocalStart(end, "corrupt segment")
 	if removed > 0 {
@@ -125,8 +127,8 @@ func (l *Log) readError(s *segment, err error) error {
 	return storageError(fmt.Sprintf("read %s", l.topicPartition), err)
 }
 
-// noteDamage reports whether an error means that a segment is corrupt or missing, and remembers that. Such a segment is
-// neither uploaded nor compacted as it is, and each read of it is checked.
+// noteDamage reports whether err means that a segment is corrupt or missing and, if so, marks the segment. A damaged
+// segment is neither uploaded nor compacted as it is, and every read of a corrupt one is verified.
 func (l *Log) noteDamage(s *segment, err error) bool {
 	corrupt, isCorrupt := errors.AsType[*CorruptError](err)
 	if !isCorrupt && errors.Is(err, syscall.EIO) && s.staysUnreadable() {
@@ -154,8 +156,8 @@ func (l *Log) noteDamage(s *segment, err error) bool {
 // unreadableAfter is how long I/O errors must persist before a segment counts as corrupt.
 const unreadableAfter = 10 * time.Second
 
-// staysUnreadable records an I/O error, and reports whether unreadableAfter has passed since the first such error after
-// the last scrub.
+// staysUnreadable records an I/O error on the segment. It reports whether the first such error since the last scrub is
+// at least unreadableAfter old.
 func (s *segment) staysUnreadable() bool {
 	now := int64(s.env.uptime()) + 1
 	s.unreadableSince.CompareAndSwap(0, now)

@@ -16,17 +16,18 @@ type NewLog struct {
 	TopicPartition kafka.TopicPartition
 	TopicID        kafka.TopicID
 	Config         Config
-	// Directory is the id of the log directory; zero takes the one with the fewest logs.
+	// Directory is the id of the log directory. Zero selects the one with the fewest logs.
 	Directory kafka.UUID
 	// Replaceable is set if other replicas have every committed record. A corrupt log is then replaced with an empty one.
 	Replaceable bool
-	// LastCopy is set if other replicas may lack committed records, because of an unclean election. The corrupt log is
-	// then kept as lost records.
+	// LastCopy is set if other replicas may lack committed records, because of an unclean election. A corrupt log that is
+	// replaced is then preserved as lost records.
 	LastCopy bool
-	// Copied is set if the log fetches its records from another replica. If it was in another log directory, it starts
-	// empty instead of continuing at its former end offset.
+	// Copied is set if the log will fetch its records from another replica. If the partition was previously in another log
+	// directory, the new log then starts from scratch instead of at the former end offset.
 	Copied bool
-	// Restored describes the preceding records, which are in the bucket and were never on this broker. It may be nil.
+	// Restored describes the records that precede the new log, which are in the bucket and were never on this broker. It
+	// may be nil.
 	Restored *RestoredLog
 }
 
@@ -91,8 +92,8 @@ func (l *Log) takeParentUnsynced() bool {
 	return unsynced
 }
 
-// Create returns a partition's log, creating it if necessary in the log directory with the given id or, for zero, in
-// the one with the fewest logs. The first flush makes the new partition directory durable, with the first records.
+// Create returns a partition's log, creating it if necessary. directory is the id of the log directory to use, or zero
+// for the one with the fewest logs. The new partition directory becomes durable with the log's first flush.
 //
 // A partition is never silently recreated. Create fails if the log directory is unknown or the log is in another one.
 // It also fails if the state database shows flushed records of a missing log, because a new log would hide their loss.
@@ -168,7 +169,8 @@ func (m *Manager) lockIdle(tp kafka.TopicPartition) {
 	}
 }
 
-// existing returns a partition's log, or nil and no error if there is none. It needs mu.
+// existing returns a partition's log, or nil and no error if it must be created. It fails if the log is offline, has
+// another topic id, is in the wrong log directory, or is missing after an unfinished move. m.mu must be held.
 func (m *Manager) existing(tp kafka.TopicPartition, id kafka.TopicID, directory kafka.UUID) (*Log, error) {
 	if offline, found := m.offline[tp]; found {
 		return nil, offline.Err
@@ -191,8 +193,8 @@ func (m *Manager) existing(tp kafka.TopicPartition, id kafka.TopicID, directory 
 	return l, l.Err()
 }
 
-// reserve gives the caller exclusive use of a partition's directory until it calls done. It needs mu; done must be
-// called without mu.
+// reserve gives the caller exclusive use of a partition's directory until it calls done. m.mu must be held for reserve,
+// but not for done.
 func (m *Manager) reserve(tp kafka.TopicPartition) (done func()) {
 	busy := make(chan struct{})
 	m.busy[tp] = busy
@@ -204,7 +206,8 @@ func (m *Manager) reserve(tp kafka.TopicPartition) (done func()) {
 	}
 }
 
-// chooseDirectory finds the directory for a new log; it needs mu.
+// chooseDirectory returns the log directory with the wanted id or, for zero, the one with the fewest logs. m.mu must be
+// held.
 func (m *Manager) chooseDirectory(wanted kafka.UUID) (*directory, error) {
 	if wanted.IsZero() {
 		return m.emptiestDirectory()
@@ -254,7 +257,7 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	if saved.FlushedOffset > start {
 		return &MissingError{PartitionDir: l.partitionDir().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}
-	// An earlier log of the partition, now stray or lost, may have left state that describes its files.
+	// Delete any state left by an earlier log of the partition, now stray or lost, because it describes that log's files.
 	if err := deleteKeys(l.env.store, l.keys, checkpointKind, producerKind, homeKind, targetKind, moveKind); err != nil {
 		return err
 	}
@@ -283,7 +286,7 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	if restored != nil {
 		err = l.inherit(restored, start)
 	} else if remote.EndOffset > 0 {
-		if err = l.forgetProducersAbove(start); err == nil { // left by an earlier log of the partition
+		if err = l.forgetProducersAbove(start); err == nil { // drop producer state left by an earlier log of the partition
 			err = l.checkNeedsRemoteState()
 		}
 	}
@@ -294,7 +297,8 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	return nil
 }
 
-// abandon removes the directory of a log that could not be created. No log owns it, so it would outlive its topic.
+// abandon cleans up after a log could not be created. It removes the partition directory unless that contains records,
+// because a directory without a log would outlive its topic.
 func (l *Log) abandon() {
 	l.retire()
 	if dir := l.partitionDir().path(); !hasRecords(l.env.direct, dir) {

@@ -14,8 +14,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// A corrupt log is replaced by an empty one, which replicates from another replica. That replica may be corrupt at
-// another offset, so the old partition directory is kept under a new name until the new log is in sync.
+// A corrupt log is replaced by an empty one, which fetches the records from another replica. That replica may turn out
+// to be corrupt too, at a different offset, so the old partition directory is kept under a new name until the new log
+// is in sync.
 
 // Offline reports whether a partition's log is offline although its log directory is online.
 func (m *Manager) Offline(tp kafka.TopicPartition) bool {
@@ -40,8 +41,9 @@ func (l *Log) handleAppendError(err error) error {
 	return l.fail(err)
 }
 
-// dropDamaged removes a log, open or offline, that has corrupt or missing files. It keeps a log that is offline
-// because its disk has failed or is full.
+// dropDamaged removes a partition's log, open or offline, if it has corrupt or missing files. It leaves a log alone
+// that is offline only because its disk has failed or is full. The partition directory is passed to renameToLost if
+// lastCopy is set, and to keepDamaged otherwise.
 func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	m.mu.Lock()
 	l, offline := m.logs[tp], m.offline[tp]
@@ -60,7 +62,7 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	m.env.logger.Warn("discarding corrupt log to re-replicate it from another replica", "partition", tp.String(),
 		"err", damage)
 	m.env.metrics.repairs.WithLabelValues("replaced").Inc()
-	committed := m.committedOf(l, offline) // the removal deletes the saved state
+	committed := m.committedOf(l, offline) // read it now, because remove deletes the saved state
 	return m.remove(tp, func(dir string, from *partitionDir, id kafka.TopicID, _ time.Duration) error {
 		switch {
 		case m.isGone(from.path()):
@@ -72,8 +74,9 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	})
 }
 
-// keepDamaged renames and keeps the directory of a corrupt log if the disk also has room for a new copy. If an
-// earlier corrupt log is already kept, the later one is deleted: it only has records replicated since then.
+// keepDamaged keeps the directory of a corrupt log under a new name. It deletes the directory instead if the disk lacks
+// the space for a second copy of the log, or if an earlier corrupt log of the partition is already kept: the newer log
+// holds only records that were replicated after the first replacement.
 func (m *Manager) keepDamaged(
 	dirPath string, from *partitionDir, tp kafka.TopicPartition, id kafka.TopicID, committed committedEnd,
 ) error {
@@ -87,7 +90,7 @@ func (m *Manager) keepDamaged(
 	}
 	m.saveCommitted(from, committed)
 	m.mu.Lock()
-	m.damaged[name] = dir // before the rename, or PurgeLeftovers would consider it unused
+	m.damaged[name] = dir // register it before the rename, or PurgeLeftovers would consider it unused
 	m.mu.Unlock()
 	err := m.env.fs.Rename(from.path(), path.Join(dir.path, name))
 	if err == nil {
@@ -114,7 +117,8 @@ func (m *Manager) sizeOf(dir string) (size int64) {
 	return size
 }
 
-// Repaired deletes the corrupt log that a partition's log has replaced. Call it once the replica has caught up.
+// Repaired deletes the corrupt log, if any, that was kept while the partition was replicated again. Call it once the
+// replica has caught up.
 func (m *Manager) Repaired(tp kafka.TopicPartition, id kafka.TopicID) {
 	dir, name := m.takeDamaged(tp, id)
 	if dir == nil {
@@ -125,7 +129,8 @@ func (m *Manager) Repaired(tp kafka.TopicPartition, id kafka.TopicID) {
 	}
 }
 
-// takeDamaged stops tracking the directory of a replaced log, and returns its log directory (nil if none) and name.
+// takeDamaged stops tracking the kept directory of a partition's corrupt log, and returns its log directory and name.
+// The log directory is nil if no corrupt log is kept.
 func (m *Manager) takeDamaged(tp kafka.TopicPartition, id kafka.TopicID) (*directory, string) {
 	m.mu.Lock()
 	if len(m.damaged) == 0 {
@@ -142,8 +147,8 @@ func (m *Manager) takeDamaged(tp kafka.TopicPartition, id kafka.TopicID) (*direc
 	return dir, name
 }
 
-// takeUpDamaged tracks the directory of a replaced log, or schedules its removal if the broker no longer has the
-// partition.
+// takeUpDamaged resumes tracking the kept directory of a corrupt log at startup, or schedules its removal if the broker
+// no longer hosts the partition.
 func (m *loader) takeUpDamaged(dir *directory, name string) {
 	dot := strings.LastIndexByte(name, '.')
 	tp, named := parsePartitionDirName(name[:max(dot, 0)])
@@ -160,23 +165,25 @@ func (m *loader) takeUpDamaged(dir *directory, name string) {
 	m.damaged[name] = dir
 }
 
-// isGone reports whether a name is known not to exist.
+// isGone reports whether a file or directory is known not to exist. Any other Stat error yields false.
 func (m *Manager) isGone(name string) bool {
 	_, err := m.env.fs.Stat(name)
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// isThere reports whether the directory has not been wiped or unmounted.
+// isThere reports whether the log directory still exists. It returns false only if meta.properties is missing, as when
+// the directory was wiped or unmounted.
 func (d *directory) isThere() bool {
 	_, err := d.env.fs.Stat(path.Join(d.path, metaPropertiesName))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // partitionDirCheckInterval is how often each log directory is listed to detect removed partition directories. A
-// removal could otherwise go unnoticed: open files still accept writes, and followers do not read.
+// removal could otherwise go unnoticed: open files still accept writes, and a follower's log is not usually read.
 const partitionDirCheckInterval = 15 * time.Second
 
-// watchPartitionDirs takes logs offline whose partition directories were removed externally, until ctx is done.
+// watchPartitionDirs periodically looks for logs whose partition directories were removed externally, and takes them
+// offline. It runs until ctx is done.
 func (m *Manager) watchPartitionDirs(ctx context.Context) error {
 	checks := time.NewTicker(partitionDirCheckInterval)
 	defer checks.Stop()
@@ -202,7 +209,7 @@ func (m *Manager) checkPartitionDirs(dir *directory) {
 	}
 	names, err := m.env.direct.List(dir.path)
 	if err != nil {
-		_ = dir.failIfDiskError(err) // dir records a permanent failure
+		_ = dir.failIfDiskError(err) // a disk failure is reported by dir.err; other errors are retried at the next check
 		return
 	}
 	var unlisted []*Log
@@ -215,7 +222,7 @@ func (m *Manager) checkPartitionDirs(dir *directory) {
 		}
 	}
 	m.mu.Unlock()
-	for _, l := range unlisted { // each may have been created, moved or deleted since the listing
+	for _, l := range unlisted { // check again: the log may have been created, moved or deleted since the listing
 		release := l.holdSegments()
 		if partitionDir := l.partitionDir().path(); !l.retired.Load() && m.isGone(partitionDir) {
 			_ = l.fail(fmt.Errorf("its directory %s is missing", partitionDir)) // reported by Log.Err

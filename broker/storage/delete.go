@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Delete closes a log and renames its directory, which Run removes after file.delete.delay.ms. The log of a deleted
-// topic is kept for upload instead (see parked.go) if Deletion requires it.
+// Delete closes a log and renames its directory, which Run removes after file.delete.delay.ms. If
+// ManagerOptions.Deletion requires it, the log of a deleted topic is instead parked, that is, kept for upload (see
+// parked.go).
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
 	m.mu.Lock()
 	_, wasOffline := m.offline[tp]
@@ -30,8 +31,8 @@ func (m *Manager) Delete(tp kafka.TopicPartition) error {
 	})
 }
 
-// putAsideCopies renames the other copies of a deleted partition, which Load found in several log directories. Under
-// the partition's name they would block erasures.
+// putAsideCopies renames the remaining directories of a deleted partition as strays. They exist if Load found the
+// partition in several log directories. If they kept the partition's name, they would block erasures.
 func (m *Manager) putAsideCopies(tp kafka.TopicPartition, id kafka.TopicID) {
 	for _, dir := range m.dirs {
 		if partitionDir := path.Join(dir.path, tp.String()); dir.err() == nil && m.isDirectory(partitionDir) {
@@ -43,12 +44,12 @@ func (m *Manager) putAsideCopies(tp kafka.TopicPartition, id kafka.TopicID) {
 	}
 }
 
-// disposal renames or deletes the directory of a log that is closed and whose state is deleted. The directory may not
-// exist.
+// disposal renames or deletes the partition directory of a closed log whose saved state has been deleted. dir is the
+// log directory. The partition directory, from, may be missing.
 type disposal func(dir string, from *partitionDir, id kafka.TopicID, delay time.Duration) error
 
-// remove deletes a log's saved state and then disposes of its directory, unless it parks the log. A crash in between
-// leaves a directory that belongs to no topic.
+// remove takes a log out of service. Unless the log is parked (kept for upload), it deletes the log's saved state and
+// then calls dispose on its directory. A crash between the two steps leaves a directory without saved state.
 func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	m.mu.Lock()
 	l, isOpen := m.logs[tp]
@@ -77,7 +78,8 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	return dispose(offline.Dir, newPartitionDir(offline.Dir, tp.String()), offline.TopicID, 0)
 }
 
-// takeOut removes an open or offline log from the manager, and cancels its move. It needs mu.
+// takeOut removes an open or offline log from the manager, and cancels any move of it to another log directory. The
+// caller must hold mu.
 func (m *Manager) takeOut(tp kafka.TopicPartition) {
 	if l := m.logs[tp]; l != nil && m.moves[l.partition()] != nil {
 		m.moves[l.partition()].redirect(nil)
@@ -89,12 +91,12 @@ func (m *Manager) takeOut(tp kafka.TopicPartition) {
 	delete(m.offline, tp)
 }
 
-// leave retires a log that is being removed from this broker, and returns its file deletion delay.
+// leave permanently closes a log that is being removed from this broker, and returns its file.delete.delay.ms.
 func (l *Log) leave() time.Duration {
 	if l.offline.Load() != nil {
 		l.env.metrics.offlineLogs.Dec()
 	}
-	defer l.awaitCheckpoint() // a running checkpoint would rewrite the keys that the caller deletes
+	defer l.awaitCheckpoint() // a running saveCheckpoint would rewrite the keys that the caller deletes
 	return l.retire()
 }
 
@@ -115,7 +117,7 @@ func (m *Manager) DeleteAll(partitions []kafka.TopicPartition) []error {
 
 func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 	defer l.holdSegments()()
-	l.flushing <- struct{}{} // a flush would find its files renamed
+	l.flushing <- struct{}{} // block flushes, which would find their files renamed
 	delay := l.leave()
 	defer func() { <-l.flushing }()
 	if err := m.forgetDurably(l.keys); err != nil {
@@ -149,7 +151,8 @@ func (m *Manager) moveToDeleted(dir string, from *partitionDir, tp kafka.TopicPa
 	return nil
 }
 
-// removeLater schedules a directory for deletion by Run. It must be one that the next startup would also delete.
+// removeLater schedules a directory for deletion by Run after a delay. The schedule is not durable, so the directory
+// must be one that the next startup would also delete.
 func (m *Manager) removeLater(dir string, delay time.Duration) {
 	m.mu.Lock()
 	m.removal = append(m.removal, removal{partitionDir: dir, at: time.Now().Add(delay)})

@@ -24,7 +24,8 @@ const (
 // shortageRetry tracks one request's shortageTimeout. In the zero value the timeout has not started.
 type shortageRetry struct{ end time.Time }
 
-// wait sleeps briefly if err is a resource shortage, and reports whether to retry. No lock may be held.
+// wait reports whether to retry after err, and sleeps briefly if so. Only a resource shortage is retried, until
+// shortageTimeout has passed. No lock may be held.
 func (p *shortageRetry) wait(err error) bool {
 	if !vfs.Shortage(err) {
 		return false
@@ -40,7 +41,7 @@ func (p *shortageRetry) wait(err error) bool {
 	return true
 }
 
-// relieve closes idle files and memory maps, and logs the shortage.
+// relieve logs a resource shortage, closes idle files and memory maps, and reports whether it closed any.
 func (e *environment) relieve(shortage error) (closed bool) {
 	e.tellShortage(shortage)
 	closedFiles, closedMaps := e.files.closeIdle(), e.maps.closeIdle()
@@ -72,7 +73,8 @@ func (e *environment) postponed(reason error) {
 	}
 }
 
-// mayOpen returns a vfs.Shortage error if the remaining descriptors are reserved for work in progress.
+// mayOpen returns a vfs.Shortage error if, even after idle files are closed, the only file descriptors left are those
+// reserved for work in progress.
 func (e *environment) mayOpen() error {
 	for {
 		err := e.fewDescriptors()

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Directory is one of log.dirs.
+// Directory is a log directory, as configured in log.dirs.
 type Directory struct {
 	Path string
 	// ID is the id that meta.properties must contain. Zero accepts any id, and generates one for a new directory.
@@ -31,7 +31,7 @@ type directory struct {
 	committer *committer
 	arriving  chan struct{} // semaphore, held while a log is copied here from another directory
 	failure   atomic.Pointer[offlineError]
-	wasClean  bool  // the last stop was a clean one; set by Load
+	wasClean  bool  // the last shutdown was clean; set by Load
 	leftIn    int64 // the broker epoch at the last clean shutdown, or −1; set by Load
 	space     spaceWatch
 	waiting   waitingCopies
@@ -73,18 +73,19 @@ const (
 	spaceCheckMs    = 1000
 )
 
-// spaceWatch remembers how much room the disk of a directory has.
+// spaceWatch tracks the free space on a directory's disk.
 type spaceWatch struct {
 	path string
 
 	mu        sync.Mutex // guards the fields below
 	checkedAt int64      // time of the last measurement, in Unix ms
-	free      int64      // free bytes at checkedAt, minus appended
+	free      int64      // free bytes at checkedAt, less the bytes appended since
 	appended  int64      // bytes appended since checkedAt
 }
 
-// take accounts for an append of size bytes, or returns ErrNoSpace if less than the reserve would remain. Until the
-// next measurement, it conservatively counts the bytes even if they go to another disk.
+// take accounts for an append of size bytes, or returns ErrNoSpace if less than firn.log.dirs.reserve.bytes would
+// remain free. The metadata directory's watch conservatively counts appends to other disks too, until its next
+// measurement.
 func (w *spaceWatch) take(env *environment, size int64, now int64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -124,8 +125,9 @@ func (d *directory) checkReserve(size int, now int64) error {
 	return d.space.take(env, int64(size), now)
 }
 
-// RoomForLogs returns an error if no log should be created, because other writers have used three quarters of a disk's
-// reserve. A log that cannot be written at its creation would be offline until the next start.
+// RoomForLogs returns an error if there is too little disk space to create logs: the metadata directory or an online
+// log directory has less than a quarter of firn.log.dirs.reserve.bytes free. A log whose creation fails would be
+// offline until the next start.
 func (m *Manager) RoomForLogs() error {
 	env := m.env
 	if env.reserve <= 0 {
@@ -192,7 +194,8 @@ type noLock struct{}
 // Close does nothing.
 func (noLock) Close() error { return nil }
 
-// cleanMarker is Kafka's .kafka_cleanshutdown: its presence says that everything in the directory had been synced.
+// cleanMarker is the content of Kafka's .kafka_cleanshutdown file. The file exists only if the whole log directory was
+// synced at shutdown.
 type cleanMarker struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"` // the broker epoch at shutdown; −1 if unknown

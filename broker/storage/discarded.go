@@ -7,15 +7,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// discardedRange describes committed records that a log has discarded without a copy.
+// discardedRange holds the offsets and leader epochs of committed records that a log discarded without keeping a copy.
 type discardedRange struct {
 	history   epochs.History
 	from, end int64
 }
 
-// NoteDiscard remembers the leader epochs of the committed records from an offset on. Call it before the log restarts
-// at the remote end offset. They are later compared with the bucket's epochs, which show whether the log was only
-// behind, or had diverged and so lost records.
+// NoteDiscard remembers the leader epochs of the committed records at or above offset from. Call it before the log
+// discards them and restarts at the remote end offset. The epochs are later compared with those in the bucket, to tell
+// whether the log was only behind, or had diverged and so lost records.
 func (l *Log) NoteDiscard(from int64) {
 	if history, end := l.Epochs(), l.HighWatermark(); from < end {
 		l.discarded.Store(&discardedRange{history: history.Through(history.At(end - 1)), from: from, end: end})

@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// An operator may move a partition directory to another log directory while the broker is stopped. The log is served
-// where it is, and the metadata is made to name that directory (KIP-858). An outdated copy must not be mistaken for
-// such a moved log.
+// An operator may move a partition directory to another log directory while the broker is stopped. Such a displaced log
+// is served where it is found, and its directory assignment in the metadata is updated (KIP-858). An outdated copy must
+// not be mistaken for a displaced log.
 
 // expectedDirectory returns the id of the directory in which a log should be; zero if that is not known.
 func (m *Manager) expectedDirectory(id kafka.TopicIDPartition) kafka.UUID {
@@ -29,14 +29,15 @@ func (m *Manager) expectedDirectory(id kafka.TopicIDPartition) kafka.UUID {
 	return kafka.UUID{}
 }
 
-// displacement says how a log that was found in an unexpected directory is checked.
+// displacement classifies where a log was found, relative to its expected log directory. It determines how strictly
+// recovery checks that the log is not an outdated copy.
 type displacement uint8
 
 const (
 	inPlace displacement = iota
-	// moved: the expected log directory is online and lacks the log.
+	// moved means that the log was found elsewhere although its expected log directory is online.
 	moved
-	// movedOrCopied: the expected directory is offline, and may hold a newer copy.
+	// movedOrCopied means that the expected log directory is unavailable, and may hold a newer copy.
 	movedOrCopied
 )
 
@@ -63,8 +64,8 @@ func (r *recovery) checkDisplaced(start int64) error {
 	return nil
 }
 
-// adoptDisplaced makes RunMoves record the actual log directories of displaced logs in the metadata. The moveNote
-// need not be durable: until the metadata is updated, each startup detects the displacement again.
+// adoptDisplaced arranges for RunMoves to update the metadata for logs that were found in an unexpected log directory.
+// The moveNote need not be durable: until the metadata is updated, each startup detects these logs again.
 func (m *Manager) adoptDisplaced() error {
 	for _, l := range m.Logs() {
 		if m.displacementOf(l) == inPlace {
@@ -90,7 +91,7 @@ func (m *Manager) FindUnserved(wanted map[kafka.TopicPartition]kafka.TopicID) ma
 	found := map[kafka.TopicPartition]string{}
 	for _, dir := range m.dirs {
 		if dir.err() != nil {
-			continue // its disk may hang; the failure is reported
+			continue // skip a failed log directory: its disk may hang, and its failure is reported separately
 		}
 		names, _ := m.env.direct.List(dir.path) // watchPartitionDirs reports a failure
 		for _, name := range names {

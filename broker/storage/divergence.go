@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// DivergesAt returns where a follower truncates its log, given where its latest epoch ends at the leader.
+// DivergesAt returns the offset to which a follower must truncate this log. leader is where the follower's latest epoch
+// ends in the leader's log.
 func (l *Log) DivergesAt(leader epochs.End) int64 {
 	history, end := l.EpochsAndEnd()
 	return history.DivergesAt(end, leader)
@@ -21,12 +22,14 @@ func (l *Log) DivergesFrom(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderE
 		return true
 	case end == remoteEnd && l.LocalLogStartOffset() == end, lastEpoch == kafka.NoLeaderEpoch:
 		return false // there is nothing to compare
-	case l.LatestEpoch() == kafka.NoLeaderEpoch: // all records were committed, and are below the log start offset
+	case l.LatestEpoch() == kafka.NoLeaderEpoch:
+		// The epoch cache is empty: all records were committed, and are below the log start offset.
 		epoch, found := l.batchEpochAt(remoteEnd - 1)
 		return found && epoch != lastEpoch
 	case l.LatestEpoch() < lastEpoch:
 		return true
-	case remoteStart >= remoteEnd: // even an in-sync replica may have other records below the log start offset
+	case remoteStart >= remoteEnd:
+		// The remote log is empty, and below the log start offset even in-sync replicas may differ.
 		return false
 	case l.EpochAt(remoteEnd-1) > lastEpoch:
 		return true
@@ -40,7 +43,8 @@ func (l *Log) DivergesFrom(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderE
 	return found
 }
 
-// batchEpochAt returns the leader epoch of the local batch that is known to contain an offset.
+// batchEpochAt reads the leader epoch from the local batch that contains an offset. found is false if there is no such
+// batch or it cannot be read.
 func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
 	read, err := l.Read(ReadRequest{Offset: offset, AtLeastOne: true, UpTo: l.EndOffset()})
 	if err != nil {

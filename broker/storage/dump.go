@@ -23,7 +23,7 @@ type DumpedFile struct {
 	File string `json:"file"`
 }
 
-// String prints the name as a heading.
+// String formats the file name as a heading.
 func (f DumpedFile) String() string { return "File: " + f.File }
 
 // DumpedBatch is a batch header with the result of its validation.
@@ -50,7 +50,7 @@ type DumpedBatch struct {
 	Marker *DumpedMarker `json:"endTxnMarker,omitempty"`
 }
 
-// DumpedMarker is the end of a transaction.
+// DumpedMarker is a transaction's commit or abort marker.
 type DumpedMarker struct {
 	Type             string `json:"type"` // COMMIT or ABORT
 	CoordinatorEpoch int32  `json:"coordinatorEpoch"`
@@ -143,9 +143,9 @@ type DumpedMetadata struct {
 // String prints the topic id.
 func (m DumpedMetadata) String() string { return "topic_id: " + m.TopicID }
 
-// Dump visits the contents of a log file, or of all files in a partition directory: a DumpedFile for each file, and
-// then its items. Each item prints as one line and encodes as JSON. A file may be written concurrently; an incomplete
-// tail ends it with a *CorruptError.
+// Dump visits the contents of a log file, or of all log files in a partition directory: a DumpedFile for each file, and
+// then its items. Each item prints as one line and encodes as JSON. A broker may be writing the files meanwhile; if a
+// file ends with an incomplete item, Dump stops with a *CorruptError.
 func Dump(fsys vfs.FS, name string, opts DumpOptions, visit func(item fmt.Stringer) error) error {
 	info, err := fsys.Stat(name)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// environment is what all logs of a manager share.
+// environment holds the dependencies and state that all logs of a Manager share.
 type environment struct {
 	fs             vfs.FS // waits if file descriptors run out
 	direct         vfs.FS // fails if file descriptors run out
@@ -32,7 +32,7 @@ type environment struct {
 
 	store     Store
 	syncStore func() error
-	unsynced  atomic.Bool // a checkpoint was saved since syncStore was called last
+	unsynced  atomic.Bool // the state database has writes that still need a syncStore
 	torn      atomic.Bool // recovery has removed an incomplete last batch from a log
 	truncated atomic.Bool // recovery has removed more than a torn last write from a log
 	events    Events
@@ -46,8 +46,8 @@ type environment struct {
 	files        *openCache[vfs.File]
 	maps         *openCache[*indexMaps]
 	lookup       record.Lookup
-	scans        sync.Pool // of *batchScan, for look-ups
-	bigScans     sync.Pool // of *batchScan, for recovery
+	scans        sync.Pool // pool of *batchScan with small buffers, for lookups
+	bigScans     sync.Pool // pool of *batchScan with large buffers, for long scans such as recovery
 	remote       func(id kafka.TopicIDPartition) (RemoteRange, bool)
 	assigned     func(id kafka.TopicIDPartition) kafka.UUID
 	expected     func(id kafka.TopicIDPartition) kafka.UUID
@@ -87,7 +87,7 @@ type residence struct {
 	queue        queuePlace // guarded by the lock of the directory's committer
 }
 
-// NowMs is the wall clock in Unix milliseconds. Timestamps and ages use it; timeouts use package time.
+// NowMs returns the wall clock in Unix milliseconds. Use it for timestamps and ages, and package time for timeouts.
 func (l *Log) NowMs() int64 { return l.env.now().UnixMilli() }
 
 func (l *Log) dir() *directory { return l.at.Load().dir }

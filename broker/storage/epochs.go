@@ -22,14 +22,14 @@ type leaderEpochs struct {
 	assigned bool
 }
 
-// Special values of Log.epochsStale.
+// Special values of Log.epochsStale: the epoch file is up to date, or must be rewritten by the next flush.
 const (
 	epochsCurrent  int64 = math.MaxInt64
 	epochsAllStale int64 = -1
 )
 
-// assign starts an epoch at an offset, and reports whether the entries have changed. It replaces entries that start
-// at or after the offset, which have no records.
+// assign starts an epoch at an offset, and reports whether the entries have changed. It ignores an epoch that is not
+// newer than the latest. It drops entries that start at or after the offset, since they have no records.
 func (e *leaderEpochs) assign(epoch kafka.LeaderEpoch, startOffset int64) bool {
 	if epoch <= e.entries.Latest() {
 		return false
@@ -39,15 +39,15 @@ func (e *leaderEpochs) assign(epoch kafka.LeaderEpoch, startOffset int64) bool {
 	return true
 }
 
-// dropAssigned forgets an epoch under which nothing was written.
+// dropAssigned removes the last epoch if no record has been written in it.
 func (e *leaderEpochs) dropAssigned() {
 	if e.assigned {
 		e.entries, e.assigned = slices.Clone(e.entries[:len(e.entries)-1]), false
 	}
 }
 
-// correct fixes the entries from the epoch file to match an epoch found in the batches, and reports whether they have
-// changed. Call it in ascending order.
+// correct updates the entries read from the epoch file to agree with an epoch start found in the batches, and reports
+// whether they have changed. Call it in ascending offset order.
 func (e *leaderEpochs) correct(found epochs.Start) bool {
 	if e.entries.At(found.StartOffset) == found.Epoch {
 		return false
@@ -59,7 +59,8 @@ func (e *leaderEpochs) correct(found epochs.Start) bool {
 	return true
 }
 
-// cutEnd removes the epochs that start at or after the end offset of a truncated log.
+// cutEnd removes the epochs that start at or after the end offset of a truncated log, and reports whether there were
+// any.
 func (e *leaderEpochs) cutEnd(endOffset int64) bool {
 	kept := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].StartOffset >= endOffset })
 	if kept == len(e.entries) {
@@ -69,8 +70,8 @@ func (e *leaderEpochs) cutEnd(endOffset int64) bool {
 	return true
 }
 
-// cutStart removes the epochs that end at or before a new log start offset, and moves the start of the first
-// remaining epoch up to that offset.
+// cutStart removes the epochs that end at or before a new log start offset, and moves the start of the first remaining
+// epoch up to that offset. It reports whether the entries have changed.
 func (e *leaderEpochs) cutStart(startOffset int64) bool {
 	n := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].StartOffset > startOffset })
 	if n == 0 || n == 1 && e.entries[0].StartOffset == startOffset {

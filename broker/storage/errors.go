@@ -11,13 +11,13 @@ import (
 // has it. It is never returned to clients.
 var ErrNotLocal = errors.New("the offset is not on the local disk")
 
-// errSegmentRemoved says that a segment was dropped between the look-up and its use; the look-up is done again.
+// errSegmentRemoved means that a segment was removed between its lookup and its use. The caller repeats the lookup.
 var errSegmentRemoved = errors.New("segment removed")
 
-// errIndexMismatch says that an index points to a place where no such batch begins: the index is rebuilt.
+// errIndexMismatch means that an index does not match the segment's batches, and must be rebuilt.
 var errIndexMismatch = errors.New("the offset index does not match the log")
 
-// CorruptError is the location of corruption in a log file. Clients see it as KAFKA_STORAGE_ERROR.
+// CorruptError describes corruption at a position in a log file. Clients see it as KAFKA_STORAGE_ERROR.
 type CorruptError struct {
 	File     string
 	Position int64
@@ -29,7 +29,8 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s is corrupt at position %d: %v", e.File, e.Position, e.Err)
 }
 
-// Unwrap returns the Kafka code before the cause, which may itself carry the code for a corrupt request.
+// Unwrap returns KAFKA_STORAGE_ERROR and the cause. The code comes first so that it takes precedence over a code in the
+// cause, such as CORRUPT_MESSAGE.
 func (e *CorruptError) Unwrap() []error { return []error{kafka.KafkaStorageError, e.Err} }
 
 // MissingError means that a log lacks flushed offsets, because files were lost or removed manually.
@@ -39,7 +40,7 @@ type MissingError struct {
 	EndOffset    int64
 }
 
-// Error prints the range.
+// Error names the partition directory and the missing offsets.
 func (e *MissingError) Error() string {
 	return fmt.Sprintf("%s is missing the flushed offsets [%d, %d)", e.PartitionDir, e.Start, e.EndOffset)
 }

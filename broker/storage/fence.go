@@ -10,8 +10,8 @@ import (
 // A broker learns of a new leader only after a delay. Appends and truncations therefore carry a leader epoch, and are
 // rejected if the log is in another epoch. The check and the change are atomic.
 
-// Lead makes the log the leader's. The epoch starts at the log end offset, and only Append with exactly this epoch can
-// write. The epoch is persisted with its first record. A stale epoch is ignored.
+// Lead puts the log in the leader role. The epoch starts at the log end offset, and Append must be called with exactly
+// this epoch. The epoch is persisted with its first record. A stale epoch is ignored.
 //
 // A log that ends below the remote end offset rejects appends, because they would reuse offsets. StartAs must first
 // restart it at the remote end offset.
@@ -44,8 +44,8 @@ func (l *Log) beginEpoch() {
 	}
 }
 
-// Follow makes the log a follower's. Append then fails with NOT_LEADER_OR_FOLLOWER, and only AppendFetched, TruncateAs
-// and StartAs with exactly this epoch can change the log. A stale epoch is ignored.
+// Follow puts the log in the follower role. Append then fails with NOT_LEADER_OR_FOLLOWER, and AppendFetched,
+// TruncateAs and StartAs must be called with exactly this epoch. A stale epoch is ignored.
 func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 	l.leadershipLock <- struct{}{}
 	defer func() { <-l.leadershipLock }()
@@ -57,7 +57,7 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 	l.leads, l.epoch = false, epoch
 	l.forgetGap()
 	l.publishStableBound(l.highWatermark.Load())
-	l.epochs.dropAssigned() // that epoch has no records, and the new leader may send records of older epochs
+	l.epochs.dropAssigned() // drop an epoch without records: the new leader may send records of older epochs
 }
 
 // checkLeading returns an error unless the log is the leader in this epoch. It needs mu.

@@ -21,7 +21,7 @@ func (l *Log) MarkFirstEpoch(epoch kafka.LeaderEpoch) error {
 	if l.firstEpoch.Load() >= int32(epoch) {
 		return nil
 	}
-	l.flushing <- struct{}{} // excludes a move and the removal of the log
+	l.flushing <- struct{}{} // keeps the log from being moved or removed
 	defer func() { <-l.flushing }()
 	if l.retired.Load() {
 		return fmt.Errorf("%s is closed: %w", l.topicPartition, kafka.KafkaStorageError)
@@ -34,8 +34,8 @@ func (l *Log) MarkFirstEpoch(epoch kafka.LeaderEpoch) error {
 	return nil
 }
 
-// mayHaveFirstEpoch reports whether the log was marked with this epoch or a later one. It also returns true if the
-// file is unreadable, so that a read error never causes a deletion.
+// mayHaveFirstEpoch reports whether MarkFirstEpoch recorded this epoch or a later one. It also returns true if the
+// marker file is unreadable, so that a read error never causes the log to be deleted.
 func (l *Log) mayHaveFirstEpoch(epoch kafka.LeaderEpoch) bool {
 	data, err := vfs.ReadFile(l.env.fs, l.partitionDir().file(firstEpochName))
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// How long an append may stay unflushed under FlushGroup, when nobody waits for it, and under FlushSoon.
+// The longest delay between an append and its flush: under FlushGroup if nobody requests the flush, and under
+// FlushSoon.
 const (
 	groupFlushDelay = 10 * time.Millisecond
 	soonFlushDelay  = time.Second
@@ -22,8 +23,9 @@ const (
 // bitmaps while it holds the lock of the file that it flushes.
 const soonFlushBytes = 4 << 20
 
-// minIndexWrite is the minimum size of an index write while the segment is active. The rest is written when the
-// segment is sealed. A crash loses nothing, because recovery scans the active segment anyway.
+// minIndexWrite is how many bytes of index entries the active segment accumulates before a flush writes them. The
+// remainder is written when the segment is sealed or the log is closed. A crash loses nothing, because recovery scans
+// the active segment anyway.
 const minIndexWrite = 4 << 10
 
 // RequestFlush schedules a flush of all appended records, and does not wait for it. Requests that arrive during a flush
@@ -128,7 +130,7 @@ type flushWork struct {
 
 type flushSegment struct {
 	segment *segment
-	file    vfs.File // nil if nothing in it was unflushed
+	file    vfs.File // nil if the segment's batches are already flushed
 	sealed  bool
 	indexes memoryIndexes // snapshot of the indexes to write, if any
 	writes  bool
@@ -228,8 +230,8 @@ func (p *flushSegment) writeIndexes(fsys vfs.FS) error {
 	return writeTail(fsys, p.segment.path(txnIndexSuffix), p.indexes.aborted, p.indexes.abortedOnDisk, sync)
 }
 
-// writeTail completes a file that already holds the first onDisk bytes of data. The file ends up with exactly
-// len(data) bytes, even if an earlier segment left a longer one.
+// writeTail writes the rest of data to a file that already holds its first onDisk bytes. If onDisk is 0 or the file is
+// missing, it creates the file from scratch, replacing any that an earlier segment left behind.
 func writeTail(fsys vfs.FS, name string, data []byte, onDisk int, sync bool) error {
 	file, err := fsys.OpenReadWrite(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && onDisk == 0 {
@@ -315,7 +317,7 @@ func (l *Log) saveSealed(pending pendingState) error {
 			return storageError(fmt.Sprintf("save the producer state of %s", l.topicPartition), err)
 		}
 	}
-	l.awaitCheckpoint() // a running checkpoint may still save the segment as active
+	l.awaitCheckpoint() // a running saveCheckpoint may still save the segment as active
 	l.mu.Lock()
 	state := pending.segment.saved()
 	l.mu.Unlock()

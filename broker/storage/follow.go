@@ -70,8 +70,8 @@ func (l *Log) appendFetched(epoch kafka.LeaderEpoch, records []byte) (flushNow b
 	return flushNow, err
 }
 
-// takesFetched returns the latest leader epoch in the log, or an error if the log cannot accept batches from the
-// leader of epoch.
+// takesFetched checks that the log can accept batches from the leader of epoch, and returns the latest leader epoch in
+// the log.
 func (l *Log) takesFetched(epoch kafka.LeaderEpoch) (latest kafka.LeaderEpoch, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +82,8 @@ func (l *Log) takesFetched(epoch kafka.LeaderEpoch) (latest kafka.LeaderEpoch, e
 }
 
 // checkFetched returns the prefix of records that consists of complete, valid batches, and the error of the first
-// invalid one. end and latest are the log's end offset and latest leader epoch.
+// invalid batch. end and latest are the log's end offset and latest leader epoch, and leader is the current leader's
+// epoch.
 func checkFetched(
 	records []byte, end int64, latest, leader kafka.LeaderEpoch,
 ) (sound []byte, rejected error) {
@@ -123,7 +124,8 @@ func checkFetchedBatch(batch record.Batch, end int64, latest, leader kafka.Leade
 	return err
 }
 
-// appendRun appends as many of the batches as go into one segment, with one write.
+// appendRun appends as many of the batches as fit in one segment, with a single write. It returns the number of bytes
+// appended, and whether flush.messages requires a flush.
 func (l *Log) appendRun(batches []byte, now int64) (size int, flushNow bool, err error) {
 	l.mu.Lock()
 	size, err = l.writeRun(batches, now)
@@ -172,8 +174,8 @@ func (l *Log) runSize(batches []byte, now int64) int {
 	return int(pending.size)
 }
 
-// settleMaxTimestamp finds the record with the largest timestamp in the active segment if only its batch is known,
-// because followers do not decode batches. It needs mu.
+// settleMaxTimestamp finds the exact offset of the record with the largest timestamp in the active segment, if so far
+// only its batch is known. That happens on followers, which do not decode batches. The caller must hold mu.
 func (l *Log) settleMaxTimestamp(active *segment) {
 	if !active.guessed {
 		return
@@ -183,12 +185,13 @@ func (l *Log) settleMaxTimestamp(active *segment) {
 		return // keep the batch's last offset as an approximation
 	}
 	active.findMaxTimestampOffset(file)
-	l.unsaved.Store(true) // the last checkpoint may have saved the approximate offset
+	l.unsaved.Store(true) // saveCheckpoint may have saved the approximate offset
 	l.releaseActiveFile()
 }
 
-// HoldUploads sets whether uploads must wait, because committed records may yet be truncated.
+// HoldUploads pauses or resumes the upload of the log's segments. Uploads must pause while committed records may still
+// be truncated.
 func (l *Log) HoldUploads(held bool) { l.uploadsHeld.Store(held) }
 
-// UploadsHeld returns what HoldUploads has set.
+// UploadsHeld reports whether HoldUploads has paused uploads.
 func (l *Log) UploadsHeld() bool { return l.uploadsHeld.Load() }

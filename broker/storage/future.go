@@ -12,25 +12,27 @@ import (
 )
 
 const (
-	// copyStep is the unit of copying and throttling. It is small enough to hold a rate of a few MB/s in each second.
+	// copyStep is the number of bytes copied at a time when a log moves. It is small enough for a rate limit of a few MB/s
+	// to be met in every second.
 	copyStep = 256 << 10
 	// closeEnough is how many bytes a copy may lag when the log switches to it: about a millisecond of copying.
 	closeEnough = 1 << 20
 )
 
-// future is a file-by-file copy of a log in another log directory. Segments are append-only, because truncation and
-// compaction replace them. A copied segment therefore stays valid while the original is part of the log, and the log
-// need not know about the copy. It is not safe for concurrent use.
+// future is a file-by-file copy of a log that is moving to another log directory, like Kafka's future replica. Segment
+// files are append-only: truncation and compaction replace segments instead of modifying them. Copied bytes therefore
+// stay valid while the original segment is part of the log, and the log need not know about the copy. A future is not
+// safe for concurrent use.
 type future struct {
 	log      *Log
 	dir      *directory
 	progress *move
 
-	partitionDir *partitionDir // nil before it is created, and after the log has switched to it
+	partitionDir *partitionDir // the copy's directory; nil before it is created, and after the log has switched to it
 	copies       map[*segment]*segmentCopy
 	buffer       []byte
 	named        bool  // the metadata assigns the replica to dir
-	unpaid       int64 // bytes copied without throttling, during the switch
+	unpaid       int64 // bytes copied without throttling while the log switched to the copy
 	fault        error // the last error from dir
 }
 
@@ -48,7 +50,7 @@ type extent struct {
 	segment   *segment
 	size      int64
 	endOffset int64
-	final     bool // it is sealed and flushed, and its indexes are in their files
+	final     bool // the segment is sealed and flushed, and its indexes are on disk
 }
 
 // extents returns a snapshot of each segment, oldest first. It needs mu.
@@ -68,8 +70,8 @@ func (f *future) check() error {
 	return errors.Join(f.log.Err(), f.dir.err())
 }
 
-// recordFault records an error of the destination log directory. Manager.discard handles it later, because the
-// DirectoryFailed callback may use the log, whose lock is held during the switch.
+// recordFault records and returns an error from the destination log directory. Manager.discard handles the error later,
+// because the DirectoryFailed callback may use the log, which is locked while it switches to the copy.
 func (f *future) recordFault(err error) error {
 	if err != nil {
 		f.fault = err
@@ -130,14 +132,15 @@ func (f *future) follow(extents []extent, pay func(bytes int64) error) error {
 	}
 	for _, e := range extents {
 		err := f.copySegment(e, pay)
-		if err != nil && (pay == nil || !f.log.hasDropped(e.segment)) { // the next round finds its replacement
+		// Ignore a segment that was removed meanwhile; the next call copies any replacement.
+		if err != nil && (pay == nil || !f.log.hasDropped(e.segment)) {
 			return err
 		}
 	}
 	return f.check()
 }
 
-// hasDropped reports whether a segment is no part of the log any more.
+// hasDropped reports whether a segment is no longer part of the log.
 func (l *Log) hasDropped(s *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,7 +170,7 @@ func (f *future) dropAllBut(extents []extent) error {
 	return nil
 }
 
-// close closes a file that is synced or no longer needed.
+// close closes the copy's file, which must be synced or no longer needed.
 func (c *segmentCopy) close() {
 	if c.file != nil {
 		_ = c.file.Close() // no needed data can be lost
@@ -204,7 +207,7 @@ func (f *future) copySegment(e extent, pay func(bytes int64) error) error {
 	return f.synced(c.file.SyncData())
 }
 
-// step copies the next bytes of a segment.
+// step copies the next len(part) bytes of a segment, with part as the buffer. If pay is not nil, it throttles the copy.
 func (f *future) step(s *segment, c *segmentCopy, part []byte, pay func(bytes int64) error) error {
 	env, size := f.log.env, int64(len(part))
 	if pay == nil {
@@ -241,7 +244,7 @@ func (f *future) step(s *segment, c *segmentCopy, part []byte, pay func(bytes in
 	return nil
 }
 
-// copyFile copies a small file durably, if there is one.
+// copyFile copies a small file and syncs the copy. If the source does not exist, it removes the destination.
 func (f *future) copyFile(from, to string) error {
 	data, err := vfs.ReadFile(f.log.env.fs, from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -282,7 +285,7 @@ func (m *Manager) discard(f *future) {
 	if f.partitionDir == nil {
 		return
 	}
-	// Rename it as deleted, so that older releases also remove it at startup.
+	// Give the directory the suffix of a deleted log, so that older releases also remove it at startup.
 	if m.moveToDeleted(f.dir.path, f.partitionDir, f.log.topicPartition, 0) != nil {
 		m.removeLater(f.partitionDir.path(), 0)
 	}

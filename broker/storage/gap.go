@@ -9,8 +9,9 @@ type gap struct {
 	announced bool
 }
 
-// announceGap makes the start of the leader's epoch durable. Recovery would otherwise start the epoch at the batch
-// after the gap, and a reader of the previous epoch's lost records would not detect the divergence.
+// announceGap writes the start of the leader's epoch to the epoch file before the leader skips offsets, unless the
+// epoch already has records. Recovery would otherwise start the epoch at the batch after the gap, and a client that had
+// read the previous epoch's lost records would not detect the divergence.
 func (l *Log) announceGap(opts AppendOptions) error {
 	l.mu.Lock()
 	err := l.writable(opts)
@@ -47,8 +48,8 @@ func (l *Log) rollBefore(next noted, now int64) error {
 	return l.roll(next.baseOffset, now)
 }
 
-// saveGaps durably records where a segment starts above the end of the previous one. Recovery would otherwise take
-// that for a torn write, and truncate flushed batches.
+// saveGaps durably saves the state of the newly sealed segments if any of them ends below the base offset of its
+// successor. Recovery would otherwise mistake that gap for a torn write, and truncate flushed batches.
 func (w *flushWork) saveGaps(l *Log) error {
 	for i := len(w.states) - 1; i >= 0; i-- {
 		if !w.states[i].endsInGap {

@@ -6,14 +6,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// headerBlockBytes is the approximate distance between the marks of headerSums. It costs 2 KiB of memory for each GiB
-// of log.
+// headerBlockBytes is the approximate distance in a segment file between the partial sums in headerSums.marks. They
+// take 2 KiB of memory for each GiB of log.
 const headerBlockBytes = 4 << 20
 
-// headerSums protect the base offsets and leader epochs of a segment's batches, which their checksums do not cover.
-// Comparing adjacent batches is not enough: compacted logs have offset gaps, and an epoch can start at any batch.
+// headerSums holds checksums of the base offsets and leader epochs of a segment's batches, which the batch CRCs do not
+// cover. Comparing adjacent batches would not detect all corruption of these fields: compacted logs have offset gaps,
+// and an epoch can start at any batch.
 type headerSums struct {
-	marks   []headerMark // one at the first batch of each block, except block 0; append-only
+	marks   []headerMark // partial sums at the first batch of each headerBlockBytes block except block 0; append-only
 	total   uint32
 	gaps    bool // some batch does not start where the previous one ends
 	unknown bool // there are no sums: an earlier release wrote the segment, and it is still unchecked
@@ -39,7 +40,7 @@ func (h *headerSums) add(batch noted, position, previousEnd int64) {
 	h.gaps = h.gaps || batch.baseOffset != previousEnd
 }
 
-// mark returns the i-th mark, or the start of the segment for −1.
+// mark returns h.marks[i]. For −1 it returns the zero headerMark, which stands for the start of the segment.
 func (h *headerSums) mark(i int) headerMark {
 	if i < 0 {
 		return headerMark{}
@@ -47,7 +48,7 @@ func (h *headerSums) mark(i int) headerMark {
 	return h.marks[i]
 }
 
-// around returns the nearest marks that enclose the file positions [from, to). size is the segment's size.
+// around returns the partial sums at the nearest file positions that enclose [from, to). size is the segment's size.
 func (h *headerSums) around(from, to, size int64) (first, end headerMark) {
 	first = h.mark(sort.Search(len(h.marks), func(i int) bool { return int64(h.marks[i].position) > from }) - 1)
 	if i := sort.Search(len(h.marks), func(i int) bool { return int64(h.marks[i].position) >= to }); i < len(h.marks) {

@@ -12,20 +12,21 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// indexMaps are the index files of a sealed segment as read-only memory. They are made at the first look-up and kept
-// in a bounded cache: a kernel allows 65 530 maps, and touching one page of a map makes 64 KiB resident.
+// indexMaps holds the read-only memory maps of a sealed segment's index files. They are created at the first lookup and
+// kept in a bounded cache: by default Linux allows a process 65,530 maps, and touching one page of a map makes 64 KiB
+// resident.
 type indexMaps struct {
 	offsets, times, aborted *vfs.Mapping
 	crc                     uint32
 	checkedAt               atomic.Int64 // the uptime at which the maps were last verified against crc
 }
 
-// Close removes the maps.
+// Close unmaps the index files.
 func (m *indexMaps) Close() error {
 	return errors.Join(m.offsets.Close(), m.times.Close(), m.aborted.Close())
 }
 
-// segmentMaps adapts a segment to opener for its index maps.
+// segmentMaps is a segment that implements opener by mapping its index files.
 type segmentMaps segment
 
 // open maps the index files, and rebuilds them first if they do not match the segment.
@@ -34,7 +35,7 @@ func (s *segmentMaps) open() (*indexMaps, error) {
 	reason := errIndexMismatch
 	if !segment.rebuildIndexes.Load() || segment.damage.Load() != nil { // a corrupt segment cannot be reindexed
 		maps, err := segment.mapIndexes()
-		if vfs.Shortage(err) && segment.env.relieve(err) { // the number of maps may be limited too
+		if vfs.Shortage(err) && segment.env.relieve(err) { // the process may have reached its limit of memory maps
 			maps, err = segment.mapIndexes()
 		}
 		if err == nil || vfs.Shortage(err) {
@@ -205,7 +206,7 @@ func (s *segment) scanAll(file vfs.File) (*segment, error) {
 	return rebuilt, nil
 }
 
-// faultError is a memory fault in a map: the disk failed, or the file was truncated externally.
+// faultError is a fault while reading a memory-mapped index: the disk failed, or the file was truncated externally.
 type faultError struct{ cause any }
 
 // Error prints the fault.
@@ -213,8 +214,8 @@ func (e *faultError) Error() string {
 	return fmt.Sprintf("failed to read a memory-mapped index: %v", e.cause)
 }
 
-// isBadIndex reports whether a lookup failed because of an index file, which a rebuild replaces. If the cause of a
-// fault is the disk, the rebuild fails, too.
+// isBadIndex reports whether a lookup failed because an index file is wrong or unreadable, so that rebuilding it may
+// help. If the disk itself has failed, the rebuild fails too.
 func isBadIndex(err error) bool {
 	_, fault := errors.AsType[*faultError](err)
 	return fault || err == errIndexMismatch
@@ -229,8 +230,8 @@ func (e *rebuildError) Error() string { return "rebuild the indexes: " + e.err.E
 // Unwrap returns the cause.
 func (e *rebuildError) Unwrap() error { return e.err }
 
-// checkAborted detects a transaction index that was truncated within its last page, where a map reads as zeros and does
-// not fault: aborted records would be served as committed.
+// checkAborted detects a memory-mapped transaction index whose file was truncated within its last page. The missing
+// bytes then read as zeros instead of faulting, and aborted records would be served as committed.
 func (v *segmentView) checkAborted() error {
 	if n := len(v.aborted) / txnEntrySize; v.maps != nil && n > 0 && txnEntryAt(v.aborted, n-1).LastOffset == 0 {
 		return errIndexMismatch
@@ -238,7 +239,8 @@ func (v *segmentView) checkAborted() error {
 	return nil
 }
 
-// recoverFault turns a memory fault into an error; any other panic propagates. It is deferred after SetPanicOnFault.
+// recoverFault turns a memory fault into an error; any other panic propagates. Defer it after calling
+// debug.SetPanicOnFault.
 func recoverFault(err *error) {
 	cause := recover()
 	if cause == nil {
@@ -250,7 +252,8 @@ func recoverFault(err *error) {
 	*err = &faultError{cause: cause}
 }
 
-// The look-ups of a view run under SetPanicOnFault, because their bytes may be a map.
+// lookupOffset searches the segment's offset index. Like the other index lookups it runs under SetPanicOnFault, because
+// the index may be memory-mapped.
 
 func (v *segmentView) lookupOffset(offset int64) (entry offsetEntry, found bool, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -259,7 +262,8 @@ func (v *segmentView) lookupOffset(offset int64) (entry offsetEntry, found bool,
 	return entry, found, nil
 }
 
-// lookupBefore finds the last batch of the index that begins below a position and ends at or below an offset.
+// lookupBefore returns the last offset index entry whose batch begins at or before position and contains only offsets
+// below offset.
 func (v *segmentView) lookupBefore(position, offset int64) (entry offsetEntry, found bool, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer recoverFault(&err)

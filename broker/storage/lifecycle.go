@@ -91,8 +91,8 @@ func (l *Log) close() error {
 	l.forgetGap()
 	l.settleMaxTimestamp(l.active())
 	if active := l.active(); len(active.indexes.offsets) > 0 {
-		// As in Kafka: the next start compares the index with the segment's largest timestamp. An empty index need
-		// not be written.
+		// As in Kafka, end the time index with the segment's largest timestamp, which the next startup checks. An empty index
+		// need not be written.
 		active.noteTime()
 	}
 	if active := l.active(); active.state.Size > 0 {
@@ -162,7 +162,7 @@ func (l *Log) saveNewestProducers() error {
 	return l.env.store.Set(l.keys.at(producerKind, newest.Offset), newest.append(nil))
 }
 
-// Closed reports whether the log is out of service for good. Its offsets may then describe deleted files.
+// Closed reports whether the log is permanently closed. Its offsets may then describe deleted files.
 func (l *Log) Closed() bool { return l.retired.Load() }
 
 // retire closes the log permanently. Its files are closed when their readers finish. It returns file.delete.delay.ms.

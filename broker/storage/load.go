@@ -14,19 +14,20 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Known reports whether a partition exists in the cluster's metadata, and with which settings.
+// Known reports whether the cluster's metadata assigns a partition to this broker, and returns its log settings.
 type Known func(tp kafka.TopicPartition, id kafka.TopicID) (Config, bool)
 
-// LoadResult is what Load found.
+// LoadResult describes the state in which Load found the log directories.
 type LoadResult struct {
 	Clean   bool         // every directory was shut down cleanly
 	LeftIn  int64        // the broker epoch at the clean shutdown; −1 if unknown or the directories disagree
-	Strays  []string     // directories of unknown topics, under their new names
+	Strays  []string     // the new paths of the partition directories that were renamed as strays
 	Offline []OfflineLog // logs that could not be opened
 	// Truncated is set if recovery removed more than an incomplete last batch from a log, which a killed process alone
-	// cannot explain. It covers all starts since the last SetBrokerEpoch.
+	// cannot explain. It stays set across restarts until SetBrokerEpoch is called.
 	Truncated bool
-	// Torn is set if recovery removed an incomplete last batch from a log. It covers the same starts as Truncated.
+	// Torn is set if recovery removed an incomplete last batch from a log. It stays set across restarts until
+	// SetBrokerEpoch is called.
 	Torn bool
 }
 
@@ -211,7 +212,8 @@ func (m *loader) loadLog(dir *directory, partitionDir string, tp kafka.TopicPart
 	return "", nil
 }
 
-// loadUnknown parks, deletes or renames a directory that belongs to no replica of this broker.
+// loadUnknown handles a partition directory that belongs to no replica of this broker: it parks the directory for
+// upload, deletes it, or renames it as a stray. It returns the new path of a stray.
 func (m *loader) loadUnknown(dir *directory, partitionDir string, tp kafka.TopicPartition, id kafka.TopicID,
 ) (string, error) {
 	partition := kafka.TopicIDPartition{ID: id, Partition: tp.Partition}
@@ -236,7 +238,8 @@ func (m *Manager) recreatedElsewhere(dir *directory, tp kafka.TopicPartition, id
 	})
 }
 
-// hasRecords reports whether a partition directory has a non-empty segment.
+// hasRecords reports whether a partition directory contains a non-empty segment. It returns true if an I/O error
+// prevents the check.
 func hasRecords(fsys vfs.FS, dir string) bool {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -302,12 +305,12 @@ func (m *Manager) newLog(dir *directory, tp kafka.TopicPartition, id kafka.Topic
 	return l
 }
 
-// remote is the range of the log that the bucket has.
+// remote returns the range of the log's offsets that is in the bucket, and whether the partition is tiered.
 func (l *Log) remote() (remote RemoteRange, tiered bool) {
 	return l.env.remote(kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition})
 }
 
-// remoteEnd is the offset below which the bucket has everything from the log start on.
+// remoteEnd returns the remote end offset. The bucket holds all records from the log start offset up to it.
 func (l *Log) remoteEnd() int64 {
 	remote, _ := l.remote()
 	return remote.EndOffset

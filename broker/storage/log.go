@@ -22,29 +22,30 @@ type Log struct {
 	id               kafka.TopicID
 	keys             logKeys
 	env              *environment
-	at               atomic.Pointer[residence] // changed only while holding swapping, flushing and mu
+	at               atomic.Pointer[residence] // the log's location; changed only while holding swapping, flushing and mu
 	policy           atomic.Int32              // FlushPolicy
 	onFlush          atomic.Pointer[func(flushedOffset int64)]
 	offline          atomic.Pointer[offlineError]
 	unsaved          atomic.Bool // something may have changed since the last saveCheckpoint
-	retired          atomic.Bool // a copy of closed
+	retired          atomic.Bool // mirrors the closed field, for reads without mu
 	suspect          atomic.Bool // a segment was found damaged or missing: see corrupt.go
 	failedReads      atomic.Int64
 	checksUnsaved    atomic.Bool // a segment has checkUnsaved set
-	needsRemoteState atomic.Bool // it awaits leader epochs and producer state: see recall.go
-	lacksEpochs      atomic.Bool // its log start offset has moved back: see recallepochs.go
-	discarded        atomic.Pointer[discardedRange]
+	needsRemoteState atomic.Bool // the log awaits leader epochs and producer state from the bucket: see recall.go
+	// The log start offset has moved back, and the older leader epochs are missing: see recallepochs.go.
+	lacksEpochs atomic.Bool
+	discarded   atomic.Pointer[discardedRange]
 
 	// Atomic copies of state that mu guards, for lock-free reads.
 	logStart      atomic.Int64
-	visibleStart  atomic.Int64 // set from the metadata: see visible.go
+	visibleStart  atomic.Int64 // records below this offset are hidden; set from the metadata (see visible.go)
 	localStart    atomic.Int64 // base offset of the oldest local segment
 	endOffset     atomic.Int64
 	highWatermark atomic.Int64
 	stableBound   atomic.Int64 // first offset of the oldest unstable transaction, or noUnstable
 	flushedOffset atomic.Int64
 	size          atomic.Int64
-	firstEpoch    atomic.Int32 // see firstepoch.go
+	firstEpoch    atomic.Int32 // the epoch last recorded by MarkFirstEpoch
 	uploadsHeld   atomic.Bool  // see HoldUploads
 	cleaned       atomic.Pointer[[copies]Cleaned]
 
@@ -59,26 +60,27 @@ type Log struct {
 	// leadershipLock is a semaphore held during leadership changes, and while a follower modifies the log. It is taken
 	// after flushing.
 	leadershipLock chan struct{}
-	// saving is a semaphore held while a checkpoint is built and written, so that an older checkpoint never overwrites
-	// a newer one. It is taken after leadershipLock, and guards saved and savedActive.
+	// saving is a semaphore held throughout saveCheckpoint, so that older state never overwrites newer state in the state
+	// database. It is taken after leadershipLock, and guards saved and savedActive.
 	saving      chan struct{}
 	saved       savedState // the last saved state
 	savedActive segmentState
 
-	mu                   sync.Mutex // guards the fields below, and the segment fields that say so
-	config               Config
-	leads                bool
-	truncating           bool              // a truncation is in progress and blocks appends
-	epoch                kafka.LeaderEpoch // the current leader epoch, as leader or follower
-	segments             []*segment        // ascending; the last is active; empty only for NewAttached
-	newest               newestBatch
-	epochs               leaderEpochs
-	announcedEpochs      epochs.History // set while the epoch file is ahead of epochs: see adoptepochs.go
+	mu         sync.Mutex // guards the fields below, and the segment fields that say so
+	config     Config
+	leads      bool
+	truncating bool              // a truncation is in progress and blocks appends
+	epoch      kafka.LeaderEpoch // the current leader epoch, as leader or follower
+	segments   []*segment        // ascending; the last is active; empty only for NewAttached
+	newest     newestBatch
+	epochs     leaderEpochs
+	// The history for the epoch file, set while it is ahead of the epochs field: see adoptepochs.go.
+	announcedEpochs      epochs.History
 	gap                  gap
 	producers            *producerState
 	closing              bool // the next flush writes the active segment's indexes, too
 	closed               bool
-	rolled               int64 // base offset of an unreported new segment, or nothingRolled
+	rolled               int64 // base offset of a new segment that reportRolled has yet to report, or nothingRolled
 	unflushedFrom        int   // index of the first segment that is not wholly flushed
 	unflushedMessages    int64 // records appended since the last flush began
 	unflushedBytes       int64 // bytes appended since the last flush began
@@ -90,7 +92,7 @@ type Log struct {
 	pendingStates        []pendingState
 }
 
-// noUnstable is larger than any offset.
+// noUnstable is the value of Log.stableBound when no transaction is unstable. It is larger than any offset.
 const noUnstable = int64(^uint64(0) >> 1)
 
 // offlineError holds the error that took a log or log directory offline.
@@ -104,7 +106,7 @@ type pendingState struct {
 	endsInGap bool               // the next segment's base offset is above this one's end offset
 }
 
-// TopicPartition is the partition whose log this is.
+// TopicPartition returns the log's partition.
 func (l *Log) TopicPartition() kafka.TopicPartition { return l.topicPartition }
 
 // TopicID returns the id of the log's topic.
@@ -116,7 +118,7 @@ func (l *Log) Dir() string { return l.dir().path }
 // DirectoryID is the id of the log directory that holds the log.
 func (l *Log) DirectoryID() kafka.UUID { return l.dir().id }
 
-// LogStartOffset is the first offset of the partition, be it local or remote.
+// LogStartOffset returns the first offset of the partition, whether local or remote.
 func (l *Log) LogStartOffset() int64 { return l.logStart.Load() }
 
 // LocalLogStartOffset is the first offset that is on local disk.
@@ -152,15 +154,15 @@ func (l *Log) SetPolicy(policy FlushPolicy) {
 	}
 }
 
-// SetConfig changes the log's settings for what is appended from now on.
+// SetConfig replaces the log's settings. It does not affect records that were already appended.
 func (l *Log) SetConfig(config Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.config = config.withDefaults()
 }
 
-// OnFlush sets the only callback for the flushed offset. It is called after each advance, while Log.flushing is held
-// but mu is not.
+// OnFlush sets the function that receives the flushed offset after each flush, replacing any previous one. It is called
+// while Log.flushing is held but mu is not.
 func (l *Log) OnFlush(fn func(flushedOffset int64)) { l.onFlush.Store(&fn) }
 
 // Err returns why the log is offline, with the code KAFKA_STORAGE_ERROR, or nil if it is online.
@@ -193,7 +195,8 @@ func (l *Log) SetHighWatermark(highWatermark int64) int64 {
 	if l.Policy() == FlushGroup {
 		highWatermark = min(highWatermark, l.flushedOffset.Load())
 	}
-	if highWatermark <= l.highWatermark.Load() || l.truncating { // a truncation has not lowered the log end yet
+	// During a truncation, the log end offset may still be too high.
+	if highWatermark <= l.highWatermark.Load() || l.truncating {
 		return l.highWatermark.Load()
 	}
 	l.publishHighWatermark(highWatermark)
@@ -219,13 +222,13 @@ func (l *Log) publishStableBound(highWatermark int64) {
 	bound, found := l.producers.firstUnstable(highWatermark, deletedBelow, l.endOffset.Load())
 	if !found {
 		bound = noUnstable
-	} else if bound == l.gap.end { // no batch lies in the gap, so a reader could never reach its end
+	} else if bound == l.gap.end { // no batch lies in the skipped offsets, so a consumer could never reach gap.end
 		bound = l.gap.start
 	}
 	l.stableBound.Store(bound)
 }
 
-// LatestEpoch is the newest leader epoch; −1 when there was none.
+// LatestEpoch returns the newest epoch in the leader epoch cache, or −1 if the cache is empty.
 func (l *Log) LatestEpoch() kafka.LeaderEpoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -260,5 +263,5 @@ func (l *Log) EndOffsetForEpoch(epoch kafka.LeaderEpoch) epochs.End {
 	return history.EndOf(epoch, end)
 }
 
-// active is the segment that is written to; it needs mu.
+// active returns the active segment. The caller must hold mu.
 func (l *Log) active() *segment { return l.segments[len(l.segments)-1] }

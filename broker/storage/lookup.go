@@ -39,7 +39,7 @@ func (l *Log) OffsetForTimestamp(timestamp, upTo int64) (TimestampOffset, bool, 
 		case view.nextBase < 0:
 			return TimestampOffset{}, false, nil
 		}
-		base = view.nextBase // this segment's matches are all below the log start offset
+		base = view.nextBase // any matches in this segment are below the visible start offset
 	}
 }
 
@@ -80,7 +80,7 @@ func (v *segmentView) tryOffsetForTimestamp(timestamp, startOffset int64) (Times
 		return TimestampOffset{}, false, err
 	}
 	from := startOffset
-	if found { // all batches up to that offset are older
+	if found { // all batches up to the index entry's offset are older than timestamp
 		from = max(from, v.segment.baseOffset+int64(older.relative)+1)
 	}
 	scan := v.segment.env.scan()
@@ -123,7 +123,8 @@ func (s *segment) firstAtOrAfter(batch record.Batch, timestamp, startOffset int6
 	return TimestampOffset{Offset: found.Offset, Timestamp: found.Timestamp, Epoch: batch.LeaderEpoch()}, true, nil
 }
 
-// MaxTimestamp finds the first of the local records below upTo that have the largest timestamp.
+// MaxTimestamp finds the visible local record below upTo with the largest timestamp, choosing the lowest offset on a
+// tie. It returns false if there is no such record.
 func (l *Log) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
 	for {
 		largest, ok, retry, err := l.maxTimestamp(upTo)
@@ -190,7 +191,7 @@ func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest Times
 	}
 	defer v.release()
 	largest = TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp}
-	var best batchPlace // the first batch with the largest timestamp, unless largest has been found already
+	var best batchPlace // the first batch with the largest timestamp; unused if largest.Offset is already known
 	scan := v.segment.env.scan()
 	defer v.segment.env.put(scan)
 	scan.reset(v.file, 0, v.size)
@@ -223,7 +224,8 @@ func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest Times
 	return v.segment.firstAtOrAfter(batch, largest.Timestamp, startOffset)
 }
 
-// largestFrom is the first record with the largest timestamp among those of a batch at or after an offset.
+// largestFrom returns the record of a batch with the largest timestamp at or after startOffset, choosing the lowest
+// offset on a tie.
 func (v *segmentView) largestFrom(place batchPlace, startOffset int64) (TimestampOffset, error) {
 	largest := TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp}
 	batch, err := readBatch(v.file, place.position, int(place.size))

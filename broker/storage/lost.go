@@ -15,8 +15,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Committed records that the elected leader lacks, or that are corrupt, may have no other copy. They are kept in a
-// separate directory in the log directory, which only the operator or an erasure deletes.
+// Committed records that must be removed from a log, because the elected leader lacks them or they are corrupt, may
+// have no other copy. These lost records are kept in a separate subdirectory of the log directory, which only the
+// operator or an erasure deletes.
 
 // LostRecords is a directory of records that were removed from a log, and are kept for the operator.
 type LostRecords struct {
@@ -46,8 +47,9 @@ func (m *Manager) noteLost(dir string) {
 	}
 }
 
-// KeepLost copies the batches of a log from an offset on to a directory of lost records, and returns its path. If the
-// disk has no room for all of them, it keeps the first segments and returns ErrNoSpace too. A retry makes no new copy.
+// KeepLost copies a log's batches, starting at offset from, to a directory of lost records, and returns its path. If
+// the disk cannot hold them all, it returns ErrNoSpace, along with the path if it could keep the first segments.
+// Repeating the call does not make a second copy.
 func (m *Manager) KeepLost(l *Log, from int64) (string, error) {
 	dir, err := m.copyLost(l, from)
 	if errors.Is(err, ErrNoSpace) {
@@ -86,8 +88,8 @@ func (m *Manager) copyLost(l *Log, from int64) (string, error) {
 	return dir, cmp.Or(err, full)
 }
 
-// KeepCorrupt copies a sealed segment to a directory of lost records, and returns its path. It keeps nothing if the
-// error is ErrNoSpace. A retry makes no new copy.
+// KeepCorrupt copies a sealed segment to a directory of lost records, and returns its path. If the disk cannot hold the
+// copy, it keeps nothing and returns ErrNoSpace. Repeating the call does not make a second copy.
 func (m *Manager) KeepCorrupt(l *Log, baseOffset int64) (string, error) {
 	defer l.holdSegments()()
 	view, err := l.sealedView(baseOffset)
@@ -99,14 +101,15 @@ func (m *Manager) KeepCorrupt(l *Log, baseOffset int64) (string, error) {
 	})
 }
 
-// keepCopy calls fill to write a directory of lost records, unless one with that identity exists.
+// keepCopy creates a directory of lost records, calls fill to populate it, and returns its path. The name is derived
+// from identity, so a repeated call returns the existing directory.
 func (m *Manager) keepCopy(l *Log, identity []byte, fill func(partial string) error) (string, error) {
 	dir, sum := l.dir(), sha256.Sum256(identity)
 	partitionDir := path.Join(dir.path, asideName(l.topicPartition, kafka.UUID(sum[:len(kafka.UUID{})]), lostDirSuffix))
 	if m.isDirectory(partitionDir) {
 		return partitionDir, m.env.fs.SyncDir(dir.path)
 	}
-	// The next start deletes an incomplete copy.
+	// Build the copy under the name of a deleted log, so that the next startup removes it if it is incomplete.
 	partial := path.Join(dir.path, asideName(l.topicPartition, kafka.NewUUID(), deletedDirSuffix))
 	err := m.env.fs.MkdirAll(partial)
 	if err == nil {
@@ -188,8 +191,9 @@ func (l *Log) copySegmentTail(view *segmentView, dir string, from int64) error {
 	return errors.Join(err, kept.Close())
 }
 
-// KeepReplaced turns the corrupt log that a partition's log has replaced, if there is one, into a directory of lost
-// records. Call it if the replica becomes leader before it has caught up, or its leader lacks some of those records.
+// KeepReplaced preserves, as a directory of lost records, any corrupt log that was kept while the partition was
+// replicated again. Call it if the replica becomes leader before it has caught up, or if its leader lacks some of the
+// corrupt log's records.
 func (m *Manager) KeepReplaced(tp kafka.TopicPartition, id kafka.TopicID) {
 	dir, name := m.takeDamaged(tp, id)
 	if dir == nil {

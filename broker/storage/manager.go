@@ -29,26 +29,27 @@ type ManagerOptions struct {
 	Dirs  []Directory
 	Owner Owner // the expected owner of the log directories
 	Store Store
-	// SyncStore makes all writes to Store durable. It is called after the periodic checkpoint, and before deleting
-	// files that Store must no longer refer to. Nil means that Set is durable on return.
+	// SyncStore makes all writes to Store durable. It is called, for example, after the logs' offsets are periodically
+	// saved, and before deleting files that Store must no longer refer to. Nil means that Set is durable on return.
 	SyncStore    func() error
 	Policy       FlushPolicy // the initial policy of each log; see Log.SetPolicy
 	ReserveBytes int64       // firn.log.dirs.reserve.bytes; 0 = none
-	// MetadataDir is the directory of the databases, where the reserve also applies. MetadataFull, which may be nil,
-	// reports whether they have run out of disk space.
+	// MetadataDir is the directory of the node's databases; ReserveBytes applies to it too. MetadataFull, which may be
+	// nil, reports whether the databases have run out of disk space.
 	MetadataDir        string
 	MetadataFull       func() bool
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0 = Kafka's default of a day
 	MaxOpenFiles       int           // limit on open files of sealed segments; 0 = 1024
-	MaxOpenIndexes     int           // sealed segments with mapped indexes, two maps each; 0 = 1024
-	// Remote returns the remote offsets of a tiered partition, which are read from the bucket if they are missing on disk.
-	// Nil means that no partition is tiered.
+	MaxOpenIndexes     int           // limit on sealed segments with mapped indexes (up to three maps each); 0 = 1024
+	// Remote returns the range of a tiered partition's offsets that is in the bucket. Records in that range need not be on
+	// the local disk. Nil means that no partition is tiered.
 	Remote func(id kafka.TopicIDPartition) (remote RemoteRange, tiered bool)
-	// Assigned returns the id of the correct log directory for a partition that is found in two, because it was recreated
-	// while one was offline. Nil, or a zero id, means unknown.
+	// Assigned returns the id of a partition's assigned log directory. It decides which copy to keep if the partition
+	// exists in two log directories, because it was recreated while the first was offline. Nil, or a zero id, means
+	// unknown.
 	Assigned func(id kafka.TopicIDPartition) kafka.UUID
-	// Expected returns the id of the log directory in the metadata, at any feature level. A log that Load finds only in
-	// another one is served from there. Nil means unknown.
+	// Expected returns the id of the log directory that the metadata lists for a partition, at any feature level. If Load
+	// finds the log only in a different log directory, it is served from there. Nil means unknown.
 	Expected func(id kafka.TopicIDPartition) kafka.UUID
 	// Deleted reports whether a replica that is unknown to Load was deleted or reassigned. Its log is then deleted instead
 	// of kept as a stray. Nil means unknown.
@@ -56,13 +57,15 @@ type ManagerOptions struct {
 	// Deletion returns the deletion state of a partition's topic. If it is nil, the logs of deleted topics are not kept
 	// for upload (see parked.go).
 	Deletion func(id kafka.TopicIDPartition) Deletion
-	// Recalls is set if RunRecalls will run. A log that restarts after remote segments then rejects appends until it has
-	// read their leader epochs and producer state. Otherwise it starts without them.
+	// Recalls is set if RunRecalls will run. A log that restarts empty at the end of its remote segments then rejects
+	// appends until it has read the leader epochs and producer state from the bucket. Otherwise it starts without that
+	// state.
 	Recalls bool
 	// SavesProducerTimes reports whether the feature level allows producer checkpoints with append times. Without them,
 	// a restart resets the expiration of producers. It must not block. Nil means false.
 	SavesProducerTimes func() bool
-	// TrustWindow is how long written or checked bytes are served without a check; 0 is ten minutes.
+	// TrustWindow is how long segment data is served without a check for corruption after it was written or last checked.
+	// Zero means ten minutes.
 	TrustWindow time.Duration
 	// Heavy throttles reads and rewrites of whole segments, and the removal of their files. It may be nil.
 	Heavy      *heavy.Budget
@@ -72,7 +75,7 @@ type ManagerOptions struct {
 	Registerer prometheus.Registerer // nil registers nothing
 }
 
-// RemoteRange is the part [StartOffset, EndOffset) of a log that the bucket has.
+// RemoteRange is the range [StartOffset, EndOffset) of a log's offsets that is stored in the bucket.
 type RemoteRange struct {
 	StartOffset int64
 	EndOffset   int64
@@ -97,8 +100,8 @@ type Manager struct {
 	// requestingMove is a semaphore held while the destination of a move is changed in memory and in the state
 	// database. It is taken before mu.
 	requestingMove chan struct{}
-	// parking is a semaphore held while a parked log is opened, closed or deleted. It is taken before the locks of that
-	// log.
+	// parking is a semaphore held while a parked log (a deleted topic's log that is kept for upload) is opened, closed or
+	// deleted. It is taken before the locks of that log.
 	parking chan struct{}
 	// brokerEpoch is the current broker epoch, or −1. A clean shutdown saves it in the log directories.
 	brokerEpoch atomic.Int64
@@ -106,17 +109,19 @@ type Manager struct {
 	mu      sync.Mutex // guards the fields below; taken before Log.mu
 	logs    map[kafka.TopicPartition]*Log
 	offline map[kafka.TopicPartition]OfflineLog
-	// busy has a channel for each partition whose directory is being created or renamed. It is closed on completion.
+	// busy holds a channel for each partition whose directory is being created or renamed. The channel is closed when that
+	// operation ends.
 	busy      map[kafka.TopicPartition]chan struct{}
 	removal   []removal
 	moves     map[kafka.TopicIDPartition]*move
 	preferred map[kafka.TopicPartition]*directory // requested log directories of logs not yet created
-	damaged   map[string]*directory               // directories of replaced corrupt logs, by name
-	unkept    []kafka.TopicPartition              // partitions whose lost records have no complete copy
-	lost      []string                            // paths of the directories with lost records
-	parked    map[kafka.TopicIDPartition]*parked
-	loaded    bool
-	closed    bool
+	// The log directory of each kept corrupt log, by the name it is kept under.
+	damaged map[string]*directory
+	unkept  []kafka.TopicPartition // partitions whose lost records have no complete copy
+	lost    []string               // paths of the directories with lost records
+	parked  map[kafka.TopicIDPartition]*parked
+	loaded  bool
+	closed  bool
 }
 
 // OfflineLog is a log that could not be opened.
@@ -249,7 +254,7 @@ type DirectoryState struct {
 	Err error
 }
 
-// Directories returns the log directories. One that has never been online has a zero id.
+// Directories returns the state of each log directory. The id of a directory that could not be opened may be zero.
 func (m *Manager) Directories() []DirectoryState {
 	dirs := make([]DirectoryState, 0, len(m.dirs))
 	for _, dir := range m.dirs {
@@ -277,7 +282,7 @@ func (m *Manager) SetBrokerEpoch(epoch int64) {
 	m.clearTruncated() // the registration has reported any truncation to the controller
 }
 
-// Logs returns all logs that are open, by topic and partition.
+// Logs returns all open logs, sorted by topic and partition.
 func (m *Manager) Logs() []*Log {
 	m.mu.Lock()
 	logs := make([]*Log, 0, len(m.logs))
@@ -297,7 +302,7 @@ func (m *Manager) directoryAt(path string) *directory {
 	return m.dirs[slices.IndexFunc(m.dirs, func(dir *directory) bool { return dir.path == path })]
 }
 
-// OfflineLogs returns the logs that could not be opened, in no order.
+// OfflineLogs returns the logs that could not be opened, in no particular order.
 func (m *Manager) OfflineLogs() []OfflineLog {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -308,7 +313,8 @@ func (m *Manager) OfflineLogs() []OfflineLog {
 // subscribers must inspect the logs.
 func (m *Manager) Subscribe(events Events) { m.env.events = events }
 
-// Run flushes, checkpoints and removes the directories of deleted logs until ctx is done.
+// Run does the manager's periodic work until ctx is done: it flushes logs, saves their offsets, expires producers,
+// removes the directories of deleted logs and watches for missing partition directories.
 func (m *Manager) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, dir := range m.dirs {
@@ -325,10 +331,11 @@ func (m *Manager) SetProducerExpiration(expiration time.Duration) {
 	m.env.expireMs.Store(expiration.Milliseconds())
 }
 
-// checkpointInterval bounds how far the state database lags behind the logs.
+// checkpointInterval is how often the logs' offsets are saved in the state database.
 const checkpointInterval = time.Second
 
-// producerCheckInterval is producer.id.expiration.check.interval.ms, Kafka's default.
+// producerCheckInterval is how often expired producers are removed. It is Kafka's default for
+// producer.id.expiration.check.interval.ms.
 const producerCheckInterval = 10 * time.Minute
 
 func (m *Manager) checkpointRegularly(ctx context.Context) error {
@@ -352,8 +359,8 @@ func (m *Manager) checkpointRegularly(ctx context.Context) error {
 	}
 }
 
-// checkpoint saves the offsets of all changed logs, and syncs the state database, which may otherwise buffer them for
-// long. With a stale flushed offset, recovery could mistake corruption of flushed data for a torn write.
+// checkpoint saves the offsets of all changed logs, and syncs the state database, which may otherwise buffer them for a
+// long time. With a stale flushed offset, recovery could mistake corruption of flushed data for a torn write.
 func (m *Manager) checkpoint() error {
 	m.mu.Lock()
 	var logs []*Log
@@ -417,7 +424,7 @@ func (m *Manager) removeDue(now time.Time) (next time.Time, found bool) {
 	return next, found
 }
 
-// Close flushes and checkpoints all logs, writes the clean shutdown markers and unlocks the directories. All appends
+// Close flushes all logs, saves their state, writes the clean shutdown markers and unlocks the directories. All appends
 // and Run must have returned.
 func (m *Manager) Close() error {
 	m.mu.Lock()
@@ -437,7 +444,7 @@ func (m *Manager) Close() error {
 		return errors.Join(append(errs, err, m.unlock())...)
 	}
 	for _, dir := range m.dirs {
-		// A directory with a damaged log is not clean: the next start must look at it again.
+		// A log directory with a damaged log gets no clean shutdown marker, so the next startup recovers its logs.
 		if loaded && !damaged[dir.path] && dir.err() == nil {
 			errs = append(errs, dir.leaveCleanMarker(m.brokerEpoch.Load()))
 		}
@@ -445,7 +452,7 @@ func (m *Manager) Close() error {
 	return errors.Join(append(errs, m.unlock())...)
 }
 
-// closeLogs closes all logs, and notes the directories of those that fail.
+// closeLogs closes all logs. If a log fails to close, its log directory is added to damaged.
 func (m *Manager) closeLogs(damaged map[string]bool) (errs []error) {
 	var (
 		mu    sync.Mutex // guards damaged and errs

@@ -19,7 +19,8 @@ type Owner struct {
 	NodeID    kafka.BrokerID
 }
 
-// MetaProperties is Kafka's meta.properties, version 1: it keeps a broker from starting on another one's data.
+// MetaProperties is the content of Kafka's meta.properties, version 1. The file keeps a broker from starting on another
+// broker's data.
 type MetaProperties struct {
 	Owner
 	DirectoryID kafka.UUID
@@ -75,7 +76,8 @@ func WriteMetaProperties(fsys vfs.FS, dir string, meta MetaProperties) error {
 	return vfs.WriteFileAtomic(fsys, path.Join(dir, metaPropertiesName), meta.encode())
 }
 
-// ClaimDirectory checks that a directory belongs to owner, or claims it if it is new, and returns its id.
+// ClaimDirectory checks that a directory's meta.properties names owner, or writes that file if it is missing. It
+// returns the directory's id.
 func ClaimDirectory(fsys vfs.FS, dir Directory, owner Owner) (kafka.UUID, error) {
 	meta, err := ReadMetaProperties(fsys, dir.Path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -15,11 +15,12 @@ import (
 
 // A log moves to another log directory of its broker while it stays online (KIP-113). It is copied until the copy has
 // nearly caught up (future.go), the new directory is recorded in the metadata, and the log switches to the copy
-// (switch.go). A moveNote in the state database covers the period in which the metadata may be ahead (movenote.go).
+// (switch.go). While the metadata may name the wrong directory, a moveNote in the state database records the actual one
+// (movenote.go).
 
-// Naming records the log directory of this broker's replica in the metadata. After it succeeds, the broker has applied
-// the change, and no earlier call can take effect. REPLICA_NOT_AVAILABLE means that the broker has no such replica.
-// After other errors, the outcome is unknown.
+// Naming is a function that records the log directory of this broker's replica in the metadata. After it succeeds, the
+// broker has applied the change, and no earlier call can take effect. REPLICA_NOT_AVAILABLE means that the broker has
+// no such replica. After other errors, the outcome is unknown.
 type Naming func(ctx context.Context, id kafka.TopicIDPartition, directory kafka.UUID) error
 
 // move is a pending or running change of a log's log directory.
@@ -32,14 +33,14 @@ type move struct {
 	// The fields below are guarded by Manager.mu.
 
 	to        *directory // the destination; nil if no move is requested any longer
-	note      *moveNote  // nil while the metadata is known to have the log's actual directory
+	note      *moveNote  // nil while the metadata is known to name the log's actual directory
 	attended  bool       // a goroutine of RunMoves is working on the move
 	interrupt func()     // cancels the running copy; nil if there is none
 }
 
 const (
-	// maxPreferred bounds Manager.preferred. The reassignment tool repeats its request once the replica exists, so a
-	// dropped entry only causes a move later.
+	// maxPreferred bounds the size of Manager.preferred. Dropping an entry is harmless: the reassignment tool repeats its
+	// request once the replica exists, and the log is moved then.
 	maxPreferred = 1 << 15
 	// moveRetryDelay is the retry delay after a temporary failure, such as a missing controller or a lack of descriptors.
 	moveRetryDelay = time.Second
@@ -48,8 +49,9 @@ const (
 // SetMoveRate sets the combined limit of all moves, in bytes per second.
 func (m *Manager) SetMoveRate(perSecond int64) { m.moveRate.SetRate(float64(max(perSecond, 1))) }
 
-// Move durably requests that RunMoves move a partition's log to a log directory. Naming its current directory cancels a
-// move. If there is no log, the error is UNKNOWN_TOPIC_OR_PARTITION, and a later log is created in that directory.
+// Move durably requests that RunMoves move a partition's log to a log directory. Passing the log's current directory
+// cancels a move. If the log does not exist yet, Move returns UNKNOWN_TOPIC_OR_PARTITION, and remembers the directory
+// as the preferred place to create it.
 func (m *Manager) Move(tp kafka.TopicPartition, directory kafka.UUID) error {
 	m.requestingMove <- struct{}{}
 	defer func() { <-m.requestingMove }()
@@ -104,7 +106,7 @@ func (m *Manager) planMove(tp kafka.TopicPartition, directory kafka.UUID) (*Log,
 	return l, to, nil
 }
 
-// room returns ErrNoSpace if size more bytes would leave less than the reserve free.
+// room returns ErrNoSpace if writing size more bytes would leave less than firn.log.dirs.reserve.bytes free.
 func (d *directory) room(size int64) error {
 	space, err := d.env.fs.Space(d.path)
 	if err != nil {
@@ -121,7 +123,7 @@ func (l *Log) partition() kafka.TopicIDPartition {
 	return kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}
 }
 
-// moveOf finds the move of a partition, or makes one; it needs mu.
+// moveOf returns a partition's move, creating it and waking RunMoves if there is none. The caller must hold mu.
 func (m *Manager) moveOf(id kafka.TopicIDPartition, tp kafka.TopicPartition) *move {
 	mv := m.moves[id]
 	if mv == nil {
@@ -153,7 +155,7 @@ func (m *Manager) resumeRequestedMove(l *Log, saved *savedLog) {
 	m.moveOf(l.partition(), l.topicPartition).to = to
 }
 
-// directoryOf finds a directory by its id; nil if it is not among log.dirs, or was never online.
+// directoryOf returns the log directory with an id, even if it is offline, or nil if none is known to have that id.
 func (m *Manager) directoryOf(id kafka.UUID) *directory {
 	for _, dir := range m.dirs {
 		if dir.id == id {
@@ -168,7 +170,7 @@ type Future struct {
 	TopicPartition kafka.TopicPartition
 	Directory      kafka.UUID
 	Size           int64
-	Lag            int64 // in offsets; within a segment, estimated from the bytes
+	Lag            int64 // how many offsets the copy is behind; within a segment, estimated from the bytes copied
 }
 
 // Futures lists the running and queued moves, in no particular order.
@@ -186,7 +188,7 @@ func (m *Manager) Futures() (futures []Future) {
 	return futures
 }
 
-// logOf is the log that moves, nil if there is none; it needs mu.
+// logOf returns the log that mv moves, or nil if that log is not open. The caller must hold mu.
 func (m *Manager) logOf(mv *move) *Log {
 	if l := m.logs[mv.topicPartition]; l != nil && l.id == mv.id.ID {
 		return l
@@ -215,7 +217,7 @@ func (m *Manager) RunMoves(ctx context.Context, name Naming) error {
 	}
 }
 
-// attend works on a move until nothing is left to do.
+// attend carries out a move, including any changes of destination, until it is finished or ctx is done.
 func (m *Manager) attend(ctx context.Context, mv *move, name Naming) {
 	for m.settle(ctx, mv, name) == nil {
 		turn, interrupt := context.WithCancel(ctx)
@@ -232,7 +234,8 @@ func (m *Manager) attend(ctx context.Context, mv *move, name Naming) {
 	}
 }
 
-// nextTurn returns the log and its current destination. It removes the move if that is complete.
+// nextTurn prepares the next attempt at a move: it registers interrupt, and returns the log and its current
+// destination. If nothing is left to do, it removes the move and sets over.
 func (m *Manager) nextTurn(mv *move, interrupt func()) (l *Log, to *directory, over bool) {
 	m.requestingMove <- struct{}{}
 	defer func() { <-m.requestingMove }()
@@ -293,14 +296,16 @@ func (m *Manager) carry(ctx context.Context, mv *move, f *future, name Naming) e
 	}
 	m.env.logger.Info("moved log to another directory", "partition", mv.topicPartition.String(),
 		"from", from.path, "to", f.dir.path, "bytes", f.log.Size(), "took", time.Since(begun))
-	_, _ = m.moveRate.Spend(ctx, f.unpaid) // delays the next move; fails only if ctx has ended
+	// Charge the unthrottled bytes, which delays the next move; fails only if ctx has ended.
+	_, _ = m.moveRate.Spend(ctx, f.unpaid)
 	return nil
 }
 
-// errNotNow means that a move is retried after moveRetryDelay.
+// errNotNow marks a temporary failure of a move, which is retried after moveRetryDelay.
 var errNotNow = errors.New("the move must wait")
 
-// attempt runs the steps of a move. A repeated call skips the completed steps.
+// attempt tries to complete a move: it copies the log, records the new directory in the metadata, and switches the log
+// to the copy. A repeated call resumes where the previous call stopped.
 func (m *Manager) attempt(ctx context.Context, mv *move, f *future, name Naming) error {
 	pay := func(bytes int64) error {
 		_, err := m.moveRate.Spend(ctx, bytes)

@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// moveNote records a log's actual log directory while the metadata may have another. While a note exists, the log is
-// served from where it is, and is never recreated. If the move does not complete, the metadata is set back, so that
-// the failure of a log directory affects exactly the replicas in it.
+// moveNote records a log's actual log directory while the metadata may name a different one. While a note exists, the
+// log is served from where it is, and is never recreated. If the move does not complete, the metadata is reverted, so
+// that the failure of a log directory affects exactly the replicas in it.
 type moveNote struct {
 	topic     string
 	in, other kafka.UUID
@@ -55,7 +55,8 @@ func (m *Manager) unsettled(id kafka.TopicIDPartition) bool {
 	return m.moves[id] != nil && m.moves[id].note != nil
 }
 
-// takeNote saves a note durably. It sets the note in memory first, because a failed write may still take effect.
+// takeNote durably saves a partition's moveNote. It sets the note in memory first, because a failed write may still
+// take effect.
 func (m *Manager) takeNote(id kafka.TopicIDPartition, note moveNote) error {
 	tp := kafka.TopicPartition{Topic: note.topic, Partition: id.Partition}
 	m.mu.Lock()
@@ -75,7 +76,7 @@ func (m *Manager) takeNote(id kafka.TopicIDPartition, note moveNote) error {
 // announce durably records that a log is about to switch to its copy.
 func (m *Manager) announce(mv *move, f *future) error {
 	l := f.log
-	defer l.holdSegments()() // excludes the deletion of the log
+	defer l.holdSegments()() // keeps the log from being deleted
 	if err := f.check(); err != nil {
 		return err
 	}
@@ -85,7 +86,8 @@ func (m *Manager) announce(mv *move, f *future) error {
 	return m.takeNote(mv.id, moveNote{topic: l.topicPartition.Topic, in: l.dir().id, other: f.dir.id, leaving: true})
 }
 
-// settle records the log's actual log directory in the metadata if the move has a note. It retries until ctx ends.
+// settle records the log's actual log directory in the metadata if the move has a moveNote, meaning that the metadata
+// may be wrong. It retries until it succeeds or ctx ends.
 func (m *Manager) settle(ctx context.Context, mv *move, name Naming) error {
 	m.mu.Lock()
 	note, l := mv.note, m.logOf(mv)
@@ -113,8 +115,8 @@ func (m *Manager) settle(ctx context.Context, mv *move, name Naming) error {
 	}
 }
 
-// dropNote removes the note once the metadata has the log's actual log directory. If either log directory is offline,
-// the saved note is kept for the next startup, because both may contain the partition.
+// dropNote removes a move's moveNote. Call it once the metadata names the log's actual log directory. If the source or
+// destination is offline, the saved note is kept for the next startup, because both may contain the partition.
 func (m *Manager) dropNote(mv *move) {
 	m.mu.Lock()
 	note := mv.note
@@ -185,8 +187,8 @@ func (m *Manager) holding(directory kafka.UUID, tp kafka.TopicPartition, id kafk
 	return dir
 }
 
-// prefer chooses the log directory for a new log: the one requested with Move if the partition was never on this
-// broker, and otherwise the assigned one.
+// prefer chooses the log directory for a new log. It returns preferred, which was requested with Move, if that
+// directory is online and the broker has no saved state for the partition. Otherwise it returns assigned.
 func (m *Manager) prefer(wanted *NewLog, assigned, preferred *directory) (*directory, error) {
 	if preferred == nil || preferred == assigned || preferred.err() != nil {
 		return assigned, nil

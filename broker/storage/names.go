@@ -17,7 +17,7 @@ const (
 	txnIndexSuffix    = ".txnindex"
 	snapshotSuffix    = ".snapshot"
 	deletedFileSuffix = ".deleted"
-	cleanedSuffix     = ".cleaned" // appended to the files of an uncommitted rewrite
+	cleanedSuffix     = ".cleaned" // appended to the file names of a segment rewrite that is not yet committed
 	deletedDirSuffix  = "-delete"
 	strayDirSuffix    = "-stray"
 	futureDirSuffix   = "-future"
@@ -45,12 +45,12 @@ var (
 	segmentSuffixes   = append(rewrittenSuffixes[:len(rewrittenSuffixes):len(rewrittenSuffixes)], snapshotSuffix)
 )
 
-// segmentPath is the name of one of a segment's files.
+// segmentPath returns the path of the segment file with a base offset and suffix.
 func segmentPath(dir string, baseOffset int64, suffix string) string {
 	return path.Join(dir, fmt.Sprintf("%0*d%s", offsetDigits, baseOffset, suffix))
 }
 
-// parseSegmentName takes the base offset off a file name with one of the segment suffixes.
+// parseSegmentName parses the base offset from the name of a segment file with the given suffix.
 func parseSegmentName(name, suffix string) (baseOffset int64, ok bool) {
 	digits, found := strings.CutSuffix(name, suffix)
 	if !found || len(digits) != offsetDigits {

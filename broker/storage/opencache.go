@@ -19,9 +19,9 @@ type openCache[T io.Closer] struct {
 type resource[T io.Closer] struct {
 	value      T
 	isOpen     bool
-	removed    bool // must not be opened again
+	removed    bool // the resource must not be opened again
 	references int
-	prev, next *resource[T] // in the ring of idle ones; nil when in use or closed
+	prev, next *resource[T] // links in openCache.idle; nil when in use or closed
 }
 
 // opener opens a resource. It is an interface rather than a func so that a look-up which finds the resource open does
@@ -42,9 +42,10 @@ func (c *openCache[T]) acquire(r *resource[T], from opener[T]) (T, error) {
 	if found || err != nil {
 		return value, err
 	}
-	value, err = from.open() // may read the disk, so without the lock; two readers may both do it
+	value, err = from.open() // opening may read the disk, so mu is not held; two readers may open it at once
 	if err != nil {
-		if value, found, meanwhile := c.tryAcquire(r); found || meanwhile != nil { // it may have been removed meanwhile
+		// It may have been opened or removed meanwhile.
+		if value, found, meanwhile := c.tryAcquire(r); found || meanwhile != nil {
 			return value, meanwhile
 		}
 		return value, err
@@ -97,7 +98,8 @@ func (c *openCache[T]) tryInstall(r *resource[T], value T) (current T, found boo
 	return value, false, nil
 }
 
-// release gives a reference back. The last one makes the resource a candidate for closing.
+// release drops a reference. When the last reference is dropped, the resource becomes evictable, or is closed if it was
+// removed.
 func (c *openCache[T]) release(r *resource[T]) {
 	c.mu.Lock()
 	r.references--
@@ -149,14 +151,15 @@ func (c *openCache[T]) closeIdle() (closed bool) {
 	return len(victims) > 0
 }
 
-// The helpers below need mu.
+// reference takes a reference to an open resource. It and the helpers below require mu to be held.
 
 func (c *openCache[T]) reference(r *resource[T]) {
 	r.references++
 	c.unlink(r)
 }
 
-// evict takes the least recently used idle resource if more are open than should be.
+// evict takes the least recently used idle resource out of the cache if the cache is over capacity. The caller must
+// close the returned value after releasing mu.
 func (c *openCache[T]) evict() (victim T, found bool) {
 	if c.open <= c.capacity || c.idle.next == &c.idle {
 		return victim, false

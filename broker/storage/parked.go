@@ -18,28 +18,30 @@ import (
 // The log of a deleted topic is parked while it may have records that the bucket lacks: it is closed, and its directory
 // gets a name that no partition can have. Its state stays in the state database.
 
-// The suffixes of parked directories. A log is unsure if it may have lost acknowledged records in a crash, or
-// was offline.
+// Directory suffixes of parked logs, which belong to deleted topics and are kept for upload. A log is unsure if it may
+// have lost acknowledged records in a crash, or was offline.
 const (
 	parkedDirSuffix = "-parked"
 	unsureDirSuffix = "-parked-unsure"
 )
 
-// Deletion is what the metadata says about the deletions of a partition's topic.
+// Deletion describes whether a partition's topic is deleted, or was deleted and then restored, according to the
+// metadata.
 type Deletion struct {
 	// Deleted is set if the topic is deleted and the deletion can still be undone. Park is set if this broker must keep
 	// the log, because it may have to upload the remaining records.
 	Deleted, Park bool
-	// Index is the deletion's index in the metadata log. A broker with a lower broker epoch has not restarted since it
-	// was counted as in sync.
+	// Index is the deletion's index in the metadata log. A broker epoch below Index shows that the broker has not
+	// restarted since the deletion, when it was counted as in sync.
 	Index uint64
-	// FirstEpoch and FormerNames are set if a deletion was undone. A log from before FirstEpoch, or under a former
-	// name, is outdated.
+	// FirstEpoch and FormerNames are set if a deletion was undone: they are the restored topic's first leader epoch and
+	// its earlier names. A log from before FirstEpoch, or under a former name, is outdated.
 	FirstEpoch  kafka.LeaderEpoch
 	FormerNames []string
 }
 
-// ParkedLog is the log of a deleted topic.
+// ParkedLog identifies a deleted topic's log that is kept because it may hold records that the bucket lacks. Unsure is
+// set if the log may have lost acknowledged records.
 type ParkedLog struct {
 	ID     kafka.TopicIDPartition
 	Unsure bool
@@ -52,7 +54,8 @@ type parked struct {
 	open    *Log   // nil unless OpenParked has returned it
 }
 
-// Predates reports whether all records of a log are from before a leader epoch. An empty log does not predate any.
+// Predates reports whether all records of the log are from before a leader epoch. It returns false if the log is empty,
+// or if MarkFirstEpoch has recorded that epoch or a later one.
 func (l *Log) Predates(epoch kafka.LeaderEpoch) bool {
 	if epoch <= 0 || l.Size() == 0 {
 		return false
@@ -68,7 +71,8 @@ func (m *Manager) deletionOf(id kafka.TopicIDPartition) Deletion {
 	return m.deletion(id)
 }
 
-// parkLog closes and parks a log that is out of service. It returns false if the log is to be deleted instead.
+// parkLog closes a removed log and keeps it for upload, if its topic's Deletion requires that. It returns false if the
+// log is to be deleted instead.
 func (m *Manager) parkLog(l *Log) (bool, error) {
 	deletion := m.deletionOf(l.partition())
 	if !deletion.Park || l.Err() != nil && m.isLost(l.dir(), l.partitionDir()) {
@@ -103,8 +107,9 @@ func (d Deletion) follows(brokerEpoch int64) bool {
 	return brokerEpoch >= 0 && uint64(brokerEpoch) < d.Index
 }
 
-// park renames the directory of a closed log. If that fails, the log is parked under its old name, as unsure, until
-// OpenParked or the next start renames it.
+// park renames the directory of a closed log and registers the log as parked. sure means that it has lost no
+// acknowledged records. If the rename fails, the log is parked under its old name, as unsure, until OpenParked or the
+// next startup renames it.
 func (m *Manager) park(dir *directory, from *partitionDir, tp kafka.TopicPartition, id kafka.TopicID, sure bool) error {
 	name := asideName(tp, id, unsureDirSuffix)
 	if sure {
@@ -144,7 +149,8 @@ func (m *Manager) vacate(l *Log) error {
 	return err
 }
 
-// ownerOf returns the topic id in a partition's directory, or zero if it is missing or corrupt.
+// ownerOf returns the topic id in a partition directory's partition.metadata, or zero if that file is missing or
+// corrupt.
 func (m *Manager) ownerOf(dir string) (kafka.TopicID, error) {
 	id, err := readPartitionMetadata(m.env.fs, dir)
 	var unread *fs.PathError
@@ -171,7 +177,7 @@ func (m *Manager) noteParked(id kafka.TopicIDPartition, p *parked) {
 	m.parked[id] = p
 }
 
-// Parked lists the parked logs, by topic id and partition.
+// Parked lists the logs of deleted topics that are kept for upload, sorted by topic id and partition.
 func (m *Manager) Parked() []ParkedLog {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -184,8 +190,8 @@ func (m *Manager) Parked() []ParkedLog {
 	return list
 }
 
-// OpenParked opens a parked log for exclusive use. The caller must call release afterwards. If the log is deleted
-// meanwhile, it is closed without waiting for release.
+// OpenParked opens a log that Parked lists, for exclusive use. The caller must call release afterwards. If the log is
+// deleted meanwhile, it is closed without waiting for release.
 func (m *Manager) OpenParked(id kafka.TopicIDPartition) (l *Log, release func(), err error) {
 	m.parking <- struct{}{}
 	defer func() { <-m.parking }()
@@ -219,7 +225,7 @@ func (m *Manager) OpenParked(id kafka.TopicIDPartition) (l *Log, release func(),
 		return nil, nil, storageError(fmt.Sprintf("open log %s", l.partitionDir().path()), err)
 	}
 	p.open = l
-	if l.Predates(m.deletionOf(id).FirstEpoch) { // the broker has missed an undo and another deletion
+	if l.Predates(m.deletionOf(id).FirstEpoch) { // the topic was restored and deleted again without this broker noticing
 		return nil, nil, cmp.Or(m.discardParked(id, p), fmt.Errorf("log %s was outdated: %w", id, kafka.UnknownTopicID))
 	}
 	return l, func() {
@@ -246,7 +252,7 @@ func (p *parked) close() {
 	}
 }
 
-// DeleteParked deletes a parked log and its state, unless the metadata still needs it.
+// DeleteParked deletes a parked log and its saved state, unless Deletion.Park still requires keeping it.
 func (m *Manager) DeleteParked(id kafka.TopicIDPartition) error { return m.deleteParked(id, false) }
 
 func (m *Manager) deleteParked(id kafka.TopicIDPartition, always bool) error {
@@ -283,7 +289,8 @@ func (m *Manager) discardParked(id kafka.TopicIDPartition, p *parked) error {
 	return nil
 }
 
-// takeUpParked remembers a parked directory that Load has found, or deletes it if nobody needs it any more.
+// takeUpParked registers the directory of a parked log that Load has found, or deletes it if it is outdated or no
+// longer needed for upload.
 func (m *loader) takeUpParked(dir *directory, name string) error {
 	tp, named := parsePartitionDirName(name[:max(strings.LastIndexByte(name, '.'), 0)])
 	topic, err := readPartitionMetadata(m.env.fs, path.Join(dir.path, name))
@@ -321,8 +328,8 @@ func (m *loader) isHome(dir *directory, id kafka.TopicIDPartition) bool {
 	return saved == nil || saved.home.IsZero() || saved.home == dir.id
 }
 
-// deleteOutdated deletes the directory of a log from before a deletion. The state stays if it belongs to a newer log,
-// which was created in another log directory while this one was offline.
+// deleteOutdated deletes the directory and saved state of a log that dates from before its topic's deletion. It keeps
+// the saved state if that belongs to a newer log, which was created in another log directory while dir was offline.
 func (m *loader) deleteOutdated(dir *directory, name string, tp kafka.TopicPartition, id kafka.TopicIDPartition) error {
 	if m.isHome(dir, id) {
 		if err := m.forgetDurably(keysOf(id.ID, id.Partition)); err != nil {

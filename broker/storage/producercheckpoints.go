@@ -13,7 +13,7 @@ import (
 // pendingStateOf returns the state to save once a newly sealed segment is flushed.
 func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) pendingState {
 	epochs := l.epochs
-	if l.announcedEpochs != nil { // an epoch may start in the gap with which the segment ends
+	if l.announcedEpochs != nil { // an epoch may start in an offset gap at the end of the segment
 		epochs.entries = l.announcedEpochs
 	}
 	pending := pendingState{
@@ -30,8 +30,8 @@ func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) 
 	return pending
 }
 
-// ProducerSnapshotAt is the state of all producers at the base offset of a local segment, or at the log end, in the
-// format of Kafka's .snapshot files.
+// ProducerSnapshotAt returns the state of all producers at an offset, in the format of Kafka's .snapshot files. The
+// offset must be the base offset of a local segment, or the log end offset.
 func (l *Log) ProducerSnapshotAt(offset int64) ([]byte, error) {
 	snapshot, err := l.producerSnapshotAt(offset)
 	if err != nil {
@@ -69,7 +69,7 @@ func (l *Log) producerSnapshotAt(offset int64) ([]byte, error) {
 	if !isBase {
 		return nil, fmt.Errorf("no local segment starts or ends at that offset: %w", kafka.OffsetOutOfRange)
 	}
-	// There is no checkpoint at this offset, so replay from the previous one.
+	// No producer state is saved at this offset, so replay from the previous producer checkpoint.
 	state, err := l.producersAt(offset)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,8 @@ func (l *Log) producerSnapshotAt(offset int64) ([]byte, error) {
 	return AppendProducerSnapshot(nil, state.snapshot()), nil
 }
 
-// producersAt rebuilds the producer state at any local offset from the preceding checkpoint and the batches after it.
+// producersAt rebuilds the producer state at any local offset, from the preceding producer checkpoint and the batches
+// after it.
 func (l *Log) producersAt(offset int64) (*producerState, error) {
 	state, err := l.restoreProducers(offset, l.NowMs())
 	if err != nil {
@@ -101,9 +102,9 @@ func (l *Log) currentSnapshot(offset int64) []byte {
 	return nil
 }
 
-// restoreProducers loads the newest checkpoint at or below an offset. It ignores checkpoints below the first local
-// segment, because the batches after them cannot be replayed. All producers are then unknown, and may continue with
-// any sequence.
+// restoreProducers loads the newest valid producer checkpoint at or below endOffset. It ignores checkpoints below the
+// first local segment, because the batches after them cannot be replayed. Without a usable checkpoint it returns empty
+// state: all producers are unknown, and may continue with any sequence.
 func (l *Log) restoreProducers(endOffset, now int64) (*producerState, error) {
 	saved, err := l.savedProducers()
 	if err != nil {
@@ -140,7 +141,7 @@ func (l *Log) firstBase() int64 {
 	return l.segments[0].baseOffset
 }
 
-// savedProducers lists the log's producer checkpoints, by offset.
+// savedProducers lists the log's producer checkpoints in offset order.
 func (l *Log) savedProducers() (saved []savedProducers, err error) {
 	err = l.env.store.Scan(l.keys.kind(producerKind), func(key, value []byte) error {
 		saved = append(saved, producersOf(key, value))
@@ -149,9 +150,9 @@ func (l *Log) savedProducers() (saved []savedProducers, err error) {
 	return saved, err
 }
 
-// fits reports whether saved producer state is valid for a log that ends at endOffset: it must not be past the end, and
-// must match the log's leader epoch. The epoch check is skipped if either lacks the epoch, as can happen after the log
-// start offset has moved back.
+// fits reports whether a producer checkpoint is valid for a log that ends at endOffset: it must be readable, must not
+// be past the end, and must match the log's leader epoch at its offset. The epoch check is skipped if the checkpoint or
+// the log lacks that epoch, as can happen after the log start offset has moved back.
 func (l *Log) fits(checkpoint savedProducers, endOffset int64) bool {
 	knownFrom := l.logStart.Load()
 	if epochs := l.Epochs(); len(epochs) > 0 {
@@ -253,8 +254,9 @@ func (r reach) replayProducers(state *producerState, endOffset, now int64, noteA
 	})
 }
 
-// walk visits the segment's batch headers and transaction markers, starting at the index entry before offset. The
-// visitor can stop early by lowering the scan's end.
+// walk visits the segment's batch headers and transaction markers. It starts at the last index entry at or below offset
+// if the index is in memory, and otherwise at the start of the segment. The visitor can stop early by lowering the
+// scan's end.
 func (r reach) walk(offset int64, visit func(*batchScan, record.Batch, *record.EndMarker)) error {
 	env := r.segment.env
 	file, err := env.files.acquire(&r.segment.data, r.segment)

@@ -11,7 +11,7 @@ type ProducerInfo struct {
 	ProducerID       int64
 	Epoch            int16
 	LastSequence     int32 // −1 if there is none
-	LastTimestamp    int64 // timestamp of the newest batch; −1 if there is none
+	LastTimestamp    int64 // timestamp of the newest batch or marker; −1 if there is none
 	CoordinatorEpoch int32 // −1 if there is none
 	TxnStartOffset   int64 // first offset of the open transaction, or −1
 	HasRecords       bool  // false if all its records are known to be below the log start offset
@@ -62,7 +62,7 @@ type OpenTransaction struct {
 	LastOffset       int64 // offset of the transaction's last record
 }
 
-// OpenTransactions lists the open transactions, by their first offsets.
+// OpenTransactions lists the open transactions, ordered by first offset.
 func (l *Log) OpenTransactions() (open []OpenTransaction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,10 +82,11 @@ func (l *Log) OpenTransactions() (open []OpenTransaction) {
 	return open
 }
 
-// IsUploaded reports whether the remote segments are known to cover a record of the transaction. If so, the transaction
-// ended before the upload, and the log has lost its marker. A transaction with records only below and above the remote
-// range may still be ongoing: a leader that replicated the log after the transaction's first records were deleted
-// uploads without waiting for it.
+// IsUploaded reports whether the transaction's first or last record is in the remote range. Only stable offsets are
+// uploaded, so such a transaction has ended, and the log has lost its marker.
+//
+// A transaction with records only below and above the remote range may still be ongoing: a leader that replicated the
+// log after the transaction's first records were deleted is unaware of it, and uploads without waiting for it.
 func (t OpenTransaction) IsUploaded(remote RemoteRange) bool {
 	covers := func(offset int64) bool { return remote.StartOffset <= offset && offset < remote.EndOffset }
 	return covers(t.FirstOffset) || covers(t.LastOffset)

@@ -114,7 +114,7 @@ func (e SnapshotEntry) check() error {
 	return nil
 }
 
-// snapshot lists the state as snapshot entries, by producer id, each producer's oldest batch first.
+// snapshot returns the state as snapshot entries, sorted by producer id, with each producer's oldest batch first.
 func (s *producerState) snapshot() []SnapshotEntry {
 	var entries []SnapshotEntry
 	for _, id := range slices.Sorted(maps.Keys(s.producers)) {
@@ -158,7 +158,7 @@ func (s *producerState) restore(entries []SnapshotEntry, endOffset, now int64) {
 	s.restoreUnstable()
 }
 
-// appendTimes returns the broker time of each producer's last write, by producer id.
+// appendTimes returns the broker time of each producer's last write, in producer id order.
 func (s *producerState) appendTimes() []int64 {
 	times := make([]int64, len(s.producers))
 	for i, id := range slices.Sorted(maps.Keys(s.producers)) {

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxProducerBatches is how many batches of a producer are remembered: the client's default of five requests in
-// flight, as in Kafka. A retry of an older one can only be an error.
+// maxProducerBatches is how many recent batches of each producer are remembered to detect duplicates. As in Kafka, it
+// matches the client's default of five requests in flight. A retry of an older batch is rejected.
 const maxProducerBatches = 5
 
 // producedBatch holds the fields of a producer's batch that are needed to detect a duplicate.
@@ -42,7 +42,8 @@ type producer struct {
 	count            int
 	timestamp        int64 // timestamp of the newest batch or marker
 	txnFirstOffset   int64 // first offset of the open transaction, or −1
-	appendedAt       int64 // broker time in ms, used for expiration because record timestamps are arbitrary
+	// Broker time of the last write, in Unix ms; used for expiration because record timestamps are arbitrary.
+	appendedAt int64
 }
 
 func newProducer(epoch int16) *producer {
@@ -83,18 +84,18 @@ func (p *producer) find(batch record.Batch) (producedBatch, bool) {
 type unstableTransaction struct {
 	producerID  int64
 	firstOffset int64
-	// markerOffset is where the transaction ended; −1 while it is open. It stays unstable until the high watermark has
-	// passed the marker.
+	// markerOffset is the offset of the transaction's marker, or −1 while it is open. The transaction stays unstable until
+	// the high watermark has passed the marker.
 	markerOffset int64
-	// ignored is set on a follower while all the transaction's records are deleted. resumedAt is the log end offset at
-	// which ignored was last cleared.
+	// ignored is set while the transaction does not hold back the last stable offset: on a follower, when all its records
+	// are deleted. resumedAt is the log end offset at which ignored was last cleared.
 	ignored   bool
 	resumedAt int64
 }
 
 // producerState is the state of all producers of a log up to an offset.
 type producerState struct {
-	endOffset int64         // exclusive
+	endOffset int64         // the state covers the batches below this offset
 	expireMs  *atomic.Int64 // producer.id.expiration.ms, shared by all logs
 	producers map[int64]*producer
 	unstable  []unstableTransaction // sorted by first offset
@@ -168,7 +169,7 @@ func (s *producerState) update(batch record.Batch, marker *record.EndMarker, app
 	aborted AbortedTransaction, found bool,
 ) {
 	s.endOffset = batch.NextOffset()
-	compactedMarker := batch.IsControl() && batch.Count() == 0 // kept for its producer epoch
+	compactedMarker := batch.IsControl() && batch.Count() == 0 // compaction keeps the empty batch for its producer epoch
 	if !batch.HasProducerID() || batch.IsControl() && marker == nil && !compactedMarker {
 		return AbortedTransaction{}, false
 	}
@@ -205,7 +206,8 @@ func (s *producerState) update(batch record.Batch, marker *record.EndMarker, app
 	return AbortedTransaction{}, false
 }
 
-// endTransaction applies a transaction marker. Without an open transaction, it only updates the coordinator epoch.
+// endTransaction applies a transaction marker, and reports whether it aborts a transaction. If the producer has no open
+// transaction, it only updates the coordinator epoch.
 func (s *producerState) endTransaction(id int64, p *producer, markerOffset int64, marker record.EndMarker) (
 	aborted AbortedTransaction, found bool,
 ) {
@@ -247,7 +249,7 @@ func (s *producerState) firstUnstable(highWatermark, deletedBelow, endOffset int
 		if t.ignored {
 			t.ignored, t.resumedAt = false, endOffset
 		}
-		if first < deletedBelow { // the last stable offset may have passed its start, and must not go back
+		if first < deletedBelow { // the last stable offset may have advanced while t was ignored, and must not go back
 			first = max(first, t.resumedAt)
 		}
 		offset, found = min(offset, first), true
@@ -271,8 +273,9 @@ func (s *producerState) expire(now int64) {
 	})
 }
 
-// maxCopiedProducers is how many producers a linked log remembers regardless of their timestamps. Each sealed segment
-// stores them all, so keeping every producer of a long history would make the cost of its copy quadratic.
+// maxCopiedProducers is the number of producers above which a log that a link copies expires them by record timestamp.
+// The state of all producers is saved with each sealed segment, so keeping every producer of a long history would make
+// the cost of the copy quadratic.
 const maxCopiedProducers = 1000
 
 // expireCopied expires the producers of a linked log by the timestamp of their last batch, as Kafka does, if there are

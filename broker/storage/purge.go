@@ -21,17 +21,19 @@ type Leftover struct {
 	Path           string
 }
 
-// Purge says what PurgeLeftovers deletes.
+// Purge selects the directories that PurgeLeftovers deletes.
 type Purge struct {
-	// Below returns the purge offset for a directory: no leftover segment may start below it.
+	// Below returns the offset below which a partition directory may hold erased records. No leftover segment may start
+	// below it.
 	Below func(Leftover) int64
 	// Spare reports whether to keep a stray or lost log that would be deleted. It may be the only copy of its records.
 	Spare func(Leftover) (bool, error)
 }
 
-// PurgeLeftovers deletes the stray, replaced and deleted logs that have a segment below an offset. It fails while a
-// directory that it cannot delete has such a segment that no open log uses, or a log directory is offline. On success,
-// all earlier deletions in the affected directories are durable.
+// PurgeLeftovers deletes the stray, lost, replaced and deleted logs that contain a segment starting below purge.Below,
+// unless purge.Spare keeps them. It returns an error if a log directory is offline, or if such a segment is not part of
+// an open log but lies in a directory that is still needed. On success, all earlier deletions in the affected
+// directories are durable.
 func (m *Manager) PurgeLeftovers(purge Purge) (first error) {
 	for _, dir := range m.dirs {
 		if err := m.purgeDirectory(dir, purge); first == nil {
@@ -95,7 +97,8 @@ func (m *Manager) purgePartitionDir(dir *directory, name string, purge Purge) er
 	return nil
 }
 
-// isDisposable reports whether nothing needs a directory. A replaced log is kept until its replica is in sync again.
+// isDisposable reports whether a directory name is that of a stray, deleted, lost or replaced log that the broker no
+// longer needs. A replaced corrupt log is needed until its replica is in sync again.
 func (m *Manager) isDisposable(name string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,7 +108,8 @@ func (m *Manager) isDisposable(name string) bool {
 
 var errNotPurged = errors.New("may still have erased records")
 
-// checkPurged fails if a directory has a file of batches whose base offset is below an offset.
+// checkPurged returns errNotPurged if dir contains a segment log file whose base offset is below offset. Otherwise, if
+// offset is positive, it syncs dir to make earlier deletions durable.
 func (m *Manager) checkPurged(dir string, offset int64) error {
 	if offset <= 0 {
 		return nil
@@ -122,7 +126,8 @@ func (m *Manager) checkPurged(dir string, offset int64) error {
 	return m.env.fs.SyncDir(dir)
 }
 
-// parseBatchFileName returns the base offset of a segment's log file, also of one that is being written or deleted.
+// parseBatchFileName parses the base offset from the name of a segment's log file. It also accepts names with an extra
+// suffix, such as .cleaned or .deleted.
 func parseBatchFileName(name string) (int64, bool) {
 	stem, _, isLog := strings.Cut(name, logSuffix)
 	base, ok := parseSegmentName(stem, "")
@@ -171,7 +176,8 @@ func (m *Manager) scanBatchFile(name string, visit func(record.Batch) error) (er
 	return nil
 }
 
-// HasName reports whether the directory's name matches topic, allowing for a shortened name.
+// HasName reports whether the directory's name matches topic. If the topic id is unknown, it also accepts a name that
+// was shortened because of its length.
 func (l Leftover) HasName(topic string) bool {
 	const longestSuffix = 64 // upper bound on the length that asideName appends
 	named := l.TopicPartition.Topic

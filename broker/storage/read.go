@@ -12,19 +12,21 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// ReadRequest asks for whole batches.
+// ReadRequest holds the parameters of Log.Read, which returns only whole batches.
 type ReadRequest struct {
-	// Offset is where to begin: the batch that holds it, or the first one after it, is the first one returned.
+	// Offset is where the read begins. The result starts with the batch that contains it or, if there is none, the next
+	// batch.
 	Offset int64
 	// MaxBytes limits the result. With AtLeastOne, the first batch is returned even if it is larger (KIP-74).
 	MaxBytes   int
 	AtLeastOne bool
-	// UpTo is exclusive: the high watermark or the last stable offset of the reader, or the log end for a replica.
+	// UpTo is the exclusive upper bound of the read: the high watermark or last stable offset for a consumer, or the log
+	// end offset for a follower.
 	UpTo int64
-	// Tally, if set, makes the read only count the bytes: the result has only Size and Final.
+	// Tally, if set, makes the read only count the available bytes, which it reports in ReadResult.Size and Final.
 	Tally *Tally
-	// Recheck checks the batches of a sealed segment even if this process has written or checked them recently.
-	// RecheckAll does so in the active segment too.
+	// Recheck checks the batches of a sealed segment for corruption even if this process has written or checked them
+	// recently. RecheckAll does so in the active segment too.
 	Recheck, RecheckAll bool
 	// Background makes the corruption check yield to live traffic. The caller must hold no lock.
 	Background bool
@@ -32,24 +34,25 @@ type ReadRequest struct {
 	WithAborted bool
 }
 
-// ReadResult is a run of batches of one segment. An empty one means that nothing is there yet, or that the first
-// batch is too large.
+// ReadResult describes consecutive batches of one segment. An empty result means that there are no records to read yet,
+// or that the first batch exceeds MaxBytes.
 type ReadResult struct {
-	// Region holds a reference on the segment: it must be released once. An empty one may be released, too.
+	// Region is the part of the segment file that contains the batches. It holds a reference on the segment, and must be
+	// released exactly once. Releasing an empty region is harmless.
 	Region      vfs.Region
 	FirstOffset int64 // base offset of the first batch (may be below ReadRequest.Offset), or that offset if empty
 	NextOffset  int64 // the offset for the next read
 	Size        int
-	// Final is set, only with ReadRequest.Tally, if records follow in a later segment, so that waiting cannot add to
-	// the result.
+	// Final is set if more records follow in a later segment, so that waiting cannot enlarge the result. It is only set
+	// for a request with a Tally.
 	Final bool
 	// Aborted are the aborted transactions that overlap the batches, ordered by first offset.
 	Aborted []AbortedTransaction
 }
 
 // Read locates the batches for a fetch. It returns a file region, so that the caller chooses how to send it. A result
-// never spans segments, but the search continues in the next segment if one has no batch at or after the offset.
-// Batches that this process has not written or checked recently are checked first.
+// never spans segments, but a segment with no batch at or after the offset is skipped. Batches are first checked for
+// corruption, unless this process has written or checked them recently.
 func (l *Log) Read(req ReadRequest) (ReadResult, error) { return l.readIntact(req, false) }
 
 // ReadResident is like Read, but returns vfs.ErrNotResident instead of waiting for the disk. This is best effort: it
@@ -69,7 +72,7 @@ func (l *Log) readIntact(req ReadRequest, resident bool) (ReadResult, error) {
 	return result, err
 }
 
-// ReadBytes is Read for a caller that needs a copy of the batches. It returns nil if there are none.
+// ReadBytes is like Read, but returns a copy of the batches, or nil if there are none.
 func (l *Log) ReadBytes(request ReadRequest) ([]byte, error) {
 	read, err := l.Read(request)
 	if err != nil || read.Size == 0 {
@@ -111,11 +114,11 @@ func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 			}
 		case err == nil:
 			return result, nil
-		case err == io.EOF && view.nextBase >= 0: // compaction left a gap at the end of the segment
+		case err == io.EOF && view.nextBase >= 0: // the segment ends in an offset gap, as after compaction
 			offset = view.nextBase
 		case err == io.EOF:
 			return ReadResult{FirstOffset: req.Offset, NextOffset: req.Offset}, nil
-		case errors.Is(err, errSegmentRemoved): // the log start has moved meanwhile, and the next look-up sees it
+		case errors.Is(err, errSegmentRemoved): // the segment was deleted or replaced meanwhile; look the offset up again
 		case errors.Is(err, vfs.ErrNotResident):
 			return ReadResult{}, err
 		case resident && vfs.Shortage(err): // the caller's blocking retry waits for a descriptor
@@ -139,17 +142,17 @@ type segmentView struct {
 	segment   *segment
 	size      int64
 	endOffset int64
-	nextBase  int64 // −1 for the active segment
+	nextBase  int64 // base offset of the next segment; −1 for the active segment
 	logEnd    int64
 	newest    batchPlace // the last batch; its size is 0 if it is unknown
 	epochs    epochs.History
 	headers   headerSums
 
-	file    vfs.File // set by acquire
+	file    vfs.File // set by open
 	offsets []byte
 	times   []byte
 	aborted []byte
-	maps    *resource[*indexMaps] // set by acquire; nil if the indexes are in memory
+	maps    *resource[*indexMaps] // the memory-mapped index files; nil if the segment's indexes are still held in memory
 }
 
 // viewAt returns a view of the segment that covers an offset.
@@ -189,7 +192,8 @@ func (e *RangeError) Error() string {
 // Unwrap returns the Kafka error code.
 func (e *RangeError) Unwrap() error { return kafka.OffsetOutOfRange }
 
-// segmentIndex is the last segment whose base is at or below an offset, −1 if there is none; it needs mu.
+// segmentIndex returns the index of the last segment whose base offset is at or below offset, or −1 if there is none.
+// The caller must hold mu.
 func (l *Log) segmentIndex(offset int64) int {
 	low, high := 0, len(l.segments)
 	for low < high {
@@ -281,8 +285,8 @@ func (v *segmentView) read(req ReadRequest, offset int64, resident bool) (result
 	return result, err
 }
 
-// withIndexes runs lookup. If that reports a bad index, it runs it again with rebuilt indexes or, for an active
-// segment, without the offset index.
+// withIndexes calls lookup, and calls it once more if it reports a bad index. The second call uses rebuilt index files
+// or, if the indexes are held in memory, no offset index.
 func (v *segmentView) withIndexes(lookup func() error) error {
 	if err := lookup(); !isBadIndex(err) {
 		return err
@@ -301,7 +305,7 @@ func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (Rea
 	scan.resident = resident
 	first, err := v.seek(scan, offset)
 	from := first.position
-	if !first.holds(offset) { // the search may have passed a batch because of a wrong header
+	if !first.holds(offset) { // check the skipped batches too: a corrupt header may have misled the search
 		from = scan.start
 	}
 	var result ReadResult
@@ -311,7 +315,8 @@ func (v *segmentView) tryRead(req ReadRequest, offset int64, resident bool) (Rea
 	if err == nil && resident && result.Size > 0 && !result.Region.Resident() {
 		err = vfs.ErrNotResident
 	}
-	// An empty result is checked too, unless the response is full: a wrong header may have caused it.
+	// Check for corruption even if the result is empty, which a corrupt header can cause. The exception is a first batch
+	// that does not fit in the response.
 	if to, failure := v.endOfSearch(first, err); failure == nil && (first.size <= int64(req.MaxBytes) || req.AtLeastOne) {
 		always := req.RecheckAll || req.Recheck && v.nextBase >= 0
 		mode := checkMode{always: always, resident: resident, background: req.Background}
@@ -372,7 +377,8 @@ func (v *segmentView) seek(scan *batchScan, offset int64) (batchPlace, error) {
 	return place, err
 }
 
-// enter starts a scan at an index entry, and checks that the entry matches the batch there.
+// enter starts a scan at an index entry, and returns the batch there. If indexed is set, meaning that the entry came
+// from the index, it checks that the entry matches that batch.
 func (v *segmentView) enter(scan *batchScan, entry offsetEntry, indexed bool) (batchPlace, error) {
 	scan.reset(v.file, int64(entry.position), v.size)
 	place, err := nextPlace(scan)
@@ -404,7 +410,7 @@ func nextPlace(scan *batchScan) (batchPlace, error) {
 	return placeOf(header, position), nil
 }
 
-// extent returns the batches from first on that fit the request's limits.
+// extent returns as many batches as fit the request's limits, starting with first.
 func (v *segmentView) extent(scan *batchScan, first batchPlace, req ReadRequest) (ReadResult, error) {
 	empty := ReadResult{FirstOffset: req.Offset, NextOffset: req.Offset}
 	if first.nextOffset > req.UpTo || first.size > int64(req.MaxBytes) && !req.AtLeastOne {
@@ -423,10 +429,11 @@ func (v *segmentView) extent(scan *batchScan, first batchPlace, req ReadRequest)
 	}, nil
 }
 
-// lastWithin returns the last batch, from first on, that ends within both endPosition and upTo. The scan must be
-// positioned after first.
+// lastWithin returns the last batch that ends within both the file position endPosition and the offset upTo, or first
+// if no later batch does. Only the end position and nextOffset of the result are reliable. The scan must be positioned
+// after first.
 func (v *segmentView) lastWithin(scan *batchScan, first batchPlace, endPosition, upTo int64) (batchPlace, error) {
-	if v.endOffset <= upTo && v.size <= endPosition { // the rest of the segment fits, as is usual at the tail
+	if v.endOffset <= upTo && v.size <= endPosition { // the rest of the segment fits, as is usual for a caught-up reader
 		return batchPlace{position: v.size, nextOffset: v.endOffset}, nil
 	}
 	if first.end() >= endPosition {
@@ -443,7 +450,7 @@ func (v *segmentView) lastWithin(scan *batchScan, first batchPlace, endPosition,
 			return last, err
 		}
 		if place.end() > endPosition || place.nextOffset > upTo {
-			// The entry's batch begins within the bounds and ends outside, so the one before it is the last.
+			// The entry's batch begins within the bounds but ends outside them, so the result ends just before it.
 			return batchPlace{position: place.position, nextOffset: place.baseOffset}, nil
 		}
 		last = place
@@ -469,7 +476,8 @@ func (v *segmentView) distrustIndexes() {
 	v.maps = v.segment.maps.Load()
 }
 
-// dropMaps makes the next lookup rebuild the indexes, unless other maps have replaced these already.
+// dropMaps discards the given index maps so that the next lookup rebuilds the indexes. It does nothing if they are no
+// longer the segment's current maps.
 func (s *segment) dropMaps(maps *resource[*indexMaps]) {
 	if maps != nil && s.maps.CompareAndSwap(maps, &resource[*indexMaps]{}) {
 		s.rebuildIndexes.Store(true)

@@ -24,8 +24,8 @@ func (l *Log) AwaitsRecall() bool { return l.needsRemoteState.Load() }
 
 func (l *Log) awaitsBucket() bool { return l.needsRemoteState.Load() || l.lacksEpochs.Load() }
 
-// checkNeedsRemoteState determines whether the log must read its leader epochs and producer state from the bucket. The
-// log is not in service yet.
+// checkNeedsRemoteState sets needsRemoteState if the log must read its leader epochs and producer state from the
+// bucket. The log must not be in service yet.
 func (l *Log) checkNeedsRemoteState() error {
 	if !l.env.recalls || len(l.segments) != 1 || l.segments[0].state.Size > 0 {
 		return nil
@@ -39,12 +39,14 @@ func (l *Log) checkNeedsRemoteState() error {
 	return err
 }
 
-// inherit installs the leader epochs and producer state of the remote records below start. Both are durable before
-// the first append: nothing local has them, and a log with records does not read them again after a crash.
+// inherit installs the leader epochs and producer state of the remote records below start. It makes both durable before
+// the first append, because they cannot be rebuilt from local files, and a log that has records does not read them from
+// the bucket again after a crash.
 func (l *Log) inherit(restored *RestoredLog, start int64) error {
 	producers := restored.Producers
 	if producers == nil {
-		producers = AppendProducerSnapshot(nil, nil) // an empty checkpoint prevents another recall
+		// Save an empty snapshot, so that the bucket is not read again after a restart.
+		producers = AppendProducerSnapshot(nil, nil)
 	}
 	entries, err := ParseProducerSnapshot(producers)
 	if err != nil {
@@ -76,7 +78,8 @@ func (l *Log) inherit(restored *RestoredLog, start int64) error {
 }
 
 const (
-	// recallsAtOnce matches the object store's limit on concurrent requests. The Recall bounds their memory.
+	// recallsAtOnce is how many logs read their state from the bucket concurrently. It matches the object store's limit on
+	// concurrent requests. The Recall function limits its own memory use.
 	recallsAtOnce = 64
 	// The bounds of the exponential backoff after a failure to read the bucket.
 	firstRecallWait = time.Second
@@ -86,7 +89,7 @@ const (
 // Recall reads the leader epochs and producer state from the bucket, for a log that restarts at endOffset.
 type Recall func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error)
 
-// ErrRemoteDamaged is the error of a Recall that a retry will not help: an object is corrupt or missing.
+// ErrRemoteDamaged is returned by a Recall if an object is corrupt or missing, so that a retry will not help.
 var ErrRemoteDamaged = errors.New("the remote log is corrupt")
 
 // RunRecalls restores leader epochs and producer state from the bucket to the logs that lack them, until ctx ends. Call
@@ -109,7 +112,8 @@ func (m *Manager) RunRecalls(ctx context.Context, recall Recall) error {
 	}
 }
 
-// recallAll runs the recalls of all waiting logs, and reports whether all have succeeded.
+// recallAll reads the missing leader epochs and producer state from the bucket for every log that awaits them, and
+// reports whether all reads have succeeded.
 func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	var group errgroup.Group
 	group.SetLimit(recallsAtOnce)
@@ -132,8 +136,8 @@ func (m *Manager) recallAll(ctx context.Context, recall Recall) bool {
 	return done
 }
 
-// logRecallFailures logs one line for a round. It is a warning only if a leader is affected: no client waits for a
-// follower, whose fetcher warns if the failure persists.
+// logRecallFailures logs one line for all the failures of a recallAll. It is a warning only if a leader is affected: no
+// client waits for a follower, and the follower's fetcher warns if the failure persists.
 func (m *Manager) logRecallFailures(ctx context.Context, logs []*Log, errs []error) {
 	var failed []kafka.TopicPartition
 	var cause error
@@ -165,7 +169,8 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 	if !tiered || remote.EndOffset < start || remote.StartOffset >= start {
 		return l.recallNothing(start)
 	}
-	if remote.EndOffset > start { // its leader has uploaded more, and nothing was appended here
+	// The leader has uploaded more meanwhile, so restart this empty log at the new remote end.
+	if remote.EndOffset > start {
 		start = remote.EndOffset
 		if err := l.startAnew(start, l.stillForgetful); err != nil {
 			return err
@@ -175,7 +180,7 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 	if err != nil {
 		return err
 	}
-	l.flushing <- struct{}{} // excludes the removal of the log, and other writers of its epoch file
+	l.flushing <- struct{}{} // keeps the log from being removed, and blocks other writers of its epoch file
 	defer func() { <-l.flushing }()
 	if l.retired.Load() {
 		return nil
@@ -186,9 +191,9 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 	return l.inherit(restored, start)
 }
 
-// recallNothing lets the log accept appends without a recall, because the bucket has no records below start. It returns
-// errBegunAgain if the log end offset has changed or a truncation is running. The truncation requests another recall
-// when it is done.
+// recallNothing lets the log accept appends without reading state from the bucket, for when no remote records directly
+// precede start. It returns errBegunAgain if the log end offset has changed or a truncation is running. The truncation
+// requests another recall when it is done.
 func (l *Log) recallNothing(start int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -199,7 +204,8 @@ func (l *Log) recallNothing(start int64) error {
 	return nil
 }
 
-// errBegunAgain means that the log has restarted at another offset during a recall, whose result is therefore stale.
+// errBegunAgain means that the log restarted at another offset while its state was being read from the bucket, so the
+// result is stale.
 var errBegunAgain = errors.New("the log start has changed in the meantime")
 
 func (l *Log) stillForgetful() error {

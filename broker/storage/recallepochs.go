@@ -13,7 +13,7 @@ import (
 // A log forgets the leader epochs below its log start offset. If that offset moves back to the first remote segment,
 // the log reads them again from the bucket and from its local segments. It accepts appends meanwhile, but uploads wait.
 
-// AwaitsEpochs reports whether the leader epochs of the first offsets are still to be read from the bucket.
+// AwaitsEpochs reports whether the leader epochs of the log's oldest records have yet to be read from the bucket.
 func (l *Log) AwaitsEpochs() bool { return l.lacksEpochs.Load() }
 
 // findMissingEpochs sets lacksEpochs at startup if the leader epochs of the oldest remote records are missing. The log
@@ -62,7 +62,7 @@ func (l *Log) RecallEpochs(ctx context.Context, recall Recall) error {
 			earlier.entries = restored.Epochs
 		}
 	}
-	defer l.holdSegments()() // excludes truncations
+	defer l.holdSegments()() // blocks truncations
 	if l.retired.Load() {
 		return nil
 	}
@@ -83,8 +83,8 @@ func (l *Log) RecallEpochs(ctx context.Context, recall Recall) error {
 	return nil
 }
 
-// correctByBatches corrects known to match the epochs of the local batches below an offset. The bucket may not have
-// those batches yet.
+// correctByBatches updates known to agree with the leader epochs of the local batches below an offset. The history read
+// from the bucket lacks the epochs of batches that are not uploaded yet.
 func (l *Log) correctByBatches(known *leaderEpochs, below int64) error {
 	start := l.logStart.Load()
 	for _, r := range l.reaches() {
@@ -105,8 +105,8 @@ func (l *Log) correctByBatches(known *leaderEpochs, below int64) error {
 	return nil
 }
 
-// prepend adds the earlier entries that start below begin, the first offset with a known epoch, and reports whether
-// there were any.
+// prepend inserts the entries of earlier that start below begin, the first offset with a known epoch. It skips epochs
+// newer than the first existing one, and reports whether it inserted any entries.
 func (e *leaderEpochs) prepend(earlier epochs.History, begin int64) bool {
 	own := e.entries
 	earlier = slices.DeleteFunc(slices.Clone(earlier), func(entry epochs.Start) bool {

@@ -17,12 +17,14 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// recovery opens a log. It relies on the saved flushed offset, a lower bound of what was synced. Data below that
-// offset must be complete; if it is corrupt or missing, the log stays offline instead of being silently truncated. At
-// or above it, a power loss may have kept any subset of blocks, so the log is truncated at the first bad batch.
+// recovery holds the state needed to open a log. It relies on the saved flushed offset, a lower bound of what was
+// synced. Data below that offset must be complete: if it is corrupt or missing, the log is not silently truncated, and
+// stays offline unless remote segments let it keep serving. At or above that offset, a power loss may have kept any
+// subset of blocks, so the log is truncated at the first bad batch.
 //
 // A segment is trusted without a scan if it was sealed and flushed and its file size is unchanged. After a clean
-// shutdown, so is the active segment. All others are scanned to verify their checksums and rebuild their indexes.
+// shutdown, so is the active segment. From the first untrusted segment on, segments are scanned to verify their
+// checksums and rebuild their indexes.
 type recovery struct {
 	log       *Log
 	clean     bool
@@ -31,17 +33,17 @@ type recovery struct {
 	states    map[int64]segmentState
 	checks    map[int64]*checkState
 	producers []savedProducers
-	// savedEpochs were left by the last clean stop.
+	// savedEpochs holds the leader epochs that the last clean shutdown saved in the state database, if any.
 	savedEpochs epochs.History
 	now         int64
 
 	opened  []*segment
-	end     int64 // one past the last good batch
-	scanned int   // index in opened of the first segment that was read, or len(opened)
-	// unindexedFrom is the base of the first segment whose aborted transactions are still to be found.
+	end     int64 // end offset of the last valid batch so far
+	scanned int   // index in opened of the first scanned segment, or len(opened)
+	// unindexedFrom is the base offset of the first segment whose transaction index must be rebuilt.
 	unindexedFrom int64
 	lastEpoch     kafka.LeaderEpoch
-	epochs        epochs.History // found in the scanned segments
+	epochs        epochs.History // the leader epochs found in the scanned segments
 	cut           *RecoveryCut
 }
 
@@ -103,8 +105,8 @@ func (l *Log) loadSavedState() (savedState, error) {
 	return parseSavedState(data)
 }
 
-// listFiles lists the segments in the partition directory, oldest first. It removes temporary and deleted files that
-// a crash has left.
+// listFiles lists the segments in the partition directory, oldest first. It also removes what a crash left behind:
+// temporary and deleted files, segments below the local log start, and indexes without a log file.
 func (r *recovery) listFiles() ([]segmentFile, error) {
 	l := r.log
 	names, err := l.env.fs.List(l.partitionDir().path())
@@ -200,10 +202,11 @@ func (r *recovery) checkStart(files []segmentFile) error {
 	return nil
 }
 
-// checkBound compares the previous segment's end offset with a file's base offset. They may differ if the saved state
-// expects that base offset, as after compaction. Otherwise offsets are missing. If these were not flushed, it returns
-// gap, and the log is truncated. If the bucket has them, it drops the earlier local segments. Anything else is an
-// error.
+// checkBound checks that a segment file starts where the previous segment ends, or where that segment's saved state
+// expects it to, as after compaction. If it does not:
+//   - if all flushed records have been found already, gap is true, and the caller truncates the log;
+//   - if the missing offsets are in the bucket, the earlier local segments are deleted;
+//   - otherwise it returns an error.
 func (r *recovery) checkBound(file segmentFile) (gap bool, err error) {
 	before := r.last()
 	state, known := r.states[before.baseOffset]
@@ -228,7 +231,8 @@ func (r *recovery) checkBound(file segmentFile) (gap bool, err error) {
 		"its batches end at offset %d but the next segment starts at %d", r.end, file.baseOffset)}
 }
 
-// giveUp deletes the segments opened so far. Offsets after them are missing locally, and the bucket has them all.
+// giveUp deletes the segments opened so far. It is used when the offsets that follow them are missing locally, and the
+// bucket holds both these segments' records and the missing ones.
 func (r *recovery) giveUp() {
 	for _, s := range r.opened {
 		r.log.dropSegment(s)
@@ -237,7 +241,8 @@ func (r *recovery) giveUp() {
 	r.opened, r.scanned, r.epochs = nil, 0, nil
 }
 
-// checkEnd looks for segments missing at the end.
+// checkEnd returns a *MissingError if flushed records are missing at the end of the log. If the bucket holds all
+// flushed records, it restarts the log empty at the remote end offset instead.
 func (r *recovery) checkEnd() error {
 	remoteEnd := r.log.remoteEnd()
 	if r.end >= r.saved.FlushedOffset && (len(r.opened) > 0 || r.end >= remoteEnd) {
@@ -251,7 +256,9 @@ func (r *recovery) checkEnd() error {
 	return &MissingError{PartitionDir: r.log.partitionDir().path(), Start: r.end, EndOffset: r.saved.FlushedOffset}
 }
 
-// scanSegment reads a segment's batches, verifies their checksums, and rebuilds its indexes.
+// scanSegment reads a segment's batches, verifies their checksums, and rebuilds its indexes. If it finds a bad batch at
+// or above the flushed offset, it truncates the file there and returns the location as bad. A bad batch below that
+// offset is an error.
 func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *CorruptError, err error) {
 	file, err := r.log.openBlocking(s)
 	if err != nil {
@@ -313,7 +320,8 @@ func (s *segment) writeAgain(file vfs.File) error {
 	return nil
 }
 
-// scanBatch reads one batch; io.EOF is the end, a *CorruptError a bad batch.
+// scanBatch validates the next batch and adds it to the segment's indexes. It returns io.EOF at the end of the segment,
+// and a *CorruptError for a bad batch.
 func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
 	header, position, err := scan.next()
 	if err != nil {
@@ -348,16 +356,17 @@ func (r *recovery) finishScan(s *segment, file vfs.File) {
 	if s.state.Size == 0 && !state.Sealed {
 		return
 	}
-	s.state.FirstAppendedAt, s.state.LastAppendedAt = r.now, r.now // an upper bound
+	s.state.FirstAppendedAt, s.state.LastAppendedAt = r.now, r.now // the real append times cannot be later than now
 	if known && state.FirstAppendedAt >= 0 {
 		s.state.FirstAppendedAt, s.state.LastAppendedAt = state.FirstAppendedAt, state.LastAppendedAt
-		if s.state.Size != state.Size { // appended to after the checkpoint; retention must not overestimate its age
+		if s.state.Size != state.Size { // changed since its state was saved; retention must not overestimate its age
 			s.state.LastAppendedAt = max(state.LastAppendedAt, r.now)
 		}
 	}
 }
 
-// findMaxTimestampOffset looks into the batch with the largest timestamp for the first record that has it.
+// findMaxTimestampOffset sets MaxTimestampOffset to the offset of the first record with the segment's largest
+// timestamp, by decoding the batch that contains it.
 func (s *segment) findMaxTimestampOffset(file vfs.File) {
 	s.guessed = false
 	if s.state.MaxTimestampLast < 0 {
@@ -381,7 +390,7 @@ func (s *segment) findMaxTimestampOffset(file vfs.File) {
 	}
 }
 
-// cutHere records that the log is truncated at a bad batch, and removes the following segments.
+// cutHere records in r.cut that recovery ends the log at a position in a segment, and removes the following segments.
 func (r *recovery) cutHere(baseOffset, position int64, following []segmentFile, reason string) {
 	l := r.log
 	r.cut = &RecoveryCut{

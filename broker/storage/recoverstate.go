@@ -56,8 +56,8 @@ func (r *recovery) putInService() error {
 	return l.saveCheckpoint()
 }
 
-// isDurable reports whether the recovered log needs no flush. That is so after a clean shutdown, or if the log ends
-// at the flushed offset and nothing was repaired.
+// isDurable reports whether the recovered log needs no flush: either the shutdown was clean and no segment was scanned,
+// or the scan ended at the flushed offset and left nothing to repair or save.
 func (r *recovery) isDurable() bool {
 	if r.scanned == len(r.opened) {
 		return r.clean
@@ -81,9 +81,9 @@ func (r *recovery) publish(start, flushed int64) {
 	})
 }
 
-// highWatermark returns the saved high watermark, capped at the log end and raised to cover the records that only the
-// bucket has. The remote end says nothing about local records: a former leader may have different records at those
-// offsets.
+// highWatermark returns the saved high watermark, capped at the log end and raised to cover the records that exist only
+// in the bucket. It is not raised over local records below the remote end, because a former leader may have different,
+// uncommitted records at those offsets.
 func (r *recovery) highWatermark(start int64) int64 {
 	onlyRemote := min(r.log.remoteEnd(), r.log.segments[0].baseOffset)
 	return max(start, min(max(r.saved.HighWatermark, onlyRemote), r.end))
@@ -121,7 +121,7 @@ func (l *Log) publish(c savedState) {
 	l.size.Store(size)
 }
 
-// openLast makes the last segment writable, or begins one if none is left.
+// openLast makes the last segment the active one, or creates a segment if there is none.
 func (r *recovery) openLast() error {
 	if len(r.opened) == 0 {
 		first, err := r.log.createSegment(r.end, r.log.env.fs.Create)
@@ -161,8 +161,8 @@ func (r *recovery) loadEpochs(start int64) error {
 	if l.epochs.cutEnd(r.end) {
 		l.epochsStale = epochsAllStale
 	}
-	// Epochs of scanned batches before the file's first entry are prepended. The file's entries must stay, because
-	// nothing else records where compacted epochs start.
+	// Prepend the epochs of scanned batches that precede the epoch file's first entry. The file's entries must be kept,
+	// because nothing else records where an epoch started once its first batches are compacted away.
 	if len(l.epochs.entries) > 0 && l.epochs.prepend(r.epochs, l.epochsBegin()) {
 		l.epochsStale = epochsAllStale
 	}
@@ -178,9 +178,9 @@ func (r *recovery) loadEpochs(start int64) error {
 	return nil
 }
 
-// findEarlierEpochs reads the epochs between the log start offset and the first entry from the batches. They are
-// missing if the epoch file was trimmed to a new log start offset that a crash then lost. A log with remote segments
-// asks the bucket instead.
+// findEarlierEpochs reads from the batches the leader epochs between the log start offset and the first cached epoch.
+// They are missing if the epoch file was trimmed to a new log start offset that a crash then lost. A log with remote
+// segments reads them from the bucket instead.
 func (r *recovery) findEarlierEpochs(start int64) {
 	l := r.log
 	begin := l.epochsBegin()
@@ -221,8 +221,8 @@ func readEpochFile(fsys vfs.FS, dir *partitionDir) (epochs.History, error) {
 	return parseEpochFile(data)
 }
 
-// rebuildEpochs reads the leader epochs from the segments that recovery has not scanned. Epochs only grow, so a segment
-// whose successor begins with the same epoch needs no walk.
+// rebuildEpochs reads the leader epochs from the segments that recovery has not scanned. Epochs never decrease, so if a
+// segment begins with the same epoch as its successor, only its first batch is read.
 func (r *recovery) rebuildEpochs(reason error) (epochs.History, error) {
 	var epochs leaderEpochs
 	trusted := r.opened[:r.scanned]
@@ -287,8 +287,9 @@ func (r *recovery) loadProducers() error {
 	return l.forgetUnfitting(r.producers, r.end)
 }
 
-// pendingState returns the state to save for a sealed segment that was scanned. If the producer state came from a
-// later checkpoint, the checkpoint at the segment's end is already saved and is left out.
+// pendingState returns the state to save for a sealed segment that was scanned. It omits the producer checkpoint if
+// state is already past the segment's end: state then came from a later checkpoint, so the checkpoint for this segment
+// was saved before.
 func (r *recovery) pendingState(s *segment, state *producerState) pendingState {
 	pending := r.log.pendingStateOf(s, state, s.state.NextBaseOffset)
 	if state.endOffset > s.state.NextBaseOffset {

@@ -4,7 +4,8 @@ import (
 	"slices"
 )
 
-// openSegment opens one segment. bad locates its first bad batch if the log may be truncated there.
+// openSegment opens one segment, scanning it unless its saved state can be trusted. If the scan truncates the segment,
+// bad describes the batch at which it did.
 func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *CorruptError, err error) {
 	l, isLast := r.log, len(following) == 0
 	s := l.newSegment(file.baseOffset)
@@ -72,12 +73,12 @@ func (r *recovery) isUploaded(state segmentState) bool {
 	return state.Sealed && state.NextBaseOffset <= min(r.saved.FlushedOffset, r.log.remoteEnd())
 }
 
-// openActive makes the last segment of a clean log writable. Its file is opened by the first append. Its indexes are
-// read, or rebuilt if they are invalid.
+// openActive makes the last segment writable if recovery has not scanned it. It loads the indexes into memory, or
+// rebuilds them if they are invalid. The log file normally stays closed until the first append.
 func (r *recovery) openActive(s *segment) error {
 	s.writable.Store(true)
 	s.state.Sealed = false
-	s.entrySum = int64(s.indexInterval) // unknown, so index the second batch from now
+	s.entrySum = int64(s.indexInterval) // the distance to the last index entry is unknown, so index the second new batch
 	if s.offsetEntries.Load() == 0 && s.timeEntries.Load() == 0 && s.abortedEntries.Load() == 0 {
 		s.indexes = &memoryIndexes{}
 		return nil

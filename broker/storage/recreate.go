@@ -12,8 +12,9 @@ import (
 // was removed by hand, which must not be mistaken for an empty log, even if the broker crashes before it recreates
 // the log.
 
-// GiveUp discards a log whose replica is now assigned to another log directory. It is renamed to a stray directory,
-// which an erasure can remove. Files in a failed log directory are left unchanged.
+// GiveUp discards a log whose replica is now assigned to another log directory. from is the id of its old log
+// directory. The partition directory is renamed as a stray, which an erasure can remove. Files in a failed log
+// directory are left unchanged.
 func (m *Manager) GiveUp(tp kafka.TopicPartition, id kafka.TopicID, from kafka.UUID) error {
 	m.mu.Lock()
 	l, unopened := m.logs[tp], m.offline[tp]
@@ -74,8 +75,8 @@ func (l *Log) belongsHere() bool {
 		l.env.assigned(kafka.TopicIDPartition{ID: l.id, Partition: l.topicPartition.Partition}) == l.dir().id
 }
 
-// moveIn records the log directory of a new log. If the log was in another log directory before, its old records are
-// no longer expected to exist.
+// moveIn records a new log's log directory in the state database, if it is the assigned one. If the partition was in
+// another log directory before, it resets the saved state, so that the old records are not reported as missing.
 func (m *Manager) moveIn(l *Log, wanted *NewLog) error {
 	if !l.belongsHere() {
 		return nil

@@ -5,24 +5,25 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// RemoteReadRequest asks the remote part of a log for whole batches, as ReadRequest asks the local part.
+// RemoteReadRequest is the counterpart of ReadRequest for reading whole batches from remote segments.
 type RemoteReadRequest struct {
-	// Offset is where to begin: the batch that holds it is the first one returned.
+	// Offset is where the read begins. The result starts with the batch that contains it.
 	Offset int64
 	// MaxBytes limits the result. With AtLeastOne, the first batch is returned even if it is larger (KIP-74).
 	MaxBytes   int
 	AtLeastOne bool
-	// UpTo is exclusive: the high watermark or the last stable offset of the reader.
+	// UpTo is the exclusive upper bound of the read: the high watermark or the last stable offset.
 	UpTo int64
-	// Consumer is a comparable value that identifies the reader. Consumers share the store and the memory equally.
+	// Consumer is a comparable value that identifies the reader, so that object store requests and memory can be shared
+	// equally among readers.
 	Consumer any
-	// Claim reserves space in the fetch response. It is set for a read that may outlive its fetch. The read calls it
-	// with the size of its records once they are loaded. If it returns false, the result is empty and the records stay
-	// in memory for the consumer's next read. A read that has to wait calls it with 0 first.
+	// Claim reserves space in the fetch response. It is set for a read that may outlive its fetch. The read calls Claim
+	// with the size of its records once they are loaded. If Claim returns false, the result is empty and the records stay
+	// in memory for the consumer's next read. A read that has to wait calls Claim(0) first.
 	Claim func(bytes int) bool
 }
 
-// RemotePoll is a remote partition that a fetch asks for.
+// RemotePoll describes a partition of a fetch request that is served from remote segments.
 type RemotePoll struct {
 	Partition kafka.TopicIDPartition
 	Offset    int64
@@ -31,14 +32,15 @@ type RemotePoll struct {
 	ReadyBytes int
 }
 
-// RemoteReadResult is what a remote read found: bytes in memory, or a range of a file, never both. They stay valid
-// until Release, which the receiver calls exactly once; the region has no reference of its own.
+// RemoteReadResult holds the batches of a remote read, either in memory (Data) or as a range of a file (Region), never
+// both. They stay valid until Release, which the caller must call exactly once. Region needs no separate release.
 type RemoteReadResult struct {
 	Data        []byte
 	Region      vfs.Region
 	FirstOffset int64
 	NextOffset  int64
-	// Aborted are the aborted transactions that overlap the batches from the request's offset on, by their first offsets.
+	// Aborted lists the aborted transactions that overlap the batches at or after the requested offset, ordered by first
+	// offset.
 	Aborted []AbortedTransaction
 	Release func()
 }

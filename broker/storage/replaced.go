@@ -18,10 +18,11 @@ const (
 	committedFormat   = "0 %d %d %d\n" // the version, then the fields of committedEnd
 )
 
-// committedEnd says how far a log was committed. The zero value means that nothing is known to be committed.
+// committedEnd records the offset up to which a log was committed. The zero value means that nothing is known to be
+// committed.
 type committedEnd struct {
 	highWatermark int64
-	// The records below epochEnd are committed, and have this leader epoch or an earlier one.
+	// The records below epochEnd are committed, and their leader epochs are at most epoch.
 	epochEnd int64
 	epoch    kafka.LeaderEpoch
 }
@@ -38,7 +39,7 @@ func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 	} else if data, err := m.env.store.Get(
 		keysOf(offline.TopicID, offline.TopicPartition.Partition).kind(checkpointKind),
 	); err == nil {
-		saved, _ = parseSavedState(data) // without a valid checkpoint, nothing is known to be committed
+		saved, _ = parseSavedState(data) // without valid saved state, nothing is known to be committed
 	}
 	start := max(saved.LogStartOffset, saved.LocalStart)
 	if saved.HighWatermark <= start {
@@ -63,9 +64,9 @@ func (m *Manager) saveCommitted(in *partitionDir, c committedEnd) {
 	}
 }
 
-// LacksReplaced reports whether a log lacks committed records of the corrupt log that it has replaced: it ends before
-// them, or a later leader has reused their offsets. It also returns true if the corrupt log's committedEnd is
-// unreadable.
+// LacksReplaced reports whether l lacks committed records of the corrupt log that it replaced: l ends before those
+// records, or a later leader has reused their offsets. It also returns true if the file that records how far the
+// corrupt log was committed exists but is unreadable.
 func (m *Manager) LacksReplaced(l *Log) bool {
 	m.mu.Lock()
 	if len(m.damaged) == 0 {

@@ -11,23 +11,23 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// ErrSegmentsChanged means that truncation or retention has removed some of the segments that a rewrite was to replace.
-// The rewrite has had no effect.
+// ErrSegmentsChanged means that the segments that a rewrite was to replace cannot be replaced now, for example because
+// truncation or retention has removed some, or they are not flushed yet. The rewrite has had no effect.
 var ErrSegmentsChanged = errors.New("the log's segments have changed")
 
-// Rewrite builds a segment that replaces adjacent sealed segments. It is invisible until Commit. It is not safe for
-// concurrent use, and the caller must always call Abort at the end, whatever Commit has returned.
+// Rewrite builds a segment that replaces adjacent sealed segments. The new segment is invisible until Commit. A Rewrite
+// is not safe for concurrent use, and the caller must always call Abort at the end, whatever Commit has returned.
 //
 // A crash leaves either the old segments or the new one. Commit makes the new files durable under temporary names,
-// records in the state database what they replace, and then renames them. The next start completes a recorded rewrite,
-// and removes the files of any other.
+// records in the state database what they replace, and then renames them. The next startup completes a recorded
+// rewrite, and removes the files of an unrecorded one.
 type Rewrite struct {
 	log      *Log
-	dir      *directory // where the new files are; the log may move meanwhile
+	dir      *directory // the log directory of the new files; the log may move out of it meanwhile
 	replaced []*segment
 	into     *segment
 	file     vfs.File
-	endBase  int64 // where the segment after the replaced ones begins
+	endBase  int64 // base offset of the segment that follows the replaced ones
 	behind   int64 // bytes for which writeback has been started
 	over     bool  // committed or aborted
 }
@@ -50,7 +50,7 @@ func (l *Log) Rewrite(firstBase, endBase int64) (*Rewrite, error) {
 		return nil, fmt.Errorf("rewrite the segments [%d, %d) of %s: %w", firstBase, endBase, l.topicPartition, err)
 	}
 	w.into.indexes = &memoryIndexes{}
-	// The deletion of an earlier rewrite's note must be durable first, or recovery could apply it to the new files.
+	// Make the deletion of any earlier rewriteNote durable first, or recovery could apply that note to the new files.
 	if err := l.env.syncStore(); err != nil {
 		return nil, fmt.Errorf("rewrite %s: %w", l.topicPartition, err)
 	}
@@ -176,7 +176,7 @@ func (w *Rewrite) CommitIf(wanted func() bool) error {
 	if err == nil {
 		err = l.env.syncStore()
 	}
-	if err != nil { // the note may have been saved, so keep the files for the next startup
+	if err != nil { // the rewriteNote may have been saved, so keep the files for the next startup
 		return l.fail(errors.Join(fmt.Errorf("record a rewrite of %s: %w", l.topicPartition, err), w.file.Close()))
 	}
 	if err := w.swap(); err != nil {
@@ -233,7 +233,8 @@ func (w *Rewrite) check() error {
 	return nil
 }
 
-// noteTimes gives the new segment the append times of what it replaces, and returns its state as it will be saved.
+// noteTimes copies the first and last append times of the replaced segments to the new segment, and returns its state
+// as it will be saved.
 func (w *Rewrite) noteTimes() segmentState {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
@@ -306,7 +307,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 		if base == baseOffset || err != nil {
 			continue
 		}
-		// Keep the note until the replaced files are gone, or the next startup would load them as segments.
+		// Keep the rewriteNote until the replaced files are gone, or the next startup would load them as segments.
 		for _, suffix := range segmentSuffixes {
 			err = errors.Join(err, l.removeFile(segmentPath(l.partitionDir().path(), base, suffix)))
 		}
@@ -317,7 +318,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 	if err != nil {
 		return fmt.Errorf("record that %s was rewritten: %w", l.topicPartition, err)
 	}
-	// Sync before deleting the note. A power loss could otherwise restore old files, which would be loaded as
+	// Sync before deleting the rewriteNote. A power loss could otherwise restore old files, which would be loaded as
 	// segments.
 	if err := l.env.fs.SyncDir(l.partitionDir().path()); err != nil {
 		return l.failSync(err)
@@ -336,8 +337,8 @@ func (l *Log) removeFile(name string) error {
 	return nil
 }
 
-// rewriteFits reports whether a recorded rewrite matches the files on disk. The note may be stale if a crash has lost
-// its deletion.
+// rewriteFits reports whether the log file on disk has the size that a rewriteNote records. The note may be stale if a
+// crash has lost its deletion.
 func (l *Log) rewriteFits(baseOffset int64, noted rewriteNote) (bool, error) {
 	name := segmentPath(l.partitionDir().path(), baseOffset, logSuffix)
 	for _, candidate := range []string{name + cleanedSuffix, name} {

@@ -15,8 +15,9 @@ type pendingRun struct {
 	firstTimestamp int64
 }
 
-// shouldRoll reports whether to roll before a batch, by Kafka's rules. An empty segment accepts any batch and is
-// never rolled, because the new segment would have the same name. It needs mu.
+// shouldRoll reports whether Kafka's rules require a new segment before the next batch, counting the pending batches as
+// written. It returns false for an empty segment, because the new segment would have the same name. The caller must
+// hold mu.
 func (l *Log) shouldRoll(pending pendingRun, next noted, now int64) bool {
 	active := l.active()
 	size, first := active.state.Size+pending.size, active.state.FirstTimestamp
@@ -45,8 +46,8 @@ func waitedForRoll(firstTimestamp, firstAppendedAt, maxTimestamp, now int64) int
 	return now - firstAppendedAt
 }
 
-// rollJitter spreads the rolls of partitions that began together. It is a hash rather than a random number, so that
-// the same log always rolls at the same place.
+// rollJitter returns the milliseconds to subtract from segment.ms, so that partitions created together do not roll
+// together. It is a hash rather than a random number, so that the same log always rolls at the same place.
 func (l *Log) rollJitter(baseOffset int64) int64 {
 	limit := min(l.config.SegmentJitterMs, l.config.SegmentMs)
 	if limit <= 0 {
@@ -57,8 +58,8 @@ func (l *Log) rollJitter(baseOffset int64) int64 {
 	return int64(hash.Sum64() % uint64(limit))
 }
 
-// Roll seals the active segment so that it can be uploaded or expire although nothing is appended. It does nothing if
-// the segment is empty.
+// Roll seals the active segment, so that it can be uploaded or expire even if nothing more is appended. It does nothing
+// if the segment is empty.
 func (l *Log) Roll() error {
 	l.mu.Lock()
 	err := l.Err()
@@ -71,7 +72,8 @@ func (l *Log) Roll() error {
 	return err
 }
 
-// takeRolled returns and clears the base offset of an unreported new segment, or nothingRolled. It needs mu.
+// takeRolled returns and clears Log.rolled: the base offset of a new segment that must be passed to reportRolled, or
+// nothingRolled. The caller must hold mu.
 func (l *Log) takeRolled() (baseOffset int64) {
 	baseOffset, l.rolled = l.rolled, nothingRolled
 	return baseOffset

@@ -38,8 +38,8 @@ func (d *directory) roomForCopy(l *Log) error {
 	return err
 }
 
-// WaitingCopies returns the sizes of the logs that were recently not repaired in a log directory, or not moved there,
-// for lack of space.
+// WaitingCopies returns the sizes of the logs that recently could not be copied into a log directory, for a repair or a
+// move, because it lacked space.
 func (m *Manager) WaitingCopies(dir string) (sizes []int64) {
 	s := &m.directoryAt(dir).waiting
 	s.mu.Lock()

@@ -9,12 +9,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// savedLog is one log's state from the state database, except for the contents of the producer checkpoints.
+// savedLog is one log's state from the state database. It omits the contents of most producer checkpoints.
 type savedLog struct {
 	state      savedState
 	segments   map[int64]segmentState // by base offset
 	checks     map[int64]*checkState  // by base offset
-	producers  []savedProducers       // by offset
+	producers  []savedProducers       // producer checkpoints, in offset order
 	epochs     epochs.History         // saved by the last clean shutdown; nil if it saved none
 	cleaned    [copies]Cleaned
 	oldCleaned int64
@@ -25,12 +25,12 @@ type savedLog struct {
 	err        error // the first parse error
 }
 
-// savedProducers says where a producer checkpoint is.
+// savedProducers describes a producer checkpoint in the state database.
 type savedProducers struct {
 	offset int64
 	epoch  kafka.LeaderEpoch
 	broken bool
-	value  []byte // nil if it has to be looked up
+	value  []byte // the encoded checkpoint; nil if it must be read from the state database
 }
 
 // smallCheckpoint is the size up to which loadSavedLogs keeps a producer checkpoint in memory, to save a lookup later.

@@ -10,10 +10,10 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// scanBufferSize is what a look-up reads at once: one index interval and the batch headers around it.
+// scanBufferSize is the read size for lookups: enough for one index interval and the batch headers around it.
 const scanBufferSize = 8 << 10
 
-// recoveryBufferSize is what recovery reads at once.
+// recoveryBufferSize is the read size for recovery and other long scans.
 const recoveryBufferSize = 256 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -22,9 +22,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type batchScan struct {
 	file       vfs.File
 	position   int64 // file position of the next header
-	end        int64 // where the walk ends; batches must end there, too
-	resident   bool  // read only what is in memory
-	start      int64 // where the walk began
+	end        int64 // file position at which the scan ends; no batch may extend past it
+	resident   bool  // read only from the page cache, without waiting for the disk
+	start      int64 // file position at which the scan began
 	wanted     int64 // reads that begin below this position do not read ahead beyond it
 	nextOffset int64 // end offset of the last batch that nextPlace has returned
 
@@ -42,8 +42,8 @@ func (s *batchScan) reset(file vfs.File, position, end int64) {
 	s.bufferStart, s.bufferSize = 0, 0
 }
 
-// next returns the header of the next batch and its position. The header is valid until the next call. io.EOF is the
-// end of the walk; a *CorruptError says that no batch begins here, anything else that the file could not be read.
+// next returns the header of the next batch and its position. The header is valid until the next call. The error is
+// io.EOF at the end of the scan, a *CorruptError if no valid batch begins at the position, and otherwise a read error.
 func (s *batchScan) next() (header record.Batch, position int64, err error) {
 	position = s.position
 	if position >= s.end {
@@ -73,7 +73,7 @@ func (s *batchScan) next() (header record.Batch, position int64, err error) {
 	return header, position, nil
 }
 
-// window returns size bytes at position, reading as much as the buffer takes.
+// window returns size bytes of the file at position. If they are not buffered, it refills the buffer, reading ahead.
 func (s *batchScan) window(position int64, size int) ([]byte, error) {
 	if position < s.bufferStart || position+int64(size) > s.bufferStart+int64(s.bufferSize) {
 		want := int(min(int64(len(s.buffer)), s.end-position))
@@ -106,8 +106,8 @@ func (s *batchScan) read(p []byte, position int64) (int, error) {
 	return vfs.ReadFromDisk(s.file, p, position)
 }
 
-// verify checks the checksum of the batch that next has just returned, reading it piece by piece: a damaged length may
-// claim a gigabyte. The header is overwritten.
+// verify checks the CRC of the batch that next has just returned. It reads the batch in pieces, because a corrupt
+// length field could be huge. The reads may overwrite header.
 func (s *batchScan) verify(header record.Batch, position int64) error {
 	want, size := header.CRC(), int64(header.Size())
 	sum := uint32(0)
@@ -167,7 +167,7 @@ func ignoreEOF(err error) error {
 	return err
 }
 
-// readBatch reads one whole batch that a walk has found.
+// readBatch reads the whole batch of a known size at a file position.
 func readBatch(file vfs.File, position int64, size int) (record.Batch, error) {
 	data := make([]byte, size)
 	if n, err := file.ReadAt(data, position); n < size {

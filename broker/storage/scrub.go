@@ -17,7 +17,7 @@ const (
 	// minScrubRate is the lowest rate of a periodic scrub, in bytes per second. It lets a broker with little data
 	// finish early.
 	minScrubRate = 1 << 20
-	// maxScrubFindings bounds the list in a ScrubStatus.
+	// maxScrubFindings is the maximum length of ScrubStatus.Findings.
 	maxScrubFindings = 100
 )
 
@@ -33,7 +33,7 @@ type Scrubber struct {
 
 	mu        sync.Mutex // guards the fields below; no other lock is taken under it
 	status    ScrubStatus
-	interrupt context.CancelFunc // ends the periodic pass
+	interrupt context.CancelFunc // cancels the running periodic scrub
 }
 
 // ScrubStatus describes the last requested scrub.
@@ -41,16 +41,18 @@ type ScrubStatus struct {
 	RequestedAt         int64 // Unix ms; 0 if no scrub was requested since the broker started
 	Running             bool
 	Bytes, CheckedBytes int64
-	Failed              int       // number of segments that failed the check, plus offline logs
+	Failed              int       // number of segments that failed the check, plus offline logs and log directories
 	Findings            []Damaged // the first maxScrubFindings failures
 }
 
-// NewScrubber returns a scrubber that covers each segment within an interval. With 0, it only runs on request.
+// NewScrubber returns a scrubber that checks each sealed segment at least once per interval. With an interval of 0, it
+// only serves requests and rechecks segments that were found corrupt.
 func NewScrubber(logs *Manager, interval time.Duration) *Scrubber {
 	return &Scrubber{logs: logs, interval: interval, wake: make(chan struct{}, 1), interrupt: func() {}}
 }
 
-// Request starts a scrub of all sealed segments, as fast as live traffic allows, unless one is running.
+// Request starts a scrub of all sealed segments, as fast as live traffic allows. It interrupts a periodic scrub, and
+// does nothing if a requested scrub is already running.
 func (c *Scrubber) Request() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +93,8 @@ func (c *Scrubber) Run(ctx context.Context) error {
 	}
 }
 
-// scrubJob names a segment by its offsets, because it may be rewritten or moved before its turn.
+// scrubJob is a segment that is queued for a scrub. It identifies the segment by its offsets, because the segment may
+// be rewritten or moved while it waits.
 type scrubJob struct {
 	log                   *Log
 	baseOffset, endOffset int64
@@ -125,7 +128,7 @@ func (c *Scrubber) scrubDue(ctx context.Context) {
 	})
 	pace := limit.NewBytes(max(minScrubRate, 4*float64(total)/max(1, c.interval.Seconds())))
 	for i := 0; i < len(jobs) && ctx.Err() == nil; i++ {
-		_ = jobs[i].run(ctx, func(bytes int64) { // the log remembers what is corrupt
+		_ = jobs[i].run(ctx, func(bytes int64) { // the error can be dropped: run records any corruption in the Log
 			if jobs[i].checkedAt != foundCorrupt { // recheck corrupt segments promptly after a restart
 				_, _ = pace.Spend(ctx, bytes)
 			}
@@ -175,8 +178,8 @@ func (s *ScrubStatus) add(found Damaged) {
 	}
 }
 
-// run scrubs the segment, and returns nil if the segment is intact or no longer exists. It calls pause before each
-// step.
+// run scrubs the segment, and returns nil if the segment is intact or no longer exists. Before reading each chunk it
+// calls pause with the chunk's size, for rate limiting.
 func (j *scrubJob) run(ctx context.Context, pause func(bytes int64)) error {
 	l, repeated := j.log, false
 	for {

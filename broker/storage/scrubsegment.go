@@ -8,10 +8,12 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// scrubStep is how much is checked at a time. No file stays open between steps, so that deletions free their space.
+// scrubStep is how many bytes a scrub checks at a time. It releases the file between steps, so that deleting the
+// segment frees its disk space.
 const scrubStep = headerBlockBytes
 
-// scrub checks a sealed segment, and rebuilds its indexes if they are wrong. It calls pause before each step.
+// scrub checks a sealed segment for corruption, and rebuilds its indexes if they are wrong. Before reading each chunk
+// it calls pause with the chunk's size, for rate limiting.
 func (v *segmentView) scrub(ctx context.Context, pause func(bytes int64)) error {
 	s := v.segment
 	known := s.damage.Load()
@@ -65,7 +67,7 @@ func (v *segmentView) whileOpen(do func() error) error {
 // because an open file or a map would not reveal their removal.
 func (v *segmentView) checkFiles() error {
 	s := v.segment
-	defer s.log.holdSegments()() // a rewritten segment is in service before its files are renamed
+	defer s.log.holdSegments()() // wait for any rewrite: its segment is in service before the files have their final names
 	if !s.log.has(s) {
 		return errSegmentRemoved
 	}
@@ -75,7 +77,7 @@ func (v *segmentView) checkFiles() error {
 	}
 	if v.maps != nil {
 		if maps, err := s.mapIndexes(); err == nil {
-			_ = maps.Close() // it was only read
+			_ = maps.Close() // the maps are read-only, so nothing can be lost
 		} else if !vfs.Shortage(err) {
 			v.distrustIndexes()
 		}
@@ -96,8 +98,8 @@ func (v *segmentView) checkOnDisk(from, to int64, mode checkMode) (end int64, er
 	return end, err
 }
 
-// firstScrub collects the header sums during the first scrub of a segment from an earlier release, which saved no
-// checkState.
+// firstScrub accumulates the headerSums of a segment during its first scrub. It is used for segments written by an
+// earlier release, which saved no checkState.
 type firstScrub struct {
 	headers     headerSums
 	endOffset   int64

@@ -16,17 +16,20 @@ type segment struct {
 	log          *Log
 	partitionDir *partitionDir
 	env          *environment
-	data         resource[vfs.File] // in env.files; the log holds a reference while something in it is unflushed
-	writable     atomic.Bool        // the data file is opened for writing, too: the segment is active
-	// maps are the indexes of a sealed segment, in env.maps. The resource is replaced if they turn out to be invalid.
-	maps            atomic.Pointer[resource[*indexMaps]]
-	offsetEntries   atomic.Int32 // number of entries in a sealed segment's offset index
-	timeEntries     atomic.Int32
-	abortedEntries  atomic.Int32
-	rebuildIndexes  atomic.Bool // the index files were found wrong
-	indexInterval   int32       // index.interval.bytes when the segment was made or opened
-	trusted         trustedSpans
-	checked         atomic.Pointer[checkState] // nil until its indexes are written or first scrubbed
+	// The log file's entry in env.files; the Log holds a reference while the file has unflushed data.
+	data     resource[vfs.File]
+	writable atomic.Bool // open the log file for writing too; set for the active segment
+	// maps is the entry in env.maps for a sealed segment's memory-mapped indexes. It is replaced if they turn out to be
+	// invalid.
+	maps           atomic.Pointer[resource[*indexMaps]]
+	offsetEntries  atomic.Int32 // number of entries in a sealed segment's offset index
+	timeEntries    atomic.Int32
+	abortedEntries atomic.Int32
+	rebuildIndexes atomic.Bool // the index files are invalid, and the next lookup rebuilds them
+	indexInterval  int32       // index.interval.bytes when the segment was made or opened
+	trusted        trustedSpans
+	// The segment's checksums; nil until its indexes are written or it is first scrubbed.
+	checked         atomic.Pointer[checkState]
 	checkUnsaved    atomic.Bool
 	damage          atomic.Pointer[CorruptError]
 	missing         atomic.Bool  // its file was not found; the operator may restore it
@@ -38,7 +41,7 @@ type segment struct {
 	// The fields below are guarded by Log.mu. The state of a sealed segment is immutable, so a goroutine that has
 	// seen it sealed may read it without the lock.
 
-	file     vfs.File // open for writing while something in it is unflushed, else nil
+	file     vfs.File // the log file, held open while it has unflushed data; otherwise nil
 	state    segmentState
 	indexes  *memoryIndexes // nil once a sealed segment's indexes are on disk
 	headers  headerSums
@@ -46,19 +49,20 @@ type segment struct {
 	recent   *recentPlaces // nil until a read with a Tally has searched the segment
 	// guessed is set if state.MaxTimestampOffset is only the last offset of the batch with the largest timestamp.
 	guessed bool
-	// minTimestamp is known if this process has validated every batch. It saves an upload from decoding them again.
+	// minTimestamp is the smallest record timestamp. It is known if this process has validated every batch, and saves an
+	// upload from decoding the batches again.
 	minTimestamp record.Minimum
 }
 
 // segmentState holds a segment's offsets, size and timestamps. The state database keeps a copy (store.go).
 type segmentState struct {
-	EndOffset            int64 // exclusive: one past the last batch's last offset, the base offset when empty
+	EndOffset            int64 // one past the last batch's last offset, or the base offset if the segment is empty
 	Size                 int64
 	FirstTimestamp       int64 // max timestamp of the first batch, which segment.ms counts from, or −1
 	MaxTimestamp         int64
 	MaxTimestampLast     int64 // last offset of the first batch with MaxTimestamp, for the time index
 	MaxTimestampOffset   int64 // offset of the first record with MaxTimestamp, for ListOffsets
-	FirstAppendedAt      int64 // broker time in ms, −1 unknown
+	FirstAppendedAt      int64 // broker time of the first append in Unix ms, or −1 if unknown
 	LastAppendedAt       int64
 	OffsetEntries        int32 // number of offset index entries; set by segment.saved
 	TimeEntries          int32
@@ -80,7 +84,7 @@ type memoryIndexes struct {
 	abortedOnDisk int
 }
 
-// newSegment is an empty segment of the log.
+// newSegment returns an empty segment for the log, without creating any files.
 func (l *Log) newSegment(baseOffset int64) *segment {
 	s := &segment{
 		baseOffset: baseOffset, partitionDir: l.partitionDir(), env: l.env, indexInterval: l.config.IndexIntervalBytes,
@@ -112,7 +116,7 @@ func emptyState(baseOffset int64) segmentState {
 	}
 }
 
-// open opens the data file: the cache calls it.
+// open opens the segment's log file. It implements opener for the file cache.
 func (s *segment) open() (vfs.File, error) {
 	if s.writable.Load() {
 		return s.env.openNew(s.env.direct.OpenReadWrite, s.path(logSuffix))
@@ -127,7 +131,7 @@ func (s *blockingOpener) open() (vfs.File, error) {
 	return s.env.fs.OpenReadWrite((*segment)(s).path(logSuffix))
 }
 
-// Release gives back the reference that a Region holds.
+// Release drops a reference to the segment's log file, such as the one that a vfs.Region holds.
 func (s *segment) Release() { s.env.files.release(&s.data) }
 
 func (s *segment) path(suffix string) string {
@@ -180,7 +184,7 @@ func timestampOf(header record.Batch) int64 {
 	return header.MaxTimestamp()
 }
 
-// note accounts for a batch that has been written at the end, and extends the indexes. Both appends and recovery use
+// note updates the segment's state and indexes for a batch that was written at its end. Both appends and recovery use
 // it, so that a rebuilt index equals the original.
 func (s *segment) note(batch noted) {
 	position := s.state.Size
@@ -205,7 +209,7 @@ func (s *segment) note(batch noted) {
 	s.state.EndOffset = batch.lastOffset + 1
 }
 
-// noteTime adds the running maximum to the time index.
+// noteTime adds the segment's largest timestamp so far to the time index, unless it is already indexed.
 func (s *segment) noteTime() {
 	if s.state.MaxTimestampLast >= 0 {
 		s.indexes.times = maybeAppendTime(s.indexes.times,
@@ -213,7 +217,7 @@ func (s *segment) noteTime() {
 	}
 }
 
-// noteAborted adds a transaction whose abort marker is in the segment.
+// noteAborted adds a transaction whose abort marker is in this segment to the transaction index.
 func (s *segment) noteAborted(aborted AbortedTransaction) {
 	s.indexes.aborted = appendTxnEntry(s.indexes.aborted, aborted)
 }
@@ -234,13 +238,14 @@ func (s *segment) seal(nextBaseOffset int64) {
 	s.state.Sealed, s.state.NextBaseOffset = true, nextBaseOffset
 }
 
-// indexBytes is the size of the larger of the two indexes; it needs Log.mu.
+// indexBytes returns the size of the offset index or the time index, whichever is larger. The caller must hold Log.mu.
 func (s *segment) indexBytes() int64 {
 	state := s.saved()
 	return max(int64(state.OffsetEntries)*offsetEntrySize, int64(state.TimeEntries)*timeEntrySize)
 }
 
-// saved is the segment's state as the state database keeps it; it needs Log.mu.
+// saved returns the segment's state for the state database, including its index entry counts. The caller must hold
+// Log.mu.
 func (s *segment) saved() segmentState {
 	state := s.state
 	state.OffsetEntries, state.TimeEntries = s.offsetEntries.Load(), s.timeEntries.Load()

@@ -28,8 +28,8 @@ func (l *Log) openForWritingBy(s *segment, from opener[vfs.File]) (vfs.File, err
 	return file, err
 }
 
-// releaseActiveFile releases the active segment's file if nothing in it is unflushed. The cache keeps it open as long
-// as there is room, so that ten thousand idle partitions do not need as many descriptors. It needs mu if the log is in
+// releaseActiveFile hands the active segment's file back to the file cache if it has no unflushed data. The cache may
+// then close it, so that idle partitions do not each need a descriptor. The caller must hold mu if the log is in
 // service.
 func (l *Log) releaseActiveFile() {
 	active := l.active()

@@ -25,7 +25,7 @@ type SegmentReader struct {
 	file     vfs.File // the view's file, read in throttled steps
 	position int64    // file position of unread[0]
 	ahead    int64    // the file position up to which readahead was requested
-	unread   []byte   // a part of buffer
+	unread   []byte   // the bytes in buffer that are not yet consumed
 	buffer   []byte
 }
 
@@ -44,8 +44,8 @@ func (l *Log) OpenSegment(baseOffset int64) (*SegmentReader, error) {
 	return &SegmentReader{log: l, view: view, file: l.env.heavy.File(view.file)}, nil
 }
 
-// Next returns the next batch, which is valid until the next call, or io.EOF at the end of the segment. A *CorruptError
-// marks the segment as corrupt.
+// Next returns the next batch, which is valid until the next call, or io.EOF at the end of the segment. If it finds
+// corruption, it marks the segment as corrupt and returns a *CorruptError.
 func (r *SegmentReader) Next() (record.Batch, error) {
 	if r.position == r.view.size {
 		return nil, io.EOF

@@ -19,11 +19,11 @@ type SegmentInfo struct {
 	FirstTimestamp     int64 // largest timestamp of the first batch, or −1
 	MaxTimestamp       int64 // −1 if there is none
 	MaxTimestampOffset int64 // offset of the first record with MaxTimestamp
-	FirstAppendedAt    int64 // broker time in ms, −1 unknown
+	FirstAppendedAt    int64 // broker time of the first append in Unix ms, or −1 if unknown
 	LastAppendedAt     int64
 	Sealed             bool
 	Flushed            bool
-	Damaged            bool // its batches are not all readable; it is not uploaded as it is
+	Damaged            bool // the segment is known to be corrupt, which blocks its normal upload
 }
 
 // Segments lists the local segments, oldest first; the last is the active one.
@@ -58,14 +58,15 @@ func (l *Log) Segments() []SegmentInfo {
 
 // SegmentFiles are the data and indexes of a sealed segment, for an upload.
 type SegmentFiles struct {
-	Data         vfs.Region // holds a reference: release it once
-	OffsetIndex  []byte     // Kafka's file bytes
+	Data         vfs.Region // holds a reference to the segment; the caller must release it exactly once
+	OffsetIndex  []byte     // in the format of Kafka's .index file
 	TimeIndex    []byte
-	EndOffset    int64 // where the next segment begins
+	EndOffset    int64 // base offset of the next segment
 	MinTimestamp record.Minimum
 }
 
-// SegmentFiles opens a sealed segment for upload. The log start may lie inside it, or even above it for a moment.
+// SegmentFiles opens a sealed segment for upload. The log start offset may lie inside the segment, or even past its end
+// if the segment has not been deleted yet.
 func (l *Log) SegmentFiles(baseOffset int64) (SegmentFiles, error) {
 	view, err := l.sealedView(baseOffset)
 	if err != nil {
@@ -128,7 +129,8 @@ func (v *segmentView) copyIndexes() (files SegmentFiles, err error) {
 	return SegmentFiles{OffsetIndex: slices.Clone(v.offsets), TimeIndex: slices.Clone(v.times)}, nil
 }
 
-// MarkDamaged marks a segment as corrupt. It is no longer uploaded as it is, and each read of it is checked.
+// MarkDamaged marks a segment as corrupt. This blocks its normal upload, and makes every read of it check for
+// corruption.
 func (l *Log) MarkDamaged(baseOffset int64, damage *CorruptError) {
 	l.mu.Lock()
 	var found *segment

@@ -40,14 +40,15 @@ func (l *Log) MoveLogStart(offset int64) error {
 	return nil
 }
 
-// SyncLogStart returns nil only if the log start offset is durable, even if another caller is still moving it.
+// SyncLogStart makes the current log start offset durable, even if the MoveLogStart call that set it has not returned
+// yet. It fails if the log is closed or offline.
 func (l *Log) SyncLogStart() error {
 	if l.unsyncedStarts.Load() > 0 {
 		if err := l.saveBound(); err != nil {
 			return err
 		}
 	}
-	if l.retired.Load() { // a closed or offline log saves no checkpoint
+	if l.retired.Load() { // saveCheckpoint silently skips a closed or offline log
 		return fmt.Errorf("save the log start offset of %s: the log is closed: %w", l.topicPartition, kafka.KafkaStorageError)
 	}
 	return l.Err()
@@ -79,8 +80,8 @@ func (l *Log) RestoreLogStart() error {
 	return l.saveBound()
 }
 
-// saveBound saves and syncs the checkpoint, so that files are only removed once the state database no longer expects
-// them.
+// saveBound saves the log's offsets in the state database and syncs it. Call it before removing segment files, so that
+// recovery no longer expects them.
 func (l *Log) saveBound() error {
 	if err := l.saveCheckpoint(); err != nil {
 		return err
@@ -106,8 +107,8 @@ func (l *Log) ApplyRetention(offset, remoteEnd int64) error {
 	return err
 }
 
-// Evict is like MoveLocalStart, but returns the size of the deleted segments. It deletes nothing unless allowed returns
-// true under the lock that publishes the new local log start offset.
+// Evict is like MoveLocalStart, but returns the total size of the deleted segments. It deletes nothing unless allowed
+// returns true. The last call of allowed is made under mu, atomically with the change of the local log start offset.
 func (l *Log) Evict(offset int64, allowed func() bool) (bytes int64, err error) {
 	dropped, err := l.moveLocalStart(func() int64 {
 		if !allowed() {
@@ -121,8 +122,9 @@ func (l *Log) Evict(offset int64, allowed func() bool) (bytes int64, err error) 
 	return bytes, err
 }
 
-// SettledLocalStart is like LocalLogStartOffset, but waits for an Evict call that has passed its allowed check. If the
-// caller has already seen that evictions are forbidden, no eviction can outdate the result.
+// SettledLocalStart is like LocalLogStartOffset, but first waits for any Evict call that has already passed its final
+// allowed check. If the caller has seen that evictions are forbidden, no eviction can therefore raise the offset
+// afterwards.
 func (l *Log) SettledLocalStart() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,8 +159,8 @@ func (l *Log) moveLocalStart(offset func() int64, reason string) ([]*segment, er
 	return dropped, nil
 }
 
-// settleAndTake removes the segments below current() from the log. It flushes first if the state of one is not saved
-// yet, because the remaining log needs the producer checkpoint at that segment's end.
+// settleAndTake removes the segments below current() from the log, and returns them. It flushes first if any of them
+// has unsaved state, because the remaining log needs the producer checkpoint at that segment's end.
 func (l *Log) settleAndTake(current func() int64) ([]*segment, error) {
 	offset := current()
 	if bound, settled := l.settledBelow(offset); settled { // no need to wait for a flush of other segments
@@ -179,7 +181,8 @@ func (l *Log) settleAndTake(current func() int64) ([]*segment, error) {
 	return l.takeBelow(offset, current), nil
 }
 
-// settledBelow returns the end of the segments below an offset, and reports whether all are flushed and saved.
+// settledBelow reports whether the sealed segments that end at or below offset are all flushed and have their state
+// saved. bound is the base offset of the first segment after them.
 func (l *Log) settledBelow(offset int64) (bound int64, settled bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -204,8 +207,8 @@ func (l *Log) unsettled(s *segment) bool {
 	return slices.ContainsFunc(l.pendingStates, func(p pendingState) bool { return p.segment == s })
 }
 
-// takeBelow removes the segments below an offset from the log. It stops at the first whose state is not saved yet.
-// Reads in progress are not affected.
+// takeBelow removes the segments below both offset and current() from the log, and returns them. It stops at the first
+// segment whose state is not saved yet. Reads in progress are not affected.
 func (l *Log) takeBelow(offset int64, current func() int64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()

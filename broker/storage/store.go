@@ -38,13 +38,14 @@ const (
 	rewriteKind    = 'w'
 
 	storeVersion = 1
-	// segmentStateVersion: version 1 had no transaction index.
+	// segmentStateVersion is the format version of a segmentState. Version 1 lacked the number of transaction index
+	// entries.
 	segmentStateVersion = 2
 	// timedProducersVersion is the format version of a producer checkpoint with append times.
 	timedProducersVersion = 2
 )
 
-// logKeys makes the keys of one log.
+// logKeys builds the state database keys of one log.
 type logKeys struct{ prefix []byte }
 
 func keysOf(id kafka.TopicID, partition int32) logKeys {
@@ -59,7 +60,8 @@ func (k logKeys) at(kind byte, offset int64) []byte {
 
 func offsetOfKey(key []byte) int64 { return int64(binary.BigEndian.Uint64(key[len(key)-8:])) }
 
-// savedState is a log's checkpoint, which is saved every second if it has changed.
+// savedState holds the offsets of a log that saveCheckpoint writes to the state database, every second if they have
+// changed.
 type savedState struct {
 	FlushedOffset  int64
 	FlushedEpoch   kafka.LeaderEpoch // leader epoch of the last record below the flushed offset
@@ -139,8 +141,8 @@ func parseSegmentState(data []byte) (segmentState, error) {
 	return s, nil
 }
 
-// rewriteNote records a rewritten segment's state and the base offsets of the adjacent segments that it replaces. The
-// first is also its own base offset.
+// rewriteNote records a rewritten segment's state and the base offsets of the adjacent segments that it replaces.
+// replaced[0] is also the new segment's base offset.
 type rewriteNote struct {
 	state    segmentState
 	replaced []int64
@@ -184,7 +186,8 @@ type producerCheckpoint struct {
 	Offset   int64
 	Epoch    kafka.LeaderEpoch
 	Snapshot []byte // Kafka's .snapshot format
-	// AppendedAt has the broker time of each producer's last write, by producer id. It is nil below feature level 10.
+	// AppendedAt holds the broker time of each producer's last write, in producer id order. It is nil below feature level
+	// 10.
 	AppendedAt []int64
 }
 

@@ -6,9 +6,10 @@ import (
 	"path"
 )
 
-// switchOver makes a log continue in its copy. The commit point is the rename of the copy's directory under the log's
-// lock, so the current directory has every record if the process is killed. No flush completes until the rename is
-// durable, so after a power loss either directory has all flushed records. Appends never wait for a sync.
+// switchOver switches a moving log to its copy, and schedules the old directory for deletion. The commit point is the
+// rename of the copy's directory under the log's lock, so if the process is killed, whichever directory is current
+// holds every record. No flush completes until the rename is durable, so after a power loss both directories hold all
+// flushed records. Appends never wait for a sync.
 func (m *Manager) switchOver(mv *move, f *future) error {
 	l := f.log
 	defer l.holdSegments()()
@@ -21,7 +22,7 @@ func (m *Manager) switchOver(mv *move, f *future) error {
 	l.mu.Unlock()
 	err := m.moveToDeleted(left.dir.path, left.partitionDir, l.topicPartition, delay)
 	if err != nil && !m.isGone(left.partitionDir.path()) {
-		_ = left.dir.fail(err) // no other log may reuse the old partition directory
+		_ = left.dir.fail(err) // fail the log directory, so that no other log reuses the old partition directory
 	}
 	m.dropNote(mv)
 	return nil
@@ -57,7 +58,7 @@ func (f *future) complete() error {
 		return err
 	}
 	extents, lacking := f.look()
-	if lacking > 16*closeEnough { // a compaction or a burst of appends came in between
+	if lacking > 16*closeEnough { // a compaction or a burst of appends has put the copy too far behind
 		return errNotNow
 	}
 	if err := l.saveBound(); err != nil { // so that recovery does not expect segments that have just expired
@@ -78,7 +79,8 @@ func (f *future) complete() error {
 	return f.follow(extents, nil)
 }
 
-// takeOver copies the last records, and makes the copy the log.
+// takeOver copies the last records while appends are blocked, renames the copy's directory, and switches the log to the
+// copied segments.
 func (f *future) takeOver() error {
 	l := f.log
 	l.mu.Lock()
@@ -88,7 +90,8 @@ func (f *future) takeOver() error {
 	}
 	name := l.topicPartition.String()
 	if err := l.env.direct.Rename(f.partitionDir.path(), path.Join(f.dir.path, name)); err != nil {
-		if _, again := l.env.direct.Stat(path.Join(f.dir.path, name)); again != nil { // else the rename succeeded
+		// If the new name exists, the rename succeeded despite the error.
+		if _, again := l.env.direct.Stat(path.Join(f.dir.path, name)); again != nil {
 			return f.recordFault(errors.Join(err, again))
 		}
 	}

@@ -10,10 +10,11 @@ type Tally struct {
 	segment   *segment
 	first     batchPlace // the first matching batch in segment
 	upTo      int64
-	end       int64 // the position of upTo in segment
+	end       int64 // the file position of offset upTo in segment
 }
 
-// resume returns where to search for the records from an offset on.
+// resume returns the offset at which to continue the search for a request's records. It resets the tally if the
+// requested offset has changed.
 func (t *Tally) resume(offset int64) int64 {
 	if t.requested != offset {
 		*t = Tally{requested: offset, offset: offset}
@@ -26,8 +27,8 @@ func (t *Tally) resume(offset int64) int64 {
 // advance.
 type recentPlaces [4]batchPlace
 
-// count returns the size of the records that a request with a Tally would read. As in Kafka, records beyond MaxBytes
-// count as MaxBytes, even if no batch ends there.
+// count returns the size of the records that a request with a Tally would read. As in Kafka, the size is capped at
+// exactly MaxBytes, even if no batch ends there. With AtLeastOne, it is at least the size of the first batch.
 func (l *Log) count(v *segmentView, req ReadRequest, offset int64, resident bool) (ReadResult, error) {
 	if req.MaxBytes <= 0 && !req.AtLeastOne {
 		return ReadResult{}, nil
@@ -59,8 +60,8 @@ func (l *Log) count(v *segmentView, req ReadRequest, offset int64, resident bool
 	return ReadResult{Size: int(size), Final: v.nextBase >= 0 && req.UpTo > v.nextBase}, nil
 }
 
-// locate returns the first batch that ends after an offset, or io.EOF. It reads the file only if the batch is not in
-// recentPlaces.
+// locate returns the batch that contains an offset, or else the next batch, or io.EOF. It reads the file only if the
+// batch is neither the newest nor in recentPlaces.
 func (l *Log) locate(v *segmentView, offset int64, resident bool) (batchPlace, error) {
 	if offset >= v.endOffset {
 		return batchPlace{}, io.EOF

@@ -72,7 +72,7 @@ func (l *Log) startAt(offset int64, allowed func() error) error {
 type truncation struct {
 	endOffset int64
 	fresh     bool // nothing is left: one empty segment begins at endOffset
-	kept      int  // unless fresh, the number of unchanged segments
+	kept      int  // number of leading segments that stay unchanged; 0 if fresh
 	last      *segment
 	producers *producerState
 }
@@ -219,8 +219,8 @@ func (l *Log) prepareFile(t *truncation) error {
 	return err
 }
 
-// removeTransactionIndex removes the transaction index of a segment that is being reindexed. The other indexes are
-// always overwritten, but this one only if the segment has an aborted transaction.
+// removeTransactionIndex removes the transaction index of a segment that is being reindexed. A stale file could
+// otherwise survive: unlike the other indexes, it is only rewritten if the segment has an aborted transaction.
 func (l *Log) removeTransactionIndex(s *segment) error {
 	return l.removeFile(s.path(txnIndexSuffix))
 }
@@ -248,7 +248,8 @@ func (l *Log) lowerOffsets(t *truncation) {
 	l.publishHighWatermark(t.endOffset) // as in Kafka, the records below a follower's new start are committed
 }
 
-// swapTail replaces the segments that are cut or dropped, and returns those that leave files behind.
+// swapTail replaces the end of the log with the truncated segment, or with a new empty one, and installs the resulting
+// log state. It returns the dropped segments whose files the caller must remove.
 func (l *Log) swapTail(t *truncation) (dropped []*segment, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 // A log that recovery has truncated looks complete at the next start. A marker file records the truncation until the
 // broker has reported it to the controller, in case the process ends before that.
 
-// markTruncated writes the marker file. Call it before recovery truncates a log; torn means that it removes only an
-// incomplete last batch. A full disk must not keep the log offline, so a failure is only logged.
+// markTruncated writes a marker file, so that a truncation by recovery is reported to the controller even after another
+// restart. Call it before truncating; torn means that only an incomplete last batch is removed. A full disk must not
+// keep the log offline, so a failure is only logged.
 func (d *directory) markTruncated(torn bool) {
 	flag, marker := &d.env.truncated, truncatedMarkerName
 	if torn {
@@ -26,8 +27,8 @@ func (d *directory) markTruncated(torn bool) {
 	}
 }
 
-// clearTruncated removes the marker files. A failure is harmless: the truncation is only reported to the controller
-// again.
+// clearTruncated removes the marker files that markTruncated wrote. A failure is harmless: the truncation is merely
+// reported to the controller again.
 func (m *Manager) clearTruncated() {
 	if m.env.truncated.Swap(false) {
 		m.removeMarkers(truncatedMarkerName)

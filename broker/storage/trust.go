@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// spansPerWindow sets how precisely trust expires: a span is only extended for trustWindow/spansPerWindow after its
-	// creation.
+	// spansPerWindow sets how precisely checked byte ranges expire. A trustedSpan expires as a whole, so it is only
+	// extended during the first trustWindow/spansPerWindow of its life.
 	spansPerWindow = 10
-	// maxTrustedSpans limits a segment's spans. It suffices for the writer and several readers, and a dropped span only
-	// costs another check.
+	// maxTrustedSpans limits the number of recently written or checked byte ranges that a segment remembers. It suffices
+	// for the writer and several readers, and dropping a range only costs another corruption check.
 	maxTrustedSpans = 64
 )
 
@@ -24,13 +24,15 @@ type trustedSpans struct {
 
 type trustedSpan struct {
 	from, to int64
-	since    time.Duration // see environment.uptime
+	since    time.Duration // the environment.uptime at which the span was created
 }
 
-// uptime is a clock that a change of the wall clock does not affect.
+// uptime returns the time since the Manager was created. It is monotonic, so changes of the wall clock do not affect
+// it.
 func (e *environment) uptime() time.Duration { return time.Since(e.started) }
 
-// trust records that the positions [from, to) have just been written or checked.
+// trust records that the bytes [from, to) have just been written or checked, so that reads skip their corruption check
+// for the trust window.
 func (s *segment) trust(from, to int64) {
 	t, now, window := &s.trusted, s.env.uptime(), s.env.trustWindow
 	t.mu.Lock()
@@ -48,7 +50,8 @@ func (s *segment) trust(from, to int64) {
 	t.spans = append(slices.Delete(t.spans, 0, expired), trustedSpan{from: from, to: to, since: now})
 }
 
-// untrusted removes the trusted bytes from both ends of [from, to). If none is left, it returns from >= to.
+// untrusted narrows [from, to) to the part that needs a corruption check, by trimming recently written or checked bytes
+// from both ends. If nothing remains, it returns from >= to.
 func (s *segment) untrusted(from, to int64) (int64, int64) {
 	t, now := &s.trusted, s.env.uptime()
 	t.mu.Lock()

@@ -51,7 +51,8 @@ func txnEntryAt(data []byte, i int) AbortedTransaction {
 	}
 }
 
-// findAborted is the first entry whose marker lies at or after an offset, or the number of entries.
+// findAborted returns the index of the first transaction index entry whose marker is at or after offset, or the number
+// of entries if there is none.
 func findAborted(data []byte, offset int64) int {
 	return sort.Search(len(data)/txnEntrySize, func(i int) bool { return txnEntryAt(data, i).LastOffset >= offset })
 }

@@ -50,14 +50,15 @@ type verification struct {
 type TransactionStart struct {
 	ProducerID    int64
 	ProducerEpoch int16
-	BaseSequence  int32 // record.NoSequence for what a coordinator appends
+	BaseSequence  int32 // record.NoSequence for a batch that a coordinator appends
 	// BumpsEpoch is set if each transaction has its own producer epoch (transaction.version 2), and so starts at sequence
 	// number 0.
 	BumpsEpoch bool
 }
 
 // BeginVerification returns the guard for a batch that the transaction coordinator must verify before the append. It
-// returns NoGuard while the producer's transaction is open, because that is already verified.
+// returns NoGuard if the producer already has an open transaction in this log under the same epoch, which needs no
+// further verification.
 func (l *Log) BeginVerification(start TransactionStart) VerificationGuard {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,14 +84,15 @@ func (s *producerState) beginVerification(start TransactionStart, now int64) Ver
 }
 
 // EndVerification records the coordinator's response to a verification. rejected means that the batch can never be
-// appended, so its state is dropped. A batch that will be retried keeps its place ahead of later batches.
+// appended; the verification state is then dropped, unless other requests are pending. Otherwise the state is kept, so
+// that later batches cannot overtake a batch that will be retried.
 func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key := producerEpoch{producerID, epoch}
 	known := l.producers.verifications[key]
 	if known == nil || known.guard != guard {
-		return // the transaction has begun, or a marker has come
+		return // the transaction has begun meanwhile, or a marker was appended
 	}
 	known.questions--
 	if rejected && known.questions == 0 {
@@ -116,8 +118,8 @@ func (s *producerState) checkVerified(p *producer, batch record.Batch, guard Ver
 		batch.ProducerID(), batch.ProducerEpoch(), kafka.InvalidTxnState)
 }
 
-// checkFirstSequence keeps a producer's first batches in order while the log has no sequence for it. Several may be
-// in flight, and the first one might be appended last.
+// checkFirstSequence keeps the first batches of a transaction in order while the log has no sequence number for their
+// producer. Several batches may be verified concurrently, so a later batch could otherwise be appended first.
 func (s *producerState) checkFirstSequence(batch record.Batch) error {
 	known := s.verifications[producerEpochOf(batch)]
 	if known == nil {
@@ -134,9 +136,9 @@ func (s *producerState) checkFirstSequence(batch record.Batch) error {
 	return nil
 }
 
-// endVerification drops a producer's verification state once its batch or marker is in the log. A marker's epoch may
-// be one above its transaction's, and always is from transaction.version 2 on. A verification under the marker's
-// epoch then belongs to the next transaction, and is kept.
+// endVerification drops a producer's verification state once its batch or marker is in the log. A marker's epoch may be
+// one above its transaction's, so a marker also drops the state of the preceding epoch. From transaction.version 2 on,
+// state under the marker's own epoch belongs to the next transaction, and is kept.
 func (s *producerState) endVerification(batch record.Batch) {
 	key := producerEpochOf(batch)
 	if batch.IsControl() {
@@ -150,8 +152,9 @@ func (s *producerState) endVerification(batch record.Batch) {
 // bumpingVersion is the first transaction.version that bumps the producer epoch for each transaction (KIP-890).
 const bumpingVersion = 2
 
-// checkMarker validates a transaction marker before its append. From transaction.version 2 on the marker has a larger
-// epoch than the transaction, so that a late one cannot end the next transaction. A retried marker is accepted.
+// checkMarker validates a transaction marker before its append. From transaction.version 2 on, the marker must have a
+// higher producer epoch than the open transaction, so that a delayed marker cannot end the next transaction. A retried
+// marker is accepted.
 func (s *producerState) checkMarker(batch record.Batch, marker record.EndMarker, transactionVersion int8) error {
 	p := s.producers[batch.ProducerID()]
 	if p == nil {
@@ -173,8 +176,8 @@ func (s *producerState) checkMarker(batch record.Batch, marker record.EndMarker,
 	return nil
 }
 
-// endMarkerOf reads the marker in a control batch; nil if there is none. One that compaction has emptied, and other
-// types of control batches, say nothing about transactions.
+// endMarkerOf returns the transaction marker in a control batch. It returns nil if compaction has emptied the batch, or
+// if the control record is of another type.
 func endMarkerOf(batch record.Batch) (*record.EndMarker, error) {
 	if batch.Count() == 0 {
 		return nil, nil

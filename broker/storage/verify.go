@@ -37,8 +37,8 @@ func (p VerifyProblem) String() string {
 const maxProblems = 1000
 
 // Verify checks a log file, a partition directory or a log directory: the checksum and records of every batch, the
-// order of offsets and leader epochs, the continuity of segments, and the target of each index entry. Problems are in
-// the report. The error is for files that could not be read.
+// order of offsets and leader epochs, that segments do not overlap, and the target of each index entry. Problems are
+// listed in the report. It returns an error only if it cannot read or recognize a file.
 func Verify(fsys vfs.FS, name string) (VerifyReport, error) {
 	v := &verifier{fs: fsys}
 	info, err := fsys.Stat(name)
@@ -61,7 +61,7 @@ type verifier struct {
 	fs     vfs.FS
 	report VerifyReport
 	// State of the log being verified:
-	nextOffset int64 // where its last segment ended
+	nextOffset int64 // end offset of the last batch verified
 	epoch      kafka.LeaderEpoch
 }
 

@@ -11,16 +11,18 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// idleTime is how long an idle transactional id stays in memory. Its LastEpoch exists only there, so this must cover a
-// client's retries after a lost response.
+// idleTime is how long an idle transactional id stays in memory. Transaction.LastEpoch is not persisted, so idleTime
+// must cover a client's retries after a lost response.
 const idleTime = 5 * time.Minute
 
-// maxExpired is how many ids are looked at under one lock, and removed by one batch.
+// maxExpired is the maximum number of expired transactional ids that are removed with one batch of tombstones, while
+// the shard is locked.
 const maxExpired = 500
 
-// alarm holds the earliest transaction deadline. It may fire early, because ended transactions are not removed.
+// alarm holds the earliest transaction deadline. It may fire when nothing has timed out, because it is not reset when a
+// transaction ends.
 type alarm struct {
-	mu      sync.Mutex // guards at; a leaf
+	mu      sync.Mutex // guards at; no other lock is taken under it
 	at      time.Time
 	earlier chan struct{} // signalled when at moves earlier
 }
@@ -117,7 +119,8 @@ func (r *registry) abortOverdue(now time.Time) {
 	}
 }
 
-// forgetIdle evicts idle transactional ids from memory, once the view has their state.
+// forgetIdle evicts transactional ids that have been idle for idleTime from memory, once their last change is committed
+// and can be read back from the shard.
 func (r *registry) forgetIdle(now time.Time) {
 	for id, e := range r.ids {
 		if e.State.idle() && e.committed.Load() >= e.end && now.Sub(e.touched) > idleTime {
@@ -144,7 +147,8 @@ func (c *Coordinator) expire(ctx context.Context, now time.Time) {
 	}
 }
 
-// expireSome removes a bounded number of expired ids, and waits for the commit. more is true if others may be left.
+// expireSome removes up to maxExpired expired transactional ids, and waits for the commit. more is true if further
+// expired ids may remain.
 func (c *Coordinator) expireSome(ctx context.Context, shard *coordinator.Shard, now time.Time) (more bool, err error) {
 	var ids []string
 	err = shard.Scan(nil, func(key []byte, found coordinator.Entry) error {
@@ -172,14 +176,15 @@ func (c *Coordinator) expireSome(ctx context.Context, shard *coordinator.Shard, 
 	}
 }
 
-// errEnough ends a scan.
+// errEnough stops a scan early.
 var errEnough = errors.New("enough")
 
 func (c *Coordinator) expired(t Transaction, now time.Time) bool {
 	return t.State.idle() && t.ID != NoProducer.ID && now.Sub(time.UnixMilli(t.UpdatedMs)) >= c.options.Config.Expiration
 }
 
-// remove writes tombstones for those of the ids that are expired still, and calls done when they are committed.
+// remove writes tombstones for the ids that are still expired. It calls done when the tombstones are committed or the
+// write has failed.
 func (r *registry) remove(ids []string, now time.Time, done func(error)) {
 	var records []coordinator.Record
 	expired := map[string]*entry{}
@@ -198,7 +203,7 @@ func (r *registry) remove(ids []string, now time.Time, done func(error)) {
 		return
 	}
 	for id, e := range expired {
-		e.Transaction, e.end = unknown(), end // stays in memory until the view has the tombstone
+		e.Transaction, e.end = unknown(), end // stays in memory until the tombstone is applied to the shard's stored state
 		r.keep(id, e)
 	}
 	r.shard.Await(end, func(err error) {
@@ -211,10 +216,10 @@ func (r *registry) remove(ids []string, now time.Time, done func(error)) {
 	})
 }
 
-// unusedID holds a spare producer id for a producer whose epochs are exhausted. That is detected under the shard's
-// lock, where allocating an id must not block.
+// unusedID holds a spare producer id for a producer whose epochs are exhausted. Exhaustion is detected under the
+// shard's lock, where the coordinator cannot wait for an id to be allocated.
 type unusedID struct {
-	mu     sync.Mutex // guards id; a leaf
+	mu     sync.Mutex // guards id; no other lock is taken under it
 	id     int64      // −1 for none
 	wanted chan struct{}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Committing returns the producers whose commit is decided below an offset of a journal, and whose markers may not all
-// be written. The offset must be the journal's high watermark, which must not move during the call.
+// Committing returns the producers whose PrepareCommit record is below highWatermark in a journal (a partition of
+// __transaction_state), and whose markers may not all be written. highWatermark must be the journal's high watermark,
+// and must not move during the call.
 func (c *Coordinator) Committing(journal int32, epoch kafka.LeaderEpoch, highWatermark int64) ([]Producer, error) {
 	shard, err := c.runtime.Led(journal, epoch)
 	if err != nil {
@@ -24,7 +25,7 @@ func (c *Coordinator) Committing(journal int32, epoch kafka.LeaderEpoch, highWat
 	}) == nil {
 		return committing, nil
 	}
-	// A stopping broker has dropped the state in memory.
+	// A stopping broker has already dropped its in-memory state, so read the stored state instead.
 	if c.runtime.Applied(journal) != highWatermark {
 		return nil, fmt.Errorf("%s-%d is not applied: %w", kafka.TransactionStateTopic, journal,
 			kafka.CoordinatorLoadInProgress)

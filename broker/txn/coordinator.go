@@ -53,7 +53,7 @@ type Markers interface {
 	Write(ctx context.Context, markers []Marker) []error
 }
 
-// Coordinator serves the transactional ids whose journals this broker leads.
+// Coordinator serves the transactional ids in the partitions of __transaction_state that this broker leads.
 type Coordinator struct {
 	options Options
 	runtime *coordinator.Runtime
@@ -64,7 +64,7 @@ type Coordinator struct {
 	fullLog limit.Log
 }
 
-// New makes a coordinator that leads nothing yet.
+// New returns a coordinator that does not lead any partition yet.
 func New(options Options) *Coordinator {
 	if options.Now == nil {
 		options.Now = time.Now
@@ -87,7 +87,7 @@ func (c *Coordinator) nowMs() int64 { return c.options.Now().UnixMilli() }
 // Runtime returns the runtime, which the node notifies of leadership changes.
 func (c *Coordinator) Runtime() *coordinator.Runtime { return c.runtime }
 
-// Run applies the journals, writes markers and enforces timeouts until ctx ends.
+// Run applies the records of __transaction_state, writes markers and enforces timeouts until ctx ends.
 func (c *Coordinator) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -106,8 +106,9 @@ type Outcome struct {
 // Promise is an outcome that a request waits for.
 type Promise = coordinator.Promise[Outcome]
 
-// parkTime is how long a request waits for the markers of the previous transaction. They take about one flush, whereas
-// a rejected client backs off for 20 ms or more. It matches Kafka's add.partitions.to.txn.retry.backoff.max.ms.
+// parkTime is how long a request waits for the markers of the previous transaction before it is rejected. Waiting is
+// faster: the markers take about one flush, whereas a rejected client backs off for 20 ms or more. The value matches
+// Kafka's add.partitions.to.txn.retry.backoff.max.ms.
 const parkTime = 100 * time.Millisecond
 
 // call is a request in progress for one transactional id.
@@ -124,7 +125,7 @@ func (c *Coordinator) serve(transactionalID string, event func(Transaction) Deci
 	return c.serveFor("", transactionalID, event)
 }
 
-// serveFor is serve for a request whose user is known.
+// serveFor is like serve, but also takes the user to whom the transactional id's memory is charged.
 func (c *Coordinator) serveFor(user, transactionalID string, event func(Transaction) Decision) *Promise {
 	cl := &call{id: transactionalID, user: user, event: event, promise: coordinator.NewPromise[Outcome]()}
 	if transactionalID == "" {
@@ -158,7 +159,7 @@ func whileServing(shard *coordinator.Shard, do func(*registry)) error {
 
 func (cl *call) fail(err error) { cl.promise.Resolve(Outcome{Producer: NoProducer, Err: err}) }
 
-// respond resolves the call with the decision, or with err if that could not be committed.
+// respond resolves the call with the decision's response, or with err if the decision could not be committed.
 func (cl *call) respond(d Decision, err error) {
 	if err != nil {
 		cl.fail(err)

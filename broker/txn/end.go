@@ -36,8 +36,9 @@ func (t Transaction) End(event End) Decision {
 	case again && t.State == outcome(event.Commit):
 		return Decision{Next: t, ResponseProducer: t.Producer}
 	case again && t.State == CompleteAbort:
-		// A true retry would request an abort. So the transaction timed out, or another producer started, while the commit
-		// was in flight. The client can recover from PRODUCER_FENCED, but not from INVALID_TXN_STATE.
+		// A retry of the request that aborted the transaction would not ask for a commit. So the transaction timed out, or
+		// another producer started, while the commit was in flight. The client can recover from PRODUCER_FENCED, but not from
+		// INVALID_TXN_STATE.
 		return reject(kafka.ProducerFenced)
 	case again, t.State != Ongoing && event.Commit:
 		return reject(kafka.InvalidTxnState)
@@ -47,7 +48,8 @@ func (t Transaction) End(event End) Decision {
 	return t.prepare(event)
 }
 
-// endClassic is End for clients whose epoch stays the same from one transaction to the next.
+// endClassic implements End before transaction version 2, where the producer epoch stays the same from one transaction
+// to the next.
 func (t Transaction) endClassic(event End) Decision {
 	switch {
 	case t.ID == NoProducer.ID, t.ID != event.Producer.ID:

@@ -6,16 +6,18 @@ import "github.com/firnlog/firn/internal/kafka"
 type Initialize struct {
 	TimeoutMs int32
 	// Owner is the existing producer that requests an epoch bump after an error (KIP-360). It is NoProducer for a new
-	// instance, which fences the others with its transactional id.
+	// instance, which fences all earlier instances with the same transactional id.
 	Owner Producer
 	// UnusedID is a fresh producer id, or −1 if none is available. It is consumed only if the decision writes it.
 	UnusedID int64
 	NowMs    int64
-	// Outdated is set if the producer id may collide with one from a link's source. A new instance then gets a new id.
+	// Outdated is set if the current producer id may collide with an id from a link's source cluster. A new producer
+	// instance then gets a new id.
 	Outdated bool
 }
 
-// Initialize bumps the epoch. An ongoing transaction is aborted first, and the request must be retried after that.
+// Initialize handles InitProducerId: it bumps the producer epoch, or assigns a new producer id if necessary. If a
+// transaction is ongoing, it aborts that transaction instead, and the request must be retried.
 func (t Transaction) Initialize(event Initialize) Decision {
 	switch {
 	case t.State.prepared():

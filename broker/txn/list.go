@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Listed is a transactional id in a list.
+// Listed is a transactional id with its state, as returned by List.
 type Listed struct {
 	TransactionalID string
 	Transaction
@@ -34,7 +34,8 @@ func (c *Coordinator) List(ctx context.Context, wanted func(Listed) bool) ([]Lis
 	return all, nil
 }
 
-// listShard lists a shard's transactional ids. The state in memory takes precedence over the view.
+// listShard lists a shard's transactional ids that match wanted. The state in memory takes precedence over the stored
+// state.
 func listShard(ctx context.Context, shard *coordinator.Shard, wanted func(Listed) bool) ([]Listed, error) {
 	var inMemory map[string]Transaction
 	promise := coordinator.NewPromise[Outcome]()

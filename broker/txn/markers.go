@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// maxEnding is how many transactions have their markers written at a time: each waits for a flush, which the markers
-	// of the others share.
+	// maxEnding is how many transactions may have their markers written concurrently. Each write waits for a flush, and
+	// concurrent writes share flushes.
 	maxEnding = 256
 	// The backoff for retrying failed markers.
 	retryMarkersAfter = 20 * time.Millisecond
 	retryMarkersMax   = time.Second
 )
 
-// job is a transaction whose outcome is committed, and whose markers must be written.
+// job is a transaction whose PrepareCommit or PrepareAbort record is committed, and whose markers must be written.
 type job struct {
 	shard       *coordinator.Shard
 	id          string
 	transaction Transaction
 }
 
-// jobs is the queue of transactions that wait for markers. It has at most one for each transactional id.
+// jobs is the queue of transactions whose markers must be written. It holds at most one job for each transactional id.
 type jobs struct {
-	mu     sync.Mutex // guards the fields below; a leaf
+	mu     sync.Mutex // guards the fields below; no other lock is taken under it
 	queued []job
 	ready  chan struct{} // signalled when queued is not empty
 }
@@ -51,8 +51,9 @@ func (q *jobs) take() []job {
 	return queued
 }
 
-// writeMarkers writes the markers of queued transactions until ctx ends. Unfinished ones resume at the next load. A
-// transaction releases its slot between retries, because a partition may be leaderless for a long time.
+// writeMarkers writes the markers of queued transactions until ctx ends. Unfinished transactions resume when their
+// shard is next loaded. A transaction does not count against maxEnding between retries, because a partition may be
+// leaderless for a long time.
 func (c *Coordinator) writeMarkers(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -132,13 +133,16 @@ type markerFate int
 
 const (
 	markerDone    markerFate = iota
-	markerRetried            // the partition cannot take it now
+	markerRetried            // the write failed and must be retried
 	markerFenced             // the partition has seen a higher coordinator epoch
 )
 
-// fate classifies the result of writing a marker. A deleted partition needs none. Neither does one that has a later
-// epoch of the producer, which no client gets before the transaction has ended there. A partition that became a link's
-// copy after it was added to the transaction returns POLICY_VIOLATION, and discards what was written to it.
+// fate classifies the result of writing a marker. Three errors count as success, because no marker is needed:
+//   - UNKNOWN_TOPIC_OR_PARTITION: the partition was deleted.
+//   - INVALID_PRODUCER_EPOCH: the partition has seen a later producer epoch, which no client gets before the
+//     transaction has ended there.
+//   - POLICY_VIOLATION: the partition became a link's copy after it was added to the transaction, and discards what was
+//     written to it.
 func fate(err error) markerFate {
 	switch kafka.CodeOf(err) {
 	case kafka.None, kafka.UnknownTopicOrPartition, kafka.InvalidProducerEpoch, kafka.PolicyViolation:

@@ -17,8 +17,8 @@ func sizeOf(id string, t Transaction) int64 {
 	return int64(size)
 }
 
-// admit rejects a new transactional id or further partitions if transactions have used up their memory. Ending a
-// transaction needs none.
+// admit rejects a new transactional id or additional partitions if the memory limit for transactions is reached. Ending
+// a transaction needs no extra memory.
 func (r *registry) admit(cl *call, e *entry, next Transaction) error {
 	e.user = cmp.Or(e.user, cl.user)
 	established := e.ID != NoProducer.ID

@@ -30,7 +30,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	return m
 }
 
-// ended counts a transaction by the state that its markers were written in.
+// ended counts a completed transaction: as committed if state is PrepareCommit, and otherwise as aborted.
 func (m *metrics) ended(state State) {
 	if state == PrepareCommit {
 		m.committed.Inc()

@@ -13,11 +13,12 @@ import (
 // An orphan is a transaction that is open in a partition, and that no coordinator will end: its marker, or what the
 // coordinator knew of it, was lost in an unclean election or a power cut of all replicas.
 
-// Journals are partitions of the transaction topic, each with a leader epoch.
+// Journals maps partitions of __transaction_state to their leader epochs.
 type Journals map[int32]kafka.LeaderEpoch
 
 // Inquire returns the encoded state of each transactional id in the given journals whose producer id is in producers.
-// It fails unless this broker serves each of the journals in exactly that epoch, so the result is complete.
+// To guarantee a complete result, it fails unless this broker serves every one of the journals in exactly the given
+// leader epoch.
 func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers []int64) ([][]byte, error) {
 	shards, _ := c.runtime.Shards()
 	shards = slices.DeleteFunc(shards, func(shard *coordinator.Shard) bool {
@@ -36,7 +37,7 @@ func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers 
 			return wanted
 		})
 		if err == nil {
-			err = shard.Serving() // if it no longer serves, its view may have been dropped during the scan
+			err = shard.Serving() // if the shard no longer serves, its stored state may have been dropped during the scan
 		}
 		if err != nil {
 			return nil, err
@@ -51,7 +52,7 @@ func (c *Coordinator) Inquire(ctx context.Context, journals Journals, producers 
 // Findings collects the coordinators' responses to Inquire, by producer id.
 type Findings map[int64]Transaction
 
-// Add adds one response.
+// Add decodes the records of one response to Inquire, and adds them to f.
 func (f Findings) Add(records [][]byte) error {
 	for _, value := range records {
 		t, err := decodeValue(value)
@@ -63,9 +64,10 @@ func (f Findings) Add(records [][]byte) error {
 	return nil
 }
 
-// Orphan reports whether a transaction is an orphan, which no coordinator will end, and which marker must end it. It
-// must have been open in the partition since before all coordinators were asked. It commits only if its own epoch
-// (transaction version 2) shows that the recorded commit belongs to it.
+// Orphan reports whether a producer's open transaction in a partition is an orphan, which no coordinator will end, and
+// returns the marker type that must end it. The transaction must have been open since before any coordinator was asked.
+// The marker is a commit only if the producer epoch shows that the recorded commit belongs to this transaction, which
+// requires transaction version 2.
 func (f Findings) Orphan(producer Producer, tp kafka.TopicPartition) (end record.ControlType, orphan bool) {
 	t, known := f[producer.ID]
 	switch {
@@ -79,9 +81,9 @@ func (f Findings) Orphan(producer Producer, tp kafka.TopicPartition) (end record
 }
 
 // Committed reports whether a transaction that is open in a deleted partition is known to be committed. Before
-// transaction version 2 all transactions of a producer have the same epoch, so only a pending marker for the partition
-// identifies it. That check requires byName, which the caller sets if no other partition has the same name and no
-// earlier marker is missing from the log.
+// transaction version 2, a producer's transactions share an epoch, so the only evidence is a commit marker still
+// pending for the partition. That evidence is used only if byName is set, which the caller does if no other partition
+// has the same name and no earlier marker is missing from the log.
 func (f Findings) Committed(producer Producer, tp kafka.TopicPartition, byName bool) bool {
 	t, known := f[producer.ID]
 	switch {

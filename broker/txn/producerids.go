@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// BlockSource gives out ranges of producer ids, [first, end), that nobody else in the cluster gets.
+// BlockSource allocates a range of producer ids, [first, end), that is unique in the cluster.
 type BlockSource func(ctx context.Context) (first, end int64, err error)
 
-// ProducerIDs hands out single producer ids from blocks: one command of the metastore for each thousand producers. Ids
-// of a block that were not handed out before a stop are lost, which costs nothing in 63 bits.
+// ProducerIDs allocates producer ids from blocks, so that a thousand producers cost only one metastore command. The
+// unused ids of a block are lost when the broker stops, which is harmless with 63-bit ids.
 type ProducerIDs struct {
 	source BlockSource
 	// Usable reports whether an id may still be handed out. It may be nil, and is set before the first Next.
@@ -26,7 +26,8 @@ func NewProducerIDs(source BlockSource) *ProducerIDs {
 	return &ProducerIDs{source: source, turn: make(chan struct{}, 1)}
 }
 
-// Next returns an id that no producer has had. It fails when no block can be had before ctx is done.
+// Next returns a producer id that has never been used. It fails if a new block is needed and cannot be allocated, or if
+// ctx ends while it waits.
 func (p *ProducerIDs) Next(ctx context.Context) (int64, error) {
 	select {
 	case p.turn <- struct{}{}:

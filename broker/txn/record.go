@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The versions of the records of __transaction_state that are written. Values of version 1 have tagged fields, which
-// hold the state that KIP-890 needs after a crash.
+// The key and value versions with which __transaction_state records are written. Values of version 1 have tagged
+// fields, which hold the state that KIP-890 needs after a crash.
 const (
 	keyVersion   int16 = 0
 	valueVersion int16 = 1
 )
 
-// encodeKey makes the key of the record of a transactional id.
+// encodeKey encodes the __transaction_state record key for a transactional id.
 func encodeKey(transactionalID string) []byte {
 	key := kmsg.NewTxnMetadataKey()
 	key.Version, key.TransactionalID = keyVersion, transactionalID
@@ -38,7 +38,7 @@ func decodeKey(data []byte) (transactionalID string, known bool, err error) {
 	return key.TransactionalID, true, nil
 }
 
-// encodeValue makes the value of a record, as Kafka 4.4 does at transaction.version 2.
+// encodeValue encodes a __transaction_state record value, as Kafka 4.4 does at transaction.version 2.
 func encodeValue(t Transaction) []byte {
 	value := kmsg.NewTxnMetadataValue()
 	value.Version = valueVersion

@@ -12,23 +12,25 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// registry holds a journal's active and recently used transactional ids in memory. The view has all ids.
+// registry holds the active and recently used transactional ids of one __transaction_state partition in memory. Other
+// ids are read from the shard's stored state when needed.
 type registry struct {
 	*Coordinator
 	shard *coordinator.Shard
 	ids   map[string]*entry
 }
 
-// entry is a transactional id in memory. It may be ahead of the view.
+// entry is the in-memory state of a transactional id. It may include changes that are not committed yet.
 type entry struct {
 	Transaction
-	end       int64        // end offset of its newest record; 0 if loaded from the view
-	committed atomic.Int64 // the end of its newest record that is committed
+	end       int64        // end offset of the id's newest record; 0 if the entry was loaded from the stored state
+	committed atomic.Int64 // end offset of the id's newest committed record
 	touched   time.Time
 	account   memory.Account
-	user      string    // the principal that first initialized it since it was loaded; may be empty
-	deadline  time.Time // when the ongoing transaction times out
-	parked    []*call   // calls that wait for the markers
+	// Charged for the memory: the first principal to initialize the id since it was loaded; may be empty.
+	user     string
+	deadline time.Time // when the ongoing transaction times out
+	parked   []*call   // calls that wait for the markers
 }
 
 // loaded loads a shard's unfinished transactions into memory and resumes them.
@@ -45,7 +47,7 @@ func (c *Coordinator) loaded(shard *coordinator.Shard) error {
 		switch {
 		case t.State == Ongoing:
 			e := r.keep(id, &entry{Transaction: t})
-			// Another node may have begun it, by a clock that was ahead of this one's.
+			// StartedMs may be in the future: another node, whose clock is ahead, may have begun the transaction.
 			spent := max(c.options.Now().Sub(time.UnixMilli(t.StartedMs)), 0)
 			e.deadline = time.Now().Add(t.timeout() - spent)
 			c.alarm.set(e.deadline)
@@ -74,7 +76,7 @@ func lost(shard *coordinator.Shard) {
 	}
 }
 
-// decode decodes a record. An unknown record type is an error.
+// decode decodes a __transaction_state record into its transactional id and state. An unknown record type is an error.
 func decode(key, value []byte) (string, Transaction, error) {
 	id, known, err := decodeKey(key)
 	if err == nil && !known {
@@ -99,7 +101,8 @@ func (r *registry) keep(id string, e *entry) *entry {
 	return e
 }
 
-// find returns an id's entry from memory or from the view, or a blank one. It does not add the entry to r.ids.
+// find returns a transactional id's entry from memory or from the shard's stored state, or a blank entry if the id is
+// unknown. It does not add the entry to r.ids.
 func (r *registry) find(id string) (*entry, error) {
 	if e, ok := r.ids[id]; ok {
 		return e, nil
@@ -118,8 +121,9 @@ func (r *registry) find(id string) (*entry, error) {
 	return &entry{Transaction: t}, nil
 }
 
-// judge runs a call's event and executes the decision. The response waits until the state that it reflects is
-// committed.
+// judge applies a call's event to its transactional id, and writes the new state if the decision requires it. The
+// response is delayed until the state that it reflects is committed. A call that conflicts with pending markers waits
+// for them once, for up to parkTime.
 func (r *registry) judge(cl *call) {
 	e, err := r.find(cl.id)
 	if err != nil {
@@ -195,8 +199,8 @@ func appendError(err error) error {
 	return err
 }
 
-// marked records the partitions whose markers are written. After the last one, it completes the transaction and resumes
-// the parked calls. It reports whether the job must continue.
+// marked removes the partitions in done, whose markers are written, from the transaction. When none remain, it
+// completes the transaction and resumes the calls that were waiting for it. It reports whether the job must continue.
 func (r *registry) marked(j job, done []kafka.TopicPartition) (goesOn bool) {
 	e, ok := r.ids[j.id]
 	if !ok || e.State != j.transaction.State || e.Producer != j.transaction.Producer {

@@ -85,8 +85,9 @@ func (c *Coordinator) Verify(id string, producer Producer, partitions []kafka.To
 	})
 }
 
-// End commits or aborts the transaction of a producer. The outcome is final once the promise is resolved; the markers
-// follow. version is that of the transaction protocol; from 2 on the outcome has the producer for the next transaction.
+// End commits or aborts a producer's transaction. The decision is final once the promise resolves without an error; the
+// markers are written afterwards. version is the transaction protocol version. From version 2 on, the outcome contains
+// the producer id and epoch for the next transaction.
 func (c *Coordinator) End(id string, producer Producer, commit bool, version int16) *Promise {
 	return c.serve(id, func(t Transaction) Decision {
 		return c.unused.use(t, func(unused int64) Decision {
@@ -97,8 +98,8 @@ func (c *Coordinator) End(id string, producer Producer, commit bool, version int
 	})
 }
 
-// Describe returns the state of a transactional id. While a transaction is ending, its partitions are those without a
-// marker. An unknown or expired id is TRANSACTIONAL_ID_NOT_FOUND.
+// Describe returns the state of a transactional id. While a transaction is ending, Partitions lists only the partitions
+// that still lack a marker. It returns TRANSACTIONAL_ID_NOT_FOUND for an unknown or expired id.
 func (c *Coordinator) Describe(ctx context.Context, id string) (Transaction, error) {
 	var found Transaction
 	outcome := await(ctx, c.serve(id, func(t Transaction) Decision {

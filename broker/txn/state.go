@@ -2,13 +2,13 @@ package txn
 
 import "strconv"
 
-// State is the state of a transactional id. The numbers are those of the records of __transaction_state.
+// State is the state of a transactional id. Its numeric values are the ones stored in __transaction_state.
 type State int8
 
-// The states, as Kafka has them. Dead and PrepareEpochFence are never written: an id that expires is removed at once,
-// and a fence is one step to PrepareAbort.
+// The transaction states, as in Kafka. Dead and PrepareEpochFence are never written: an expired id is removed at once,
+// and fencing a producer goes directly to PrepareAbort.
 const (
-	Empty          State = iota // no transaction since the producer began
+	Empty          State = iota // no transaction has started since InitProducerId
 	Ongoing                     // partitions have been added
 	PrepareCommit               // commit markers are being written
 	PrepareAbort                // abort markers are being written
@@ -23,7 +23,7 @@ var stateNames = [...]string{
 	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
 }
 
-// String is Kafka's name of the state.
+// String returns Kafka's name for the state.
 func (s State) String() string {
 	if s < 0 || int(s) >= len(stateNames) {
 		return "state " + strconv.Itoa(int(s))
@@ -31,7 +31,7 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// ParseState finds a state by its name; false if there is none.
+// ParseState returns the state with a given name, and reports whether there is one.
 func ParseState(name string) (State, bool) {
 	for s, known := range stateNames {
 		if known == name {

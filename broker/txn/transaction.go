@@ -16,24 +16,26 @@ type Producer = coordinator.Producer
 // NoProducer stands for an absent producer id and epoch in a request or response.
 var NoProducer = Producer{ID: -1, Epoch: -1}
 
-// Versions of the transaction protocol (transaction.version) that differ in how a transaction ends: below 2 the epoch
-// stays, from 2 on each transaction has an epoch of its own (KIP-890).
+// Versions of the transaction protocol (transaction.version). Below 2, ending a transaction leaves the producer epoch
+// unchanged. From 2 on, it bumps the epoch (KIP-890).
 const (
 	versionClassic   int16 = 0
 	versionEpochBump int16 = 2
 )
 
-// lastEpoch is the last epoch that a client is given. The one above is left for the coordinator to fence it with.
+// lastEpoch is the highest producer epoch that a client is given. math.MaxInt16 is reserved so that the coordinator can
+// still fence that client.
 const lastEpoch = math.MaxInt16 - 1
 
 // Transaction is the state of a transactional id: the value of its record, plus LastEpoch, which Kafka's record lacks.
 // It is immutable: events return new values, and Partitions is never modified in place.
 type Transaction struct {
 	Producer
-	// LastEpoch is the epoch before the last bump, with which the owner may retry after a lost response; −1 for none.
+	// LastEpoch is the producer epoch before the last bump, or −1. A producer that missed the response to the bump may
+	// retry with it.
 	LastEpoch int16
-	// PreviousID is the producer id before the last change. NextID is the id that replaces the current one, whose epochs
-	// are exhausted, once the markers are written. Both are −1 if there is none.
+	// PreviousID is the producer id before the last state change. NextID is set if the current id's epochs are exhausted,
+	// and replaces that id once the markers are written. Each is −1 if there is none.
 	PreviousID int64
 	NextID     int64
 
@@ -41,7 +43,7 @@ type Transaction struct {
 	// Partitions lists the transaction's partitions, sorted. While it is ending, only those without a marker remain.
 	Partitions []kafka.TopicPartition
 	TimeoutMs  int32
-	StartedMs  int64 // when the first partition was added, in Unix ms; −1 before
+	StartedMs  int64 // when the transaction started, in Unix ms; −1 in state Empty
 	UpdatedMs  int64 // when the record was last written, in Unix ms
 	// Version is the transaction protocol version of the last state change.
 	Version int16
@@ -52,15 +54,15 @@ func unknown() Transaction {
 	return Transaction{Producer: NoProducer, LastEpoch: -1, PreviousID: -1, NextID: -1, StartedMs: -1, UpdatedMs: -1}
 }
 
-// Decision is the result of an event.
+// Decision is the result of applying an event, such as Add or End, to a Transaction.
 type Decision struct {
-	// Next is the id's state from now on. If Write is set it differs from the one before and must be written to the
-	// journal; the response waits for that, even if it is an error.
+	// Next is the new state of the transactional id. If Write is set, Next must be written to __transaction_state, and the
+	// response, even an error, waits until it is committed.
 	Next  Transaction
 	Write bool
 	// Err is the error for the client, with a Kafka code.
 	Err error
-	// ResponseProducer is the producer id and epoch for the response, if it has them.
+	// ResponseProducer is the producer id and epoch to return to the client, or NoProducer.
 	ResponseProducer Producer
 }
 

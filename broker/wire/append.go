@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// appender builds the bytes of a response in one form of lengths: compact (flexible versions) or not.
+// appender appends protocol primitives to a response. If flexible is set, it uses the compact length encoding of
+// flexible versions.
 type appender struct {
 	dst      []byte
 	flexible bool
@@ -58,7 +59,7 @@ func (a *appender) nullString() {
 	}
 }
 
-// emptyAsNull appends a nullable string; the empty one as null.
+// emptyAsNull appends a nullable string, encoding the empty string as null.
 func (a *appender) emptyAsNull(s string) {
 	if s == "" {
 		a.nullString()
@@ -67,7 +68,7 @@ func (a *appender) emptyAsNull(s string) {
 	a.string(s)
 }
 
-// noTags ends a structure that has no tagged field, where the version has tagged fields at all.
+// noTags appends an empty list of tagged fields in a flexible version, and nothing otherwise.
 func (a *appender) noTags() {
 	if a.flexible {
 		a.dst = append(a.dst, 0)
@@ -80,18 +81,18 @@ func (a *appender) tag(number uint32, size int) {
 	a.uvarint(uint32(size))
 }
 
-// Leader is a partition's current leader, as a hint for a client that has contacted another broker (KIP-951).
+// Leader is a partition's current leader, sent as a hint to a client whose leader information is stale (KIP-951).
 type Leader struct {
 	ID    kafka.BrokerID
 	Epoch kafka.LeaderEpoch
 }
 
-// Endpoint is where a broker can be reached: it goes with leader hints, so that the client need not ask for metadata.
+// Endpoint is a broker's address. It accompanies leader hints, so that the client need not send a Metadata request.
 type Endpoint struct {
 	ID   kafka.BrokerID
 	Host string
 	Port int32
-	Rack string // empty: none
+	Rack string // empty if the broker has no rack
 }
 
 // leaderTag appends a tagged field that holds a leader: two int32 and the structure's own empty tags.

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MalformedError says that the bytes of a request do not follow the protocol. The connection is closed: after it
-// nothing can be trusted, not even where the next request begins.
+// MalformedError means that a request violates the protocol. The connection is closed, because the bytes that follow
+// cannot be trusted, not even to begin with the next request.
 type MalformedError struct {
 	Key, Version int16
 	What         string
@@ -21,7 +21,8 @@ func (e *MalformedError) Error() string {
 	return fmt.Sprintf("malformed %s request (key %d, version %d): %s", name, e.Key, e.Version, e.What)
 }
 
-// RejectedError closes a connection because a request was rejected, and its response has no way to say so.
+// RejectedError means that a request was rejected and its response cannot carry the error, so the connection is closed
+// instead.
 type RejectedError struct {
 	Key int16
 	Err error
@@ -33,9 +34,9 @@ func (e *RejectedError) Error() string {
 
 func (e *RejectedError) Unwrap() error { return e.Err }
 
-// BoundedDecode decodes the request's body. Before kmsg may allocate anything, it checks every length and count
-// against the remaining bytes, and limits the decoded size relative to the size of the body. into must be the type of
-// the request's key. Its byte fields alias the body.
+// BoundedDecode decodes the request's body. Before kmsg may allocate anything, it checks every length and count against
+// the remaining bytes, and limits the decoded size relative to the size of the body. into must be the kmsg type for the
+// request's API key. The decoded byte fields alias the body.
 func BoundedDecode(req *Request, into kmsg.Request) error {
 	if into.Key() != req.Key {
 		return fmt.Errorf("decode %d request into type of key %d", req.Key, into.Key())

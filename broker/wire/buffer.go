@@ -30,7 +30,7 @@ type Pool struct {
 // NewPool makes a pool that keeps at most maxIdleBytes of returned memory for later.
 func NewPool(maxIdleBytes int64) *Pool { return &Pool{maxIdleBytes: maxIdleBytes} }
 
-// Get lends a buffer of exactly size bytes of undefined content.
+// Get returns a buffer of exactly size bytes, whose contents are undefined. The caller must release it.
 func (p *Pool) Get(size int) *Buffer {
 	b := &Buffer{pool: p}
 	class := classOf(size)
@@ -43,10 +43,10 @@ func (p *Pool) Get(size int) *Buffer {
 	return b
 }
 
-// InUseBytes is how much memory is lent out.
+// InUseBytes returns the total capacity of the buffers that have not been released.
 func (p *Pool) InUseBytes() int64 { return p.inUseBytes.Load() }
 
-// IdleBytes is how much memory waits to be lent again.
+// IdleBytes returns the total capacity of the buffers kept for reuse.
 func (p *Pool) IdleBytes() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

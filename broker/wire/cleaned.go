@@ -6,19 +6,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// cleanedTag is a firn-specific tagged field in Fetch with the cleaned offset (int64) of a compacted partition. A
-// follower sends its own, and the leader responds with the minimum of all other replicas. Kafka's brokers and clients
-// ignore it. 0 means unknown.
+// cleanedTag is a firn-specific tagged field in Fetch that holds a compacted partition's cleaned offset (int64), up to
+// which a replica has compacted its log. A follower sends its own offset, and the leader responds with the minimum over
+// all other replicas. Kafka's brokers and clients ignore the field. 0 means unknown.
 const cleanedTag = 10_000
 
-// SetCleaned adds the cleaned offset to a partition of a request.
+// SetCleaned adds the offset up to which a follower has compacted its log to the tags of a Fetch request's partition.
+// It does nothing for 0.
 func SetCleaned(tags *kmsg.Tags, offset int64) {
 	if offset > 0 {
 		tags.Set(cleanedTag, binary.BigEndian.AppendUint64(nil, uint64(offset)))
 	}
 }
 
-// Cleaned returns the cleaned offset from a partition of a request or response, or 0.
+// Cleaned returns the cleaned offset (see cleanedTag) from the tags of a partition in a Fetch request or response, or 0
+// if it is absent.
 func Cleaned(tags *kmsg.Tags) (offset int64) {
 	if tags.Len() == 0 {
 		return 0

@@ -2,14 +2,14 @@ package wire
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// corruptTag is a tagged field of firn's own in a partition of a follower's Fetch. It is empty, and says that the
-// follower cannot serve all of its records. Brokers that do not know the field ignore it.
+// corruptTag is a firn-specific tagged field in a partition of a follower's Fetch request. It has no content: its
+// presence means that the follower cannot serve all of its records. Brokers that do not know the field ignore it.
 const corruptTag = 10_003
 
-// SetCorrupt adds corruptTag to a partition of a request.
+// SetCorrupt tags a partition of a Fetch request to tell the leader that the follower's log is corrupt.
 func SetCorrupt(tags *kmsg.Tags) { tags.Set(corruptTag, nil) }
 
-// Corrupt reports whether a partition of a request has corruptTag.
+// Corrupt reports whether a partition of a Fetch request was tagged by SetCorrupt.
 func Corrupt(tags *kmsg.Tags) (found bool) {
 	if tags.Len() == 0 {
 		return false

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// cursor reads protocol primitives from a slice that it aliases. After the first read past the end (or of an impossible
-// length) it has failed, stays failed, and every further read returns zero: callers check once.
+// cursor reads protocol primitives from a slice, without copying. A read past the end or an invalid length makes it
+// fail permanently, and all further reads return zero values, so callers need to check ok only once, at the end.
 type cursor struct {
 	data     []byte
 	position int
@@ -94,8 +94,8 @@ const (
 	nullable nullability = true
 )
 
-// checkLength accepts a length that fits into what remains; −1 means null, where that is allowed. Other negative
-// lengths are malformed (kmsg would take them for null).
+// checkLength returns length if it fits in the remaining bytes, or is −1 (null) for a nullable field. Otherwise the
+// cursor fails. That includes other negative lengths, which kmsg would treat as null.
 func (c *cursor) checkLength(length int, null nullability) int {
 	switch {
 	case length == -1 && null == nullable:
@@ -171,7 +171,8 @@ func (c *cursor) arrayLength(flexible bool, null nullability, minElementSize int
 	return count
 }
 
-// maxTags bounds the tagged fields of one structure. Kafka 4.4 has the same bound; no message defines more than three.
+// maxTags limits the number of tagged fields in one structure. Kafka 4.4 has the same limit, and real messages have
+// only a few.
 const maxTags = 10_000
 
 // skipTags passes over tagged fields and returns how many there were.

@@ -9,8 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The leader of a compacted partition tells a follower in the Fetch response where leader epochs start. It is a tagged
-// field of firn's own, a sequence of epoch (int32) and start offset (int64), which earlier releases ignore.
+// epochStartsTag is a firn-specific tagged field in a Fetch response, with which the leader of a compacted partition
+// tells a follower where leader epochs start. It holds pairs of epoch (int32) and start offset (int64). Earlier
+// releases ignore it.
 const (
 	epochStartsTag = 10_001
 	epochStartSize = 4 + 8

@@ -32,9 +32,10 @@ func (r *Response) countError(code kafka.Errno) {
 	r.errors = append(r.errors, ErrorCount{Code: code, Count: 1})
 }
 
-// errorFields says where a struct of kmsg has its error codes: in a field of its own, and in lists of structs.
+// errorFields locates the error codes in a kmsg struct: its own ErrorCode field, and its slices of structs that contain
+// error codes.
 type errorFields struct {
-	code  int // index of ErrorCode; −1 without one
+	code  int // field index of ErrorCode, or −1 if there is none
 	lists []errorList
 }
 
@@ -43,8 +44,8 @@ type errorList struct {
 	fields errorFields
 }
 
-// errorFieldsByKey holds the error fields of each response type. It is made once and never written again: looking for
-// the fields of ten thousand partitions by name would cost more than encoding them.
+// errorFieldsByKey holds the error fields of each response type, by API key, and is read-only. It is precomputed
+// because looking fields up by name for thousands of partitions would cost more than encoding them.
 var errorFieldsByKey = findAllErrorFields()
 
 func findAllErrorFields() map[int16]errorFields {

@@ -13,7 +13,7 @@ type FetchResponse struct {
 	ErrorCode  kafka.Errno // the top-level error (v7 and later)
 	SessionID  int32       // 0: no session
 	Topics     []FetchTopicResponse
-	// NodeEndpoints tells where the leaders hinted at can be reached (v16 and later).
+	// NodeEndpoints holds the addresses of the brokers named in CurrentLeader fields (v16 and later).
 	NodeEndpoints []Endpoint
 }
 
@@ -35,13 +35,13 @@ type FetchPartitionResponse struct {
 	AbortedTransactions []AbortedTransaction
 	// PreferredReadReplica is the replica to fetch from instead, or −1 (v11 and later).
 	PreferredReadReplica kafka.BrokerID
-	// Records is whole record batches: bytes or a region of a log file. Empty is legal. The encoded response takes over
-	// its references.
+	// Records holds whole record batches, as bytes or as a region of a log file. It may be empty. The encoded response
+	// takes over its references.
 	Records Chunk
 	// DivergingEpoch tells a reader whose log has diverged where to truncate it (v12 and later, KIP-595).
 	DivergingEpoch *epochs.End
-	// Cleaned is the lowest cleaned offset of all replicas except the requesting follower (v12 and later); 0 if
-	// unknown.
+	// Cleaned is the lowest offset up to which the replicas other than the requesting follower have compacted their logs
+	// (v12 and later); 0 if unknown.
 	Cleaned int64
 	// EpochStarts tell a follower of a compacted partition where leader epochs start (v12 and later).
 	EpochStarts epochs.History
@@ -49,7 +49,7 @@ type FetchPartitionResponse struct {
 	CurrentLeader *Leader
 }
 
-// AbortedTransaction names a producer whose records from FirstOffset on were aborted.
+// AbortedTransaction identifies an aborted transaction by its producer id and first offset.
 type AbortedTransaction struct {
 	ProducerID  int64
 	FirstOffset int64
@@ -96,7 +96,7 @@ func EncodeFetchResponse(version int16, correlationID int32, response *FetchResp
 	return e.assemble(correlationID)
 }
 
-// fetchEncoder builds a response whose chunks are, in turn, bytes of dst and records.
+// fetchEncoder builds a Fetch response whose chunks alternate between encoded fields (slices of dst) and record data.
 type fetchEncoder struct {
 	appender
 	version int16
@@ -183,7 +183,7 @@ func (e *fetchEncoder) partitionTags(p *FetchPartitionResponse) {
 	}
 }
 
-// cut makes a chunk of the bytes built since the last one.
+// cut adds the bytes encoded since the previous cut to the response as a chunk.
 func (e *fetchEncoder) cut() {
 	e.encoded.AppendChunk(Chunk{Bytes: e.dst[e.start:]})
 	e.start = len(e.dst)
@@ -204,8 +204,8 @@ func (e *fetchEncoder) assemble(correlationID int32) *Response {
 	return e.encoded
 }
 
-// sizeHint estimates the encoded size without records, so that it is allocated once, and counts the partitions with
-// records.
+// sizeHint estimates the encoded size without records, so that the buffer is allocated only once. It also counts the
+// partitions with records.
 func (r *FetchResponse) sizeHint() (size, records int) {
 	size = 64
 	for i := range r.Topics {

@@ -14,8 +14,8 @@ const (
 	PrefixSize = 4
 )
 
-// UnsupportedVersionError says that a client used an API or a version that this broker does not serve. There is no
-// error body for it, so the connection is closed, as Kafka does.
+// UnsupportedVersionError means that a client used an API or a version that this broker does not serve. No response can
+// be encoded for it, so the connection is closed, as in Kafka.
 type UnsupportedVersionError struct{ Key, Version int16 }
 
 func (e *UnsupportedVersionError) Error() string {
@@ -27,9 +27,9 @@ func (e *UnsupportedVersionError) Error() string {
 		api.Name, e.Version, api.ServedFrom, api.Max)
 }
 
-// CheckPrefix validates a frame by its size and its first PrefixSize bytes, before anything is reserved for the rest:
-// the API must be served in that version and the frame must not be larger than the API needs. An ApiVersions request
-// above our versions passes.
+// CheckPrefix validates a frame by its size and its first PrefixSize bytes, before memory is reserved for the rest. The
+// API version must be served, and the frame must not exceed the API's MaxRequestBytes. An ApiVersions request with a
+// newer version than this broker supports is accepted.
 func CheckPrefix(prefix []byte, frameSize int32) error {
 	if len(prefix) < PrefixSize || frameSize < MinRequestSize {
 		return &MalformedError{Key: -1, Version: -1, What: "frame is shorter than a request header"}
@@ -60,17 +60,17 @@ func mustAPI(key int16) API {
 	return api
 }
 
-// ParseHeader reads the header of a frame (without its length prefix). Key and version are checked against the table
-// before anything after them is parsed. The errors are *UnsupportedVersionError and *MalformedError; both mean that
-// the connection must be closed. Body aliases frame.
+// ParseHeader parses the request header of a frame (without its length prefix). It checks that the API key and version
+// are supported before parsing further. The errors are *UnsupportedVersionError and *MalformedError; both mean that the
+// connection must be closed. The request's Body aliases frame.
 func ParseHeader(frame []byte) (Request, error) {
 	var req Request
 	err := ParseHeaderInto(&req, frame, "")
 	return req, err
 }
 
-// ParseHeaderInto is like ParseHeader, but for a request that exists already. knownClientID is the id the connection's
-// previous request carried: it hardly ever changes, and using it again saves an allocation per request.
+// ParseHeaderInto is like ParseHeader, but fills in req. knownClientID is the client id of the connection's previous
+// request. It rarely changes, and reusing the string saves an allocation per request.
 func ParseHeaderInto(req *Request, frame []byte, knownClientID string) error {
 	if err := CheckPrefix(frame, int32(min(len(frame), 1<<31-1))); err != nil {
 		return err

@@ -37,7 +37,7 @@ func InquiredJournals(request *kmsg.ListTransactionsRequest) map[int32]kafka.Lea
 	return journals
 }
 
-// NewInquiryResponse builds the response to an inquiry.
+// NewInquiryResponse builds the response to a request from NewInquiry. records are __transaction_state record values.
 func NewInquiryResponse(records [][]byte, err error) *kmsg.ListTransactionsResponse {
 	response := kmsg.NewPtrListTransactionsResponse()
 	response.ErrorCode = int16(kafka.CodeOf(err))

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// localStartTag is a tagged field of firn's own in a partition of a follower's Fetch: its local log start offset, an
-// int64. Brokers that do not know the field ignore it.
+// localStartTag is a firn-specific tagged field in a partition of a follower's Fetch request. It holds the follower's
+// local log start offset, an int64. Brokers that do not know the field ignore it.
 const localStartTag = 10_002
 
 // SetLocalStart adds the follower's local log start offset to a partition of a request.

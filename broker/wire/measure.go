@@ -2,20 +2,20 @@ package wire
 
 import "math"
 
-// Size describes how much work a request body asks for.
+// Size holds the measurements of a request body from which the cost of handling it is estimated.
 type Size struct {
 	// Decoded is the memory that decoding allocates. Dense is set if that exceeds BoundedDecode's limit for a body of
 	// this size.
 	Decoded int64
 	Dense   bool
-	// Outer counts the entries of the outermost lists, and Inner those of the lists in them.
+	// Outer counts the entries of the outermost lists, and Inner the entries of nested lists.
 	Outer, Inner int64
 	// Names is the sum, over all list entries, of the lengths of the names in the enclosing structures. A handler may
 	// copy a group's or topic's name into a key or an error message for each partition.
 	Names int64
-	// Lossy counts the strings in the outermost lists that contain U+FFFD.
+	// Lossy counts the strings in the outermost lists that contain U+FFFD, the Unicode replacement character.
 	Lossy int64
-	// First is the first string. It aliases the body.
+	// First is the first field of the body if that is a string, and otherwise nil. It aliases the body.
 	First []byte
 }
 
@@ -23,7 +23,8 @@ type Size struct {
 // Strings in nested lists are exempt: they are values, which may be long.
 const longName, longNameFactor = 255, 16
 
-// Measure walks the body of any API but Produce without allocating. The error is a *MalformedError.
+// Measure returns the Size of a request's body without decoding it or allocating. It supports every API except Produce.
+// The error is a *MalformedError.
 func Measure(req *Request) (Size, error) {
 	w := walkBody(req.Key, req.Version, req.Body, math.MaxInt64)
 	if !w.ok() {

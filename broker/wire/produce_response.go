@@ -6,7 +6,7 @@ import "github.com/firnlog/firn/internal/kafka"
 type ProduceResponse struct {
 	Topics     []ProduceTopicResponse
 	ThrottleMs int32
-	// NodeEndpoints tells where the leaders hinted at can be reached (v10 and later).
+	// NodeEndpoints holds the addresses of the brokers named in CurrentLeader fields (v10 and later).
 	NodeEndpoints []Endpoint
 }
 
@@ -23,11 +23,12 @@ type ProducePartitionResponse struct {
 	ErrorCode kafka.Errno
 	// BaseOffset is the offset of the first record; −1 with an error.
 	BaseOffset int64
-	// LogAppendTime is the broker's time given to the records; −1 when the topic keeps the producer's times.
+	// LogAppendTime is the timestamp that the broker assigned to the records, or −1 if the topic uses CreateTime.
 	LogAppendTime int64
 	// LogStartOffset is sent from v5 on; −1 if it is unknown.
 	LogStartOffset int64
-	// RecordErrors and ErrorMessage say what was wrong with which record (v8 and later, KIP-467).
+	// RecordErrors lists the invalid records of a rejected batch, and ErrorMessage summarizes the error (v8 and later,
+	// KIP-467).
 	RecordErrors []RecordError
 	ErrorMessage string
 	// CurrentLeader is set with NOT_LEADER_OR_FOLLOWER when the leader is known (v10 and later, KIP-951).
@@ -36,7 +37,7 @@ type ProducePartitionResponse struct {
 
 // RecordError says what was wrong with one record of a rejected batch.
 type RecordError struct {
-	// BatchIndex is the record's place in the batch, from 0.
+	// BatchIndex is the record's zero-based index in the batch.
 	BatchIndex int32
 	Message    string
 }

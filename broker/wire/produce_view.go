@@ -12,7 +12,7 @@ type ProduceView struct {
 	TransactionalID []byte
 	Acks            int16
 	TimeoutMs       int32
-	// TopicCount and PartitionCount are totals of the request, for sizing what is kept per partition.
+	// TopicCount and PartitionCount are the totals for the whole request, for preallocating per-partition state.
 	TopicCount     int
 	PartitionCount int
 
@@ -23,21 +23,21 @@ type ProduceView struct {
 
 // Minimum encoded sizes, for checking counts against the remaining bytes.
 const (
-	minProduceTopicSize     = 2 // an empty name and no partitions, compact
+	minProduceTopicSize     = 2 // an empty name and no partitions, in the compact encoding
 	minProducePartitionSize = 4 + 1
-	// A non-empty partition has at least a batch header of 61 bytes. A request with far more entries than its size
-	// allows would only force allocations. produceEmptyEntries still lets short lists of empty partitions pass, so
-	// that each gets its error.
+	// A partition with records takes at least a batch header of 61 bytes. A request with far more entries than its size
+	// can justify is rejected, because it would only force allocations. produceEmptyEntries extra entries are allowed, so
+	// that a few empty partitions each get an error instead.
 	produceBytesPerPartition = 61
 	produceEmptyEntries      = 1000
-	// maxProduceEntries bounds the topics and partitions of a request, and with them its response.
+	// maxProduceEntries limits the total number of topics and partitions in a request, and thus the size of its response.
 	maxProduceEntries = 100_000
 
-	noTopic = -1 // partitionCount before the first topic and between two
+	noTopic = -1 // the value of partitionCount when there is no current topic
 )
 
-// ParseProduce checks the shape of a Produce body, to its very end, and returns the view. The error is *MalformedError,
-// or *UnsupportedVersionError for versions below 3.
+// ParseProduce validates the structure of a whole Produce body, and returns a view of it. The error is a
+// *MalformedError, or an *UnsupportedVersionError for a version that is not served.
 func ParseProduce(version int16, body []byte) (ProduceView, error) {
 	api := mustAPI(KeyProduce)
 	if !api.Serves(version) {
@@ -78,7 +78,8 @@ func (v *ProduceView) Topics() ProduceTopics {
 	return newProduceTopics(c)
 }
 
-// produceCursor is a place in a Produce body, and how many entries follow it.
+// produceCursor is a position in a list of topics or partitions of a Produce body. left is the number of entries that
+// remain.
 type produceCursor struct {
 	cursor
 	version  int16
@@ -138,7 +139,7 @@ func (t *ProduceTopics) Name() []byte { return t.name }
 // ID is the topic's id from v13 on; zero before.
 func (t *ProduceTopics) ID() kafka.TopicID { return t.id }
 
-// PartitionCount is how many partitions of the topic the request has.
+// PartitionCount returns the number of partitions that the request lists for the current topic.
 func (t *ProduceTopics) PartitionCount() int { return t.partitionCount }
 
 // Partitions starts an iteration over the partitions of the current topic.

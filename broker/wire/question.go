@@ -38,7 +38,8 @@ func (q Question) Request() *kmsg.DescribeTransactionsRequest {
 	return request
 }
 
-// QuestionIn finds the question in a request; a client's has none. Its bytes alias those of the request.
+// QuestionIn extracts the internal RPC from a DescribeTransactions request. found is false for an ordinary client
+// request. q.Bytes aliases the request.
 func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bool) {
 	field := inquiryField(&request.UnknownTags)
 	if len(field) < questionHeaderSize {
@@ -50,7 +51,8 @@ func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bo
 	}, true
 }
 
-// NewQuestionResponse makes the response to a question.
+// NewQuestionResponse encodes the result or error of a Question. For rpc.ErrUnsupported it omits the tagged field, as a
+// release without that RPC would.
 func NewQuestionResponse(result []byte, err error) *kmsg.DescribeTransactionsResponse {
 	response := kmsg.NewPtrDescribeTransactionsResponse()
 	if errors.Is(err, rpc.ErrUnsupported) {

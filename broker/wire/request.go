@@ -15,22 +15,22 @@ type Request struct {
 	ClientID      string // empty when the client sent none
 	// Body is what follows the header. It aliases the frame and is valid until the handler has returned.
 	Body []byte
-	// UnsupportedVersion is set for an ApiVersions request of a version above ours and for nothing else. Its header
-	// cannot be trusted past the correlation id, so Body and ClientID are empty. The handler must return a body of
-	// version 0 with UNSUPPORTED_VERSION and exactly one entry, the range of ApiVersions, so that the client asks
-	// again.
+	// UnsupportedVersion is set only for an ApiVersions request with a newer version than this broker supports. Its header
+	// cannot be trusted past the correlation id, so Body and ClientID are empty. The handler must return a version 0 body
+	// with UNSUPPORTED_VERSION and exactly one entry, the supported range of ApiVersions, so that the client retries with
+	// a lower version.
 	UnsupportedVersion bool
 	// FromFollower is set by the Fetch handler for a follower's request, which has separate metrics.
 	FromFollower bool
-	// ControllerTerm is the term in which this node handles the request as the controller, or 0.
+	// ControllerTerm is the Raft term in which this node handles the request as the controller, or 0.
 	ControllerTerm uint64
-	// Reserved says that the request holds memory of the node's budget until its response is encoded.
+	// Reserved is set if the request holds a reservation from the node's memory budget until its response is encoded.
 	Reserved   bool
 	Conn       *Conn
 	ReceivedAt time.Time
 }
 
-// Conn is what handlers may know about the connection a request came on.
+// Conn holds the state of a client connection that handlers may use.
 type Conn struct {
 	ID       uint64
 	Listener string // name of the listener, as in `listeners`
@@ -49,11 +49,11 @@ type Conn struct {
 	// Queued reports whether the previous request was a Produce request and a response is still pending, so that this
 	// request's response would have to wait. Nil means false.
 	Queued func() bool
-	// Rights and Quotas are where the authorizer and the quotas remember what they have looked up for this connection.
+	// Rights and Quotas are per-connection caches for authorization and quota lookups.
 	Rights, Quotas atomic.Value
-	// Rejected says that records of this client were rejected because the broker is cut off from its cluster.
+	// Rejected is set if this client's records were rejected because the broker is cut off from its cluster.
 	Rejected atomic.Bool
-	// Librdkafka is set if the client has named librdkafka, or a binding of it, in ApiVersions.
+	// Librdkafka is set if the client identified itself in ApiVersions as librdkafka or one of its bindings.
 	Librdkafka atomic.Bool
 	// Misdirected tracks the latest consecutive requests whose partitions were all led by other brokers. It is nil if
 	// the last Produce or Fetch request was not such a request.
@@ -63,13 +63,13 @@ type Conn struct {
 	sessionEnds atomic.Pointer[time.Time]
 }
 
-// Streak is a number of consecutive requests, with the times of the first and the last.
+// Streak counts consecutive requests, and records the times of the first and the last.
 type Streak struct {
 	First, Last time.Time
 	Count       int
 }
 
-// Anonymous is the principal of a client that has shown neither a login nor a certificate.
+// Anonymous is the principal of a client that has authenticated neither with SASL nor with a certificate.
 const Anonymous = "User:ANONYMOUS"
 
 // SetPrincipal sets the authenticated principal, such as "User:alice". Only ApiVersions may be handled before that.
@@ -94,7 +94,8 @@ func (c *Conn) SessionEnds() time.Time {
 	return time.Time{}
 }
 
-// BeforeWait sends held responses. A handler calls it before it blocks, so that they are not delayed.
+// BeforeWait sends the responses that the server is holding back for batching. A handler calls it before it blocks, so
+// that they are not delayed.
 func (c *Conn) BeforeWait() {
 	if c.SendHeld != nil {
 		c.SendHeld()
@@ -106,22 +107,23 @@ func (c *Conn) BeforeWait() {
 type Reply struct {
 	// Response is the response, unless Finish builds it.
 	Response *Response
-	// Wait delays the response until it is closed. Nil means that the reply is ready.
+	// Wait is closed when the reply is ready to be sent. Nil means that it is ready now.
 	Wait <-chan struct{}
 	// Finish builds the response. The connection's writer calls it once Wait is closed. It may block for a moment,
 	// and must end when Conn.Context is done.
 	Finish func() *Response
-	// Cancel releases the reply's resources if the connection ends before Finish is called. Exactly one of the two is
-	// called, once. It may be nil.
+	// Cancel releases the reply's resources if the connection ends before Finish is called. Either Finish or Cancel is
+	// called, exactly once. Cancel may be nil.
 	Cancel func()
-	// Hurry is called when the connection's next request arrives, whose response must wait for this one. It may run
-	// during or after Finish. It may be nil.
+	// Hurry asks the handler to respond soon. It is called when the connection's next request arrives, because that
+	// request's response must wait for this reply. It may run during or after Finish. It may be nil.
 	Hurry func()
 	// Close, if not nil, closes the connection once all earlier replies, and this one's Response if there is one, are
 	// written. The error is the reason.
 	Close error
-	// None means that the client expects no response (acks=0): nothing is written, and a Response is only counted.
+	// None means that the client expects no response (acks=0). Nothing is written; a Response is only used for metrics.
 	None bool
-	// Pause mutes the connection for this long, whether or not the response has been sent by then.
+	// Pause stops the server from reading further requests on the connection for this long, whether or not the response
+	// has been sent by then.
 	Pause time.Duration
 }

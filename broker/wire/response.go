@@ -10,15 +10,16 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Chunk is a piece of a response: bytes in memory, or a region of a file that is sent without being read. Exactly one
-// of the two is set.
+// Chunk is a piece of a response: either bytes in memory, or a region of a file. At most one of Bytes and Region is
+// set.
 type Chunk struct {
 	Bytes  []byte
 	Region vfs.Region
-	// Hold, if not nil, is released together with the response: it keeps Bytes valid (cached remote data).
+	// Hold, if not nil, keeps Bytes valid, for example in the cache of remote data. It is released together with the
+	// response.
 	Hold vfs.Holder
-	// Heavy, if not nil, is the budget within which the chunk is sent. The code that allocated Bytes must limit their
-	// memory.
+	// Heavy, if not nil, is the background work budget that throttles the sending of this chunk. The code that allocated
+	// Bytes is then responsible for limiting their memory.
 	Heavy *heavy.Budget
 }
 
@@ -29,7 +30,8 @@ func (c Chunk) Size() int64 { return int64(len(c.Bytes)) + c.Region.Size() }
 type Response struct {
 	chunks []Chunk
 	size   int64
-	inline [3]Chunk // header, one partition's records, trailer: the common Fetch needs no slice of its own
+	// Initial storage for chunks, so that a Fetch of one partition (header, records, trailer) need not allocate.
+	inline [3]Chunk
 
 	throttleMs   int32
 	throttleAt   int32 // position of throttleMs in the frame of a Produce response
@@ -61,7 +63,8 @@ func (r *Response) Chunks() []Chunk { return r.chunks }
 // Size is the number of bytes of the frame, the length prefix included.
 func (r *Response) Size() int64 { return r.size }
 
-// BytesInMemory is how much memory the response holds until it is released: all but regions of files.
+// BytesInMemory returns the size of the response's in-memory chunks, which excludes file regions. It returns 0 for a
+// nil response.
 func (r *Response) BytesInMemory() int64 {
 	if r == nil {
 		return 0
@@ -83,8 +86,8 @@ func (r *Response) HeavyBytesInMemory() (size int64) {
 	return size
 }
 
-// Throttle is how long the response tells the client to wait before its next request (throttle_time_ms). The server
-// reads nothing from the connection for as long, so that a client which does not obey gains nothing (KIP-219).
+// Throttle returns how long the response tells the client to wait before its next request (throttle_time_ms). The
+// server stops reading from the connection for that time, so a client gains nothing by ignoring it (KIP-219).
 func (r *Response) Throttle() time.Duration { return time.Duration(r.throttleMs) * time.Millisecond }
 
 // Release releases all references that the chunks hold. Call it after the last use. A second call does nothing.
@@ -112,9 +115,9 @@ const (
 	responseHeaderSize = lengthPrefixSize + 4 // length, correlation id
 )
 
-// EncodeResponse encodes a response of kmsg with its header. The header is version 1 (with tagged fields, none of which
-// exist) when the body is flexible, except for ApiVersions, whose header is always version 0: a client must be able to
-// read it before it knows what we speak.
+// EncodeResponse encodes a kmsg response with its header. The header is version 1, with an empty list of tagged fields,
+// if the body is flexible. ApiVersions always uses header version 0, because a client must be able to read it before it
+// knows which versions the broker supports.
 func EncodeResponse(version int16, correlationID int32, body kmsg.Response) *Response {
 	body.SetVersion(version)
 	frame := make([]byte, responseHeaderSize, 256)
@@ -130,7 +133,7 @@ func EncodeResponse(version int16, correlationID int32, body kmsg.Response) *Res
 	return r
 }
 
-// finishFrame fills in length and correlation id of a frame that consists of one run of bytes.
+// finishFrame fills in the length and correlation id of a contiguous frame, and wraps it in a Response.
 func finishFrame(frame []byte, correlationID int32) *Response {
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-lengthPrefixSize))
 	binary.BigEndian.PutUint32(frame[lengthPrefixSize:], uint32(correlationID))

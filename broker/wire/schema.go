@@ -7,37 +7,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What follows describes the request bodies that kmsg decodes, in just enough detail to know beforehand how much memory
-// the decoding will take. A structure ends with its tagged fields where the version is flexible.
+// fieldKind is the wire type of a field in a request layout. Layouts describe the request bodies that kmsg decodes, in
+// just enough detail to predict how much memory the decoding will take. In flexible versions, each structure implicitly
+// ends with its tagged fields.
 
 type fieldKind uint8
 
 const (
-	kindFixed fieldKind = iota // size bytes, stored in the structure itself
+	kindFixed fieldKind = iota // a fixed-size value, which needs no allocation
 	kindString
 	kindNullableString
 	kindBytes // kmsg aliases these instead of copying them
 	kindArray
 	kindNullableArray
-	kindNullableStructure // one byte: −1 is null
+	kindNullableStructure // preceded by one byte: −1 for null, 1 otherwise
 	kindStructure
 )
 
-// anyVersion is the upper bound of a field that no version has dropped so far.
+// anyVersion is the value of field.until for a field that is still present in the latest version.
 const anyVersion int16 = math.MaxInt16
 
-// field is one field of a request body, present in the versions from up to and including until: Kafka counts protocol
-// versions inclusively everywhere.
+// field describes one field of a request body. It is present in the versions [from, until], both inclusive, as in
+// Kafka's schemas.
 type field struct {
 	kind        fieldKind
 	size        int // kindFixed: bytes on the wire
 	from, until int16
 	// nullableFrom is the first version in which a nullable field may really be null.
 	nullableFrom int16
-	elements     []field // arrays: the fields of an element
-	// elementMemory is what kmsg allocates for one element of an array.
+	elements     []field // the fields of a structure, or of an array's element
+	// elementMemory is the number of bytes that kmsg allocates for one array element, or for a nullable structure.
 	elementMemory int
-	// plain says that the elements are bare values: no structure, hence no tagged fields.
+	// plain is set if an array's elements are primitive values rather than structures, and so have no tagged fields.
 	plain bool
 }
 
@@ -46,11 +47,12 @@ const (
 	sizeFloat64                                                   = 8
 
 	sizeofString = int(unsafe.Sizeof(""))
-	// tagMemory is charged for one unknown tagged field: kmsg keeps them in maps, whose growth is paid for as well.
+	// tagMemory is the memory charged for each tagged field. kmsg keeps unknown tagged fields in a map, and this includes
+	// the map's growth.
 	tagMemory = 192
-	// tagMapMemory is charged once for every structure that has unknown tagged fields: the smallest map.
+	// tagMapMemory is the memory of the smallest map. It is charged once for every structure that has tagged fields.
 	tagMapMemory = 512
-	// allocationUnit is what the allocator may add to a small string by rounding up to its size class.
+	// allocationUnit is the number of bytes charged per allocation for the allocator's rounding up to a size class.
 	allocationUnit = 16
 )
 
@@ -82,7 +84,7 @@ func nullableStructure(memory uintptr, fields ...field) field {
 	return field{kind: kindNullableStructure, until: anyVersion, elements: fields, elementMemory: int(memory)}
 }
 
-// orNull lets an array be null from a version on.
+// orNull makes an array field nullable, starting with version from.
 func (f field) orNull(from int16) field {
 	f.kind, f.nullableFrom = kindNullableArray, from
 	return f
@@ -101,8 +103,8 @@ func (f field) upTo(version int16) field {
 func int32Array() field  { return plainArray(sizeInt32, fixed(sizeInt32)) }
 func stringArray() field { return plainArray(sizeofString, str()) }
 
-// layouts holds the request bodies that kmsg decodes, by API key. Produce is not among them: its body is never decoded,
-// see ProduceView. The table is never written to.
+// layouts holds the layouts of the request bodies that kmsg decodes, by API key. It is read-only. Produce is absent
+// because its body is read in place: see ProduceView.
 var layouts = map[int16][]field{
 	KeyFetch:       fetchLayout(),
 	KeyListOffsets: listOffsetsLayout(),
@@ -318,8 +320,8 @@ var layouts = map[int16][]field{
 	},
 }
 
-// topicsWithPartitions is the most frequent list: names of topics, and for each the numbers of partitions. kmsg has a
-// type of its own for each API that has it, all of them alike.
+// topicsWithPartitions returns the layout of a list of topic names, each with a list of partition numbers. kmsg has a
+// separate but equivalent type for each API that uses such a list.
 func topicsWithPartitions() field {
 	return array(unsafe.Sizeof(kmsg.DescribeLogDirsRequestTopic{}), str(), int32Array())
 }

@@ -27,8 +27,9 @@ func acknowledgedTopics() field {
 				fixed(sizeInt64), fixed(sizeInt64), plainArray(sizeInt8, fixed(sizeInt8)))))
 }
 
-// EncodeShareFetchResponse encodes a ShareFetch response of version 1 or 2 without copying records. records has a chunk
-// for each partition, in order, in place of its Records field. The response takes over their references.
+// EncodeShareFetchResponse encodes a ShareFetch response of version 1 or 2 without copying records. records holds one
+// chunk per partition, in order, which is sent instead of the partition's Records field. The result takes over the
+// chunks' references.
 func EncodeShareFetchResponse(correlationID int32, response *kmsg.ShareFetchResponse, records []Chunk) *Response {
 	e := fetchEncoder{appender: newFrame(true, 64+80*len(records)), encoded: NewResponse()}
 	e.encoded.throttleMs = response.ThrottleMillis

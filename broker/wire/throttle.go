@@ -8,8 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// RaiseThrottle raises the throttle time of an encoded response to at least wait. If the response is empty or has no
-// such field, only Throttle changes. The frame may come from another broker.
+// RaiseThrottle raises the throttle time of an encoded response to at least wait, by patching the frame, which another
+// broker may have encoded. If the response is empty or has no such field at a known position, only the result of
+// Throttle changes.
 func (r *Response) RaiseThrottle(key, version int16, wait time.Duration) {
 	r.throttleMs = max(r.throttleMs, int32(min((wait+time.Millisecond-1).Milliseconds(), math.MaxInt32)))
 	at := int(r.throttleAt)
@@ -24,7 +25,8 @@ func (r *Response) RaiseThrottle(key, version int16, wait time.Duration) {
 	binary.BigEndian.PutUint32(field, uint32(r.throttleMs))
 }
 
-// throttlePosition is where throttle_time_ms stands in the frames of an API; 0 if that is not always the same place.
+// throttlePosition returns the position of throttle_time_ms in the response frames of an API version, or 0 if the field
+// is absent or not at the start of the body.
 func throttlePosition(key, version int16) int {
 	body := kmsg.ResponseForKey(key)
 	throttling, ok := body.(kmsg.SetThrottleResponse)

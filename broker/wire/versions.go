@@ -5,18 +5,18 @@ import "math"
 // API describes one served API: which versions are advertised, which are served, and how big a request may be.
 type API struct {
 	Key int16
-	// Name is Kafka's, as in its metrics.
+	// Name is the API's name as it appears in Kafka's metrics.
 	Name string
 	// Min and Max are the advertised range. Max is also the highest version served.
 	Min, Max int16
-	// ServedFrom is the lowest version that is served. It differs from Min for Produce only: librdkafka looks at the low
-	// end of the advertised range to decide whether it may compress at all (apache/kafka#18727), although no broker of
-	// the 4.x line accepts Produce below 3.
+	// ServedFrom is the lowest version that is served. It differs from Min only for Produce, which is served from version
+	// 3 on, as in Kafka 4.x, but advertised from 0: librdkafka looks at the low end of the advertised range to decide
+	// whether it may compress.
 	ServedFrom int16
 	// FlexibleFrom is the first version with compact lengths and tagged fields (KIP-482).
 	FlexibleFrom int16
-	// MaxRequestBytes bounds a frame of this API on top of socket.request.max.bytes; 0 means no bound of its own. Only
-	// Produce carries record data, so nothing else has a reason to be large.
+	// MaxRequestBytes limits the frame size for this API, in addition to socket.request.max.bytes; 0 means no additional
+	// limit. Only Produce carries record data, so no other request needs to be large.
 	MaxRequestBytes int32
 }
 
@@ -110,17 +110,19 @@ const (
 )
 
 const (
-	// maxSmallRequest bounds requests that hold a few fields and no lists.
+	// maxSmallRequest is the size limit for requests that hold only a few fields or short lists.
 	maxSmallRequest = 64 << 10
-	// maxListRequest bounds requests that list topics and partitions: 8 MiB is more than 200,000 partitions of Fetch.
+	// maxListRequest is the size limit for requests that may hold long lists, such as of topics and partitions. 8 MiB fits
+	// a Fetch of more than 200,000 partitions.
 	maxListRequest = 8 << 20
 )
 
 // noVersion is the FlexibleFrom of an API that never becomes flexible.
 const noVersion int16 = math.MaxInt16
 
-// served is the one table of what this broker speaks, sorted by key. The ranges are those of Apache Kafka 4.4, because
-// clients guess a broker's release from exact maxima: a mixed set would lead them down untested branches.
+// served lists the APIs that this broker supports, sorted by key. The version ranges are those of Apache Kafka 4.4,
+// because clients guess a broker's release from the exact maximum versions: a mix of releases would lead them into
+// untested code paths.
 var served = [...]API{
 	{KeyProduce, "Produce", 0, 13, 3, 9, 0},
 	{KeyFetch, "Fetch", 4, 18, 4, 12, maxListRequest},
@@ -201,7 +203,7 @@ var served = [...]API{
 	{KeyUnregisterController, "UnregisterController", 0, 0, 0, 0, maxSmallRequest},
 }
 
-// APIs returns the served APIs sorted by key: what ApiVersions advertises.
+// APIs returns the served APIs, which ApiVersions advertises, sorted by key.
 func APIs() []API { return append([]API(nil), served[:]...) }
 
 // LookupAPI finds a served API by its key.

@@ -6,12 +6,13 @@ import (
 )
 
 const (
-	// memoryPerByte is how many bytes decoding may allocate for each byte of a body, beyond memoryBase. In the worst
-	// case a two-byte element decodes to a struct of fifty bytes; lists of ten-letter names stay within the limit.
+	// memoryPerByte is how many bytes decoding may allocate for each byte of a body, beyond memoryBase. It admits any list
+	// of ten-letter names, but not the worst case, in which each two-byte element decodes to a struct of fifty bytes.
 	memoryPerByte = 7
-	// memoryBase is what any request may allocate, however short it is: thousands of topics with one-letter names pass.
+	// memoryBase is the constant part of the limit on the memory for decoding. It covers thousands of topics with
+	// one-letter names.
 	memoryBase = 1 << 20
-	// memoryFloor is the lowest limit on the memory for decoding. It has room for the largest topology of a streams
+	// memoryFloor is the lowest limit on the memory for decoding. It is enough for the largest topology of a streams
 	// group, however short its names are.
 	memoryFloor = 8 << 20
 )
@@ -33,8 +34,8 @@ func decodeLimit(body []byte) int64 {
 	return max(memoryFloor, memoryBase+memoryPerByte*int64(len(body)))
 }
 
-// checkBody decides whether kmsg may decode the body: it must have the shape of its version, and decoding it must not
-// allocate more than decodeLimit.
+// checkBody returns a *MalformedError unless kmsg can safely decode the body: it must match the layout of its version,
+// and decoding it must not allocate more than decodeLimit.
 func checkBody(key, version int16, body []byte) error {
 	w := walkBody(key, version, body, decodeLimit(body))
 	if !w.ok() {
@@ -87,7 +88,7 @@ func (w *bodyWalker) walkField(f *field) {
 		w.walkString(nonNull)
 	case kindNullableString:
 		w.walkString(null)
-		w.charge(int64(sizeofString)) // kmsg keeps a pointer to it
+		w.charge(int64(sizeofString)) // kmsg stores a *string, so the string header is allocated too
 	case kindBytes:
 		w.bytes(w.flexible, nonNull)
 	case kindArray:
@@ -136,7 +137,7 @@ func (w *bodyWalker) walkArray(f *field, null nullability) {
 	if count <= 0 {
 		return
 	}
-	// The allocator rounds large slices up to whole pages and small ones to size classes of at most an eighth.
+	// Add an eighth, because the allocator rounds small slices up to a size class and large ones up to whole pages.
 	w.charge(int64(count)*int64(f.elementMemory)*9/8 + allocationUnit)
 	if f.plain && f.elementMemory == sizeInt8 { // a byte list does not count towards Size.Outer or Size.Inner
 		w.take(count)

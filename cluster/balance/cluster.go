@@ -15,7 +15,7 @@ type Cluster struct {
 // Broker is a broker in a plan. A broker that has replicas but is not in Cluster.Brokers counts as Leaving.
 type Broker struct {
 	ID   kafka.BrokerID
-	Rack string // brokers without one are in the rack "", as for new topics
+	Rack string // brokers without a rack all count as being in rack "", as when a new topic is placed
 	Role Role
 }
 
@@ -55,9 +55,10 @@ func (s Size) Tail() int64 {
 	return int64(float64(s.Bytes) * float64(max(s.End-s.RemoteEnd, 0)) / float64(s.End-s.LocalStart))
 }
 
-// weights returns the load, in bytes, that each partition puts on a broker. A moved tiered partition has little local
-// data, and would look light until it grows again. So its largest replica counts, and a topic's tiered bytes are
-// divided among its partitions by record count, which moves do not change.
+// weights returns the load, in bytes, that a replica of each partition puts on a broker. That is normally the size on
+// the leader's disk. But a tiered partition has little local data after a move, and would look light until it grows
+// again. For tiered partitions, the sizes of the largest replicas are therefore summed per topic, and divided among the
+// partitions by record count, which moves do not change.
 func (c Cluster) weights() []int64 {
 	type sums struct{ bytes, records float64 }
 	tiered := func(s Size) bool { return s.RemoteEnd > s.Start && s.End > s.Start }
@@ -82,7 +83,7 @@ func (c Cluster) weights() []int64 {
 // Load counts a broker's replicas, leaders and bytes.
 type Load struct {
 	Replicas int
-	Leaders  int // partitions whose preferred leader it is
+	Leaders  int // number of partitions with this broker as preferred leader
 	Bytes    int64
 }
 

@@ -19,8 +19,9 @@ func (p *planner) listMovable() {
 	}
 }
 
-// level calls give to move load from the most to the least loaded brokers, while two differ by more than allowed and
-// give finds a move. It reports whether anything moved.
+// level evens out a load metric across the open brokers. It repeatedly calls give to move load from a more loaded to a
+// less loaded broker, as long as some pair differs by more than allowed and give finds a move. It reports whether
+// anything moved.
 func (p *planner) level(load func(*broker) int64, allowed int64, give func(from, to *broker) bool) (moved bool) {
 	order := slices.Clone(p.open)
 	barren := make([]bool, len(order)*len(order)) // broker pairs for which give found no move
@@ -53,7 +54,8 @@ func (p *planner) level(load func(*broker) int64, allowed int64, give func(from,
 	return moved
 }
 
-// staysSpread reports whether the partition is in as many racks as before if a replica goes from one broker to another.
+// staysSpread reports whether the partition stays at least as evenly spread over racks if a replica moves between two
+// brokers.
 func (one *partition) staysSpread(from, to *broker) bool {
 	return from.rack == to.rack || one.inRack(to.rack) < one.inRack(from.rack)
 }
@@ -76,17 +78,19 @@ func (p *planner) shift(i int32, from, to *broker) {
 }
 
 const (
-	// candidates divides a broker's replicas, sorted by weight, into stretches and samples one from each. It also
-	// tries each of the few at both ends. Planning a move thus takes about the same time for any number of replicas.
+	// The sample size of planner.candidates. Of a broker's movable replicas, sorted by weight, it tries the `ends`
+	// lightest and heaviest, and one from each of `stretches` equal ranges in between. Planning a move thus takes about
+	// the same time for any number of replicas.
 	stretches = 32
 	ends      = 8
 )
 
-// candidates samples the partitions that may move between two brokers, lightest first. It is empty only if none may.
+// candidates returns a sample of the partitions whose replica may move between two brokers, as indexes into
+// p.partitions, lightest first. The sample is empty only if no replica may move.
 func (p *planner) candidates(from, to *broker) []int32 {
 	found := make([]int32, 0, stretches+2*ends)
-	// Vary the start within each stretch, or each search would skip over ever more partitions that were already
-	// moved.
+	// Vary the starting point within each sampled range, or each search would skip over ever more partitions that were
+	// already moved.
 	begin := int(uint32(len(from.movable)+31*len(to.movable)) * 2654435761 >> 8)
 	width := (len(from.movable) - 2*ends + stretches - 1) / stretches
 	for rest := from.movable; len(rest) > 0; {
@@ -106,7 +110,7 @@ func (p *planner) candidates(from, to *broker) []int32 {
 	return found
 }
 
-// means returns the average replica count and bytes of the open brokers.
+// means returns the average replica count and bytes of the brokers with role Open.
 func (p *planner) means() (count, bytes int64) {
 	for _, b := range p.open {
 		count, bytes = count+b.count, bytes+b.bytes
@@ -115,8 +119,9 @@ func (p *planner) means() (count, bytes int64) {
 	return count / brokers, bytes / brokers
 }
 
-// evenCounts gives all brokers the same number of replicas, or one more, as far as racks allow. It prefers replicas
-// that also balance the bytes, which then rarely need further moves.
+// evenCounts moves replicas until the open brokers' replica counts differ by at most one, as far as racks allow, and
+// reports whether any moved. It prefers replicas that also balance the bytes, so that evenBytes rarely needs further
+// moves.
 func (p *planner) evenCounts() bool {
 	count, bytes := p.means()
 	enough := bytes - bytes/200*int64(p.goal.Tolerance) // keep half of the tolerance as a margin
@@ -142,8 +147,9 @@ func (p *planner) evenCounts() bool {
 const negligibleBytes = 1 << 20
 
 // rank scores a replica for a move; lower is better. gap is the total bytes that should move between the brokers, and
-// pace the bytes per replica. Replicas that fit into the gap come first, ordered by bytes copied per byte of weight.
-// The others follow, by bytes copied. Ranks are coarse, so that topic spread can break ties.
+// pace is the share of gap for each replica still to move. Replicas that weigh no more than gap come first, ordered by
+// bytes copied per byte of weight. Heavier and empty replicas follow, ordered by bytes copied. Ranks are coarse, so
+// that the spread of topics over brokers can break ties.
 func (one *partition) rank(from, to *broker, gap, pace int64) int64 {
 	const grades = 4
 	cost := one.cost(from, to)
@@ -157,20 +163,23 @@ func (one *partition) rank(from, to *broker, gap, pace int64) int64 {
 	return rank
 }
 
-// surplus returns how much larger a share of the partition's topic is on broker from than on broker to.
+// surplus measures how much a move would improve the spread of the partition's topic: it returns the excess of that
+// topic's replicas on from over those on to, relative to the size of the topic.
 func (p *planner) surplus(one *partition, from, to *broker) float64 {
 	more := p.ofTopic[topicOn{one.topic, from.id}] - p.ofTopic[topicOn{one.topic, to.id}]
 	return float64(more-1) / float64(one.siblings) // a difference of one replica cannot be improved
 }
 
-// none replaces the index of the second partition in a swap in which only one replica moves.
+// none is a partition index that means no partition, as in a swap in which only one replica moves.
 const none int32 = -1
 
-// evenBytes trades heavy replicas for light ones, so that the numbers of replicas stay even.
+// evenBytes balances the bytes of the open brokers, and reports whether any replica moved. It swaps heavy replicas for
+// light ones, so that the replica counts stay even.
 func (p *planner) evenBytes() bool {
 	count, bytes := p.means()
 	allowed := max(bytes/100*int64(p.goal.Tolerance), p.goal.SlackBytes)
-	// With one huge partition the brokers are never even. A minimum gain prevents endless trades of small ones.
+	// One huge partition can make an even load impossible. Requiring a minimum gain then prevents endless swaps of small
+	// partitions.
 	least := max(bytes/max(count, 1)/2, 1)
 	return p.level(func(b *broker) int64 { return b.bytes }, allowed, func(from, to *broker) bool {
 		heavy, light := p.bestTrade(from, to, least)
@@ -185,8 +194,9 @@ func (p *planner) evenBytes() bool {
 	})
 }
 
-// bestTrade finds the swap that most reduces the difference between two brokers per byte copied. The gain must reach
-// least, and a substantial fraction of the bytes moved.
+// bestTrade finds the swap of a heavy replica on from for a light one on to that most reduces the brokers' difference
+// in bytes, per byte copied. The reduction must reach both least and a quarter of the two replicas' weight. heavy is
+// none if there is no such swap, and light is none for a one-way move.
 func (p *planner) bestTrade(from, to *broker, least int64) (heavy, light int32) {
 	heavy, light = none, none
 	given := p.candidates(from, to)

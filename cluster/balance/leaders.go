@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// leadership tracks the preferred leaders, indexed by open broker.
+// leadership tracks the preferred leaders. Its slices are indexed by broker.index, the position in planner.open.
 type leadership struct {
 	counts []int          // number of partitions with the broker as preferred leader
-	led    [][]*partition // those partitions whose preferred leader may change
+	led    [][]*partition // the partitions that the broker leads and may hand over to another replica
 }
 
-// evenLeaders balances preferred leaders by reordering replicas, which copies no data. It stops when no chain of
-// handovers leads from a broker to one with at least two fewer leaders.
+// evenLeaders balances preferred leaders by reordering replicas, which copies no data. It stops when no broker can pass
+// a leadership, directly or through a chain of other brokers, to a broker that leads at least two fewer partitions.
 func (p *planner) evenLeaders() {
 	l := leadership{counts: make([]int, len(p.open)), led: make([][]*partition, len(p.open))}
 	var changed, others []*partition
@@ -69,7 +69,7 @@ func (l *leadership) handOver(one *partition, to *broker) {
 // at least two fewer leaders, and returns nil. If there is no such chain, it returns the brokers that it has reached,
 // none of which can be relieved either.
 func (l *leadership) relieve(first int) (reached []int) {
-	by := make([]*partition, len(l.counts)) // the partition by which a broker was reached
+	by := make([]*partition, len(l.counts)) // for each broker reached, the partition whose leadership it would take over
 	reached = []int{first}
 	for next := 0; next < len(reached); next++ {
 		for _, one := range l.led[reached[next]] {
@@ -88,7 +88,8 @@ func (l *leadership) relieve(first int) (reached []int) {
 	return reached
 }
 
-// passAlong hands over each partition of the chain that ends at a broker.
+// passAlong applies the chain of leadership handovers that relieve recorded in by, working backwards from its last
+// broker, to.
 func (l *leadership) passAlong(by []*partition, to *broker) {
 	for by[to.index] != nil {
 		one := by[to.index]

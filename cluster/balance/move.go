@@ -50,8 +50,8 @@ func Duration(moves []Move, bytesPerSecond int64) time.Duration {
 	return time.Duration(min(math.Ceil(float64(most)/float64(bytesPerSecond)), float64(longest))) * time.Second
 }
 
-// Interleave orders moves so that the brokers which get replicas take turns, and all their throttles are used. Moves
-// that copy nothing come last.
+// Interleave reorders moves so that the destination brokers take turns, and the throttled bandwidth of all of them is
+// in use at once. Moves that add no replica come last.
 func Interleave(moves []Move) {
 	turns, next := make(map[kafka.TopicPartition]int, len(moves)), map[kafka.BrokerID]int{}
 	for _, move := range moves {

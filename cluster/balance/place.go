@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// place makes a partition's mandatory changes: it removes replicas from leaving brokers, sets the replication factor,
-// and spreads replicas over racks. It returns true if the partition is stuck.
+// place makes a partition's mandatory changes: it removes replicas from leaving brokers and sets the replication
+// factor. With Goal.Even it also spreads the replicas over racks. It returns true if a mandatory change is impossible.
 func (p *planner) place(one *partition) (Stuck, bool) {
 	wanted := cmp.Or(p.goal.Replicas, len(one.is))
 	roles := [Leaving + 1]int{}
@@ -38,7 +38,8 @@ func (p *planner) place(one *partition) (Stuck, bool) {
 	return Stuck{}, false
 }
 
-// spread moves replicas out of a rack while another rack has at least two fewer, and an available broker.
+// spread moves a partition's replicas out of its most crowded rack, as long as a rack with at least two fewer replicas
+// has an available broker.
 func (p *planner) spread(one *partition) {
 	for {
 		from := one.worst()
@@ -55,7 +56,8 @@ func (p *planner) spread(one *partition) {
 	}
 }
 
-// worst returns the best replica to remove. Ties go to the last one.
+// worst returns the broker whose replica should be removed first. It prefers a broker that is not Open, then the most
+// crowded rack, then the highest load, and then the last replica in the list.
 func (one *partition) worst() *broker {
 	worst := one.is[0]
 	for _, b := range one.is[1:] {

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Goal says what a plan is for. With the zero value it only empties the brokers that are leaving.
+// Goal specifies what a plan should achieve. The zero value only drains the brokers that are leaving.
 type Goal struct {
 	Topics   []string // the topics that may change; empty means all
 	Replicas int      // the target replication factor; 0 keeps the current one
@@ -18,7 +18,8 @@ type Goal struct {
 	SlackBytes int64
 }
 
-// DefaultTolerance is wide enough that logs which grow and lose segments stay within it.
+// DefaultTolerance is the default Goal.Tolerance, in percent. It is wide enough that normal log growth and segment
+// deletion do not trigger moves.
 const DefaultTolerance = 10
 
 // Plan lists the reassignments that reach a goal.
@@ -31,7 +32,7 @@ type Plan struct {
 type Stuck struct {
 	Partition kafka.TopicPartition
 	Offline   bool // true: it has no leader; false: there are too few brokers
-	// Wanted is how many replicas it is to have, and Possible how many brokers could have one.
+	// Wanted is the target replication factor, and Possible the number of brokers that could host a replica.
 	Wanted, Possible int
 }
 
@@ -86,7 +87,7 @@ type broker struct {
 	role   Role
 	count  int64 // the number of replicas on the broker
 	bytes  int64
-	beside int // replicas of topics that the goal leaves out
+	beside int // number of replicas of topics outside Goal.Topics
 	// movable lists the partitions whose replica on this broker may move. They are indexes into planner.partitions, in
 	// ascending order, so the lightest comes first.
 	movable []int32

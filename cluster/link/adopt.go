@@ -17,7 +17,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// conflictError says why a topic cannot continue as a copy. Unlike other errors, it does not go away by itself.
+// conflictError is a POLICY_VIOLATION: the state of a topic or link does not allow an operation. For example, adopt
+// treats it as a lasting reason why an existing topic cannot become a copy, whereas it retries other errors.
 type conflictError string
 
 func (e conflictError) Error() string { return string(e) }
@@ -26,18 +27,19 @@ func (conflictError) Unwrap() error   { return kafka.PolicyViolation }
 func conflict(format string, args ...any) error { return conflictError(fmt.Sprintf(format, args...)) }
 
 const (
-	// adoptAfter is the time after which a poll links the topics that it has examined so far, and leaves the others
-	// to the next one.
+	// adoptAfter is how long a poll keeps comparing existing topics with the source once some are ready to be linked. The
+	// remaining topics are left to the next poll.
 	adoptAfter = 5 * time.Second
 	// parallelReads bounds the partitions that are compared with the source at a time.
 	parallelReads = 16
 )
 
-// adopt links the existing topics that are empty, a prefix of the source's, or left by a deleted link to that source.
+// adopt links topics that already exist in this cluster. A topic qualifies if it is empty, if its logs are a prefix of
+// the source's, or if a deleted link to the same source left it behind.
 func (p *pass) adopt(ctx context.Context, topics []image.TopicInfo) error {
 	var changes []command.LinkChange
 	examined, start := logs{}, time.Now()
-	examining, cancel := context.WithTimeout(ctx, pollTimeout/2) // the poll still has to create the new topics
+	examining, cancel := context.WithTimeout(ctx, pollTimeout/2) // leave the poll time to create the new topics
 	defer cancel()
 	for _, topic := range topics {
 		if rejected := p.note(topic.ID, nil).rejected; rejected != "" && !p.retryRejected {
@@ -93,7 +95,8 @@ func (p *pass) adopt(ctx context.Context, topics []image.TopicInfo) error {
 	return p.continueSealed(ctx, sealed, examined, final)
 }
 
-// continueSealed starts copying into each sealed topic whose logs have not changed since they were examined.
+// continueSealed starts copying into topics that adopt has sealed against writes. It skips a topic whose logs have
+// changed between the examined and final reports.
 func (p *pass) continueSealed(ctx context.Context, sealed []image.TopicInfo, examined, final logs) error {
 	if current, _ := p.Metadata.Image().Link(p.name); current == nil || current.Revision != p.link.Revision {
 		return fmt.Errorf("the link has changed: %w", kafka.InvalidUpdateVersion)
@@ -144,7 +147,8 @@ func (p *pass) keep(ctx context.Context, topic image.TopicInfo, link *image.Topi
 	return err
 }
 
-// examine checks that an existing topic can continue as a copy, and returns the logs that it has checked.
+// examine checks that an existing topic can become a copy of the source's topic from, and returns the reports of its
+// partition leaders.
 func (p *pass) examine(ctx context.Context, topic image.TopicInfo, from *source.Topic) (logs, error) {
 	left := topic.Link.Is(image.LinkStopped) && topic.Link.Reason == image.StopLinkDeleted
 	switch forbidden := p.img.Check(topic, image.Adopt); {

@@ -14,20 +14,20 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// DefaultTimeout is how long a promotion waits by default.
+// DefaultTimeout is how long Client.Promote retries if Change.Timeout is 0.
 const DefaultTimeout = time.Minute
 
-// Change is a request to promote, pause or resume.
+// Change is a request to promote, pause or resume the topics of a link.
 type Change struct {
 	Link     string
 	Topics   []string      // empty means all topics of the link
 	Timeout  time.Duration // how long a promotion waits; 0 means DefaultTimeout
 	Now      bool          // promote without waiting for the source
-	CopyAnew bool          // resume: replace the named topics, or else all stopped ones, with new copies
-	Discard  bool          // resume: delete what was written here since the promotion
+	CopyAnew bool          // for Resume: replace the named topics, or else all stopped ones, with new copies
+	Discard  bool          // for Resume: delete the records written in this cluster since the promotion
 }
 
-// call is the request of rpc.Links.
+// call is the request type of the rpc.Links method.
 type call struct {
 	Action string
 	Link   image.Link // the link to create
@@ -65,7 +65,8 @@ type Client struct {
 	Controller Controller
 }
 
-// Create creates a link from the name, addresses and options, and returns once its topics exist.
+// Create creates a link with the name, source addresses and options in link. It returns the link's status after the
+// first poll of the source, which creates the topics.
 func (c Client) Create(ctx context.Context, link image.Link) (Status, error) {
 	result, err := c.call(ctx, call{Action: actionCreate, Link: link})
 	if err != nil || len(result.Links) == 0 {
@@ -86,8 +87,9 @@ func (c Client) Status(ctx context.Context) ([]Status, error) {
 // maxAttemptPause is the longest wait between two attempts to promote.
 const maxAttemptPause = time.Second
 
-// Promote opens topics for writes, all or none. It repeats its attempt until the timeout, also across a change of the
-// controller, and then names what it has waited for. The last attempt may outlast the timeout.
+// Promote opens linked topics for writes, either all or none of them. It retries until the timeout, even across a
+// controller change, and then returns an error that lists what blocked the promotion. The last attempt may outlast the
+// timeout.
 func (c Client) Promote(ctx context.Context, change Change) (Promotion, error) {
 	timeout := cmp.Or(change.Timeout, DefaultTimeout)
 	backoff, start := retry.Backoff{Min: maxAttemptPause / 16, Max: maxAttemptPause}, time.Now()
@@ -122,15 +124,16 @@ func (c Client) Pause(ctx context.Context, change Change) ([]string, error) {
 	return result.Topics, err
 }
 
-// Resume continues copying, and returns the topics that it has resumed. It includes open topics only if they are named
-// or all topics are open, and topics that were deleted here only if they are named.
+// Resume restarts copying, and returns the topics that it has resumed. A promoted topic is resumed only if change names
+// it or all of the link's topics are promoted. A topic that was deleted in this cluster is copied again only if change
+// names it.
 func (c Client) Resume(ctx context.Context, change Change) ([]string, error) {
 	result, err := c.call(ctx, call{Action: actionResume, Change: change})
 	return result.Topics, err
 }
 
-// Delete removes a link, and returns its topics that were not promoted. They stay read-only until a new link continues
-// them, or Promote with Now and the old link's name opens them.
+// Delete removes a link, and returns its topics that were not promoted. They stay read-only until a new link resumes
+// copying them, or until Promote is called with Change.Now and the old link's name.
 func (c Client) Delete(ctx context.Context, name string) ([]string, error) {
 	result, err := c.call(ctx, call{Action: actionDelete, Change: Change{Link: name}})
 	return result.Topics, err

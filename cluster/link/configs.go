@@ -18,8 +18,9 @@ const (
 )
 
 // CopiedConfigs returns the topic overrides to copy from the source. These are the source's overrides, plus those of
-// its defaults that differ from ours and affect which records a topic accepts and keeps. rejected lists, as NAME=VALUE,
-// the settings that firn does not accept. If the source's settings are unknown (from is nil), retention is unlimited.
+// its defaults that differ from ours and affect which records a topic accepts and keeps. Settings that are specific to
+// the source cluster, or fixed by keep, are left out. rejected lists, as NAME=VALUE, the settings that firn does not
+// accept. If the source's settings are unknown (from is nil), retention is unlimited.
 func CopiedConfigs(topic string, from map[string]source.Config, keep bool, broker settings.BrokerLookup) (
 	copied map[string]string, rejected []string,
 ) {
@@ -56,7 +57,7 @@ func ownConfigs(topic string, keep bool) map[string]string {
 		return nil
 	}
 	own := map[string]string{"remote.storage.enable": "true", retentionMs: "-1", retentionBytes: "-1"}
-	if topic != settings.RegistryTopic { // registries require that topic to be compacted
+	if topic != settings.RegistryTopic { // schema registries require their topic to be compacted
 		own[cleanupPolicy] = "delete"
 	}
 	return own

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// maxLinks bounds the links of a cluster, each of which has connections on every broker.
+// maxLinks limits the number of links in a cluster, because each link needs connections from every broker.
 const maxLinks = 100
 
 func (s *Service) create(ctx context.Context, link image.Link) (response, error) {
@@ -77,7 +77,8 @@ func (o *Options) checkNew(link *image.Link) (Selection, error) {
 	return Selection{}, err
 }
 
-// sourceError hides the source's error code, which callers would take for one of this cluster.
+// sourceError strips the Kafka error code from an error of the source cluster, because callers would attribute the code
+// to this cluster. Errors caused by the link's configuration become INVALID_REQUEST.
 func sourceError(err error) error {
 	if errors.Is(err, source.ErrSelf) || errors.Is(err, source.ErrConfig) || errors.Is(err, source.ErrAuthentication) ||
 		errors.Is(err, source.ErrUnsupported) {
@@ -106,9 +107,10 @@ func sourceRanges(ctx context.Context, client *source.Client, topics []source.To
 	return taken
 }
 
-// separateProducerIDs moves this cluster to a random higher range of producer ids if its own is taken.
+// separateProducerIDs moves this cluster to a random higher range of producer ids if its current range is in taken, the
+// ranges that the source uses. This keeps local and copied producers from sharing an id.
 func (o *Options) separateProducerIDs(ctx context.Context, taken map[int64]bool) error {
-	const ranges = 1 << (53 - 32) // JavaScript's numbers are exact below 2^53
+	const ranges = 1 << (53 - 32) // keep producer ids below 2^53, so that JavaScript clients represent them exactly
 	own := image.ProducerIDRange(o.Metadata.Image().NextProducerID)
 	if !taken[own] {
 		return nil

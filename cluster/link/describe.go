@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// followingWithin is the lag up to which a topic is Following.
+	// followingWithin is the lag below which a topic's state is Following rather than Copying.
 	followingWithin = 10 * time.Second
 	// statusTimeout bounds the wait for the partition leaders, and separately the wait for the group coordinators.
 	statusTimeout = time.Second
@@ -148,8 +148,8 @@ func describeTopic(topic image.TopicInfo, found logs, known *topicKnowledge, now
 	return s
 }
 
-// sourceEnds returns the source's end offsets by partition. Where the leader reports none, it keeps the value in
-// before.
+// sourceEnds returns the source's end offsets for a topic, indexed by partition. For a partition whose leader reports
+// no end offset, it keeps the previous value from before.
 func (l logs) sourceEnds(topic image.TopicInfo, before []int64) []int64 {
 	ends := make([]int64, topic.PartitionCount)
 	copy(ends, before)
@@ -221,7 +221,7 @@ func stopText(stop string) string {
 	return stop
 }
 
-// history has the samples from which a topic's rates are derived.
+// history holds the progress samples from which a topic's copy rate and remaining time are derived.
 type history struct {
 	older, newer sample
 	levelAt      time.Time // when the topic was last Following, or first seen
@@ -235,7 +235,7 @@ type sample struct {
 // add records a sample, and returns the copy rate and the estimated time to catch up (-1 if the lag is not shrinking).
 // Once there are enough samples, both are measured over at least sampleEvery.
 func (h *history) add(current sample) (bytesPerSecond, secondsLeft int64) {
-	if h.newer.at.IsZero() || current.bytes < h.newer.bytes { // a new leader counts from 0
+	if h.newer.at.IsZero() || current.bytes < h.newer.bytes { // a new partition leader restarts its byte count at 0
 		h.older, h.newer = current, current
 	} else if current.at.Sub(h.newer.at) >= sampleEvery {
 		h.older, h.newer = h.newer, current

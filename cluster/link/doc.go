@@ -1,5 +1,6 @@
-// Package link manages cluster links. Its Service runs on the controller: it creates the topics of a source, follows
-// their partitions and settings, and promotes, pauses and resumes them. Client reaches it from any node.
+// Package link manages cluster links. Its Service runs on the controller: it creates local copies of the source
+// cluster's topics, keeps their partition counts and settings up to date, and promotes, pauses and resumes them. Client
+// calls the Service from any node.
 //
-// It does not copy records. Partition leaders do that (package copier) and report their progress.
+// The package does not copy records. Partition leaders do that (package copier) and report their progress.
 package link

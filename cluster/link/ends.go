@@ -12,11 +12,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// UnknownEnd stands for an end offset that the source has not reported. No copy reaches it.
+// UnknownEnd stands for an end offset that the source has not reported. It is larger than any offset, so the copy
+// always counts as behind.
 const UnknownEnd int64 = math.MaxInt64
 
-// Ends holds the source's end offsets by partition. A copy that has reached them has every record that was written
-// before they were read.
+// Ends holds the source's end offsets by partition. A copy that has reached them contains every record that the source
+// had when the offsets were read.
 type Ends map[kafka.TopicPartition]int64
 
 // ReadEnds reads the source's end offsets of topics, including the partitions that are not linked yet. It omits the
@@ -47,8 +48,8 @@ func ReadEnds(ctx context.Context, client *source.Client, img *image.Image, meta
 	return ends
 }
 
-// Lower lowers each end offset in e to the one in other, if that is smaller. A later read thus corrects an UnknownEnd,
-// or an end offset that the source has truncated since.
+// Lower replaces each end offset in e with the offset in other, if that is smaller. Passing a newer result of ReadEnds
+// thus replaces an UnknownEnd, or an end offset that the source has since truncated.
 func (e Ends) Lower(other Ends) {
 	for tp, end := range e {
 		if lower, found := other[tp]; found && lower < end {
@@ -57,8 +58,8 @@ func (e Ends) Lower(other Ends) {
 	}
 }
 
-// Behind returns the sorted topics whose copies have not reached the end offsets. If decided is true for a topic, the
-// markers of all transactions that start below those offsets must have been copied too.
+// Behind returns the sorted topics whose copies have not reached the end offsets. If decided returns true for a topic,
+// the topic is also behind until the markers of all transactions that start below those offsets are copied.
 func (e Ends) Behind(img *image.Image, reports map[kafka.TopicPartition]*Report, decided func(topic string) bool,
 ) []string {
 	behind := map[string]bool{}
@@ -87,14 +88,15 @@ func (r *Report) Copied(topic image.TopicInfo, partition int32, decided bool) in
 			end = min(end, open.FirstOffset)
 		}
 	}
-	// A resumed log may still have records that were written here.
+	// A log that was resumed after a promotion may still contain records that were produced in this cluster.
 	if int(partition) < len(topic.Link.Cuts) && topic.Link.Is(image.LinkCopying) && !r.Verified && !r.CaughtUp {
 		end = min(end, topic.Link.Cuts[partition].Offset)
 	}
 	return end
 }
 
-// IsStreamsTopic reports whether a name is that of an internal topic of the Kafka Streams application with a group id.
+// IsStreamsTopic reports whether topic is named like an internal topic of the Kafka Streams application whose
+// application id is group.
 func IsStreamsTopic(group, topic string) bool {
 	rest, found := strings.CutPrefix(topic, group)
 	return found && strings.HasPrefix(rest, "-") &&

@@ -21,7 +21,8 @@ import (
 const (
 	// configsPerPoll bounds the existing topics whose settings one poll reads. The next polls read the rest.
 	configsPerPoll = 250
-	// topicsPerCommand bounds how long one command occupies the brokers.
+	// topicsPerCommand limits the number of topics in one metadata command, so that applying it does not occupy the
+	// brokers for long.
 	topicsPerCommand = 100
 )
 
@@ -101,7 +102,8 @@ func (t *task) warnOf(id kafka.TopicID, warning string) {
 	t.note(id, func(k *topicKnowledge) { k.warning = warning })
 }
 
-// dueConfigs returns the topics whose settings were read longest ago.
+// dueConfigs returns the topics whose settings this poll reads from the source: all of them if allConfigs is set, and
+// otherwise up to configsPerPoll, least recently read first.
 func (p *pass) dueConfigs(topics []image.TopicInfo) []string {
 	names := namesOf(topics)
 	if p.allConfigs || len(topics) <= configsPerPoll {
@@ -178,13 +180,14 @@ func (p *pass) planNew(img *image.Image, from *source.Topic, read sourceConfigs,
 	return topic, next, err
 }
 
-// followedConfigs is CopiedConfigs for a topic that is linked already. If the read has failed, it returns the settings
-// that were copied earlier.
+// followedConfigs is like CopiedConfigs, but for a topic that is already linked. If reading the source's settings has
+// failed, it returns the settings that were copied earlier. If there are none and access was denied, it falls back to
+// unlimited retention.
 func (t *task) followedConfigs(img *image.Image, topic image.TopicInfo, read sourceConfigs) (
 	copied map[string]string, rejected []string,
 ) {
 	if errors.Is(read.Err, kafka.TopicAuthorizationFailed) && len(topic.Link.Configs) == 0 {
-		read.Value = nil // a topic that existed here may never have had the source's retention
+		read.Value = nil // use unlimited retention: an adopted topic may never have received the source's
 	} else if read.Err != nil {
 		return topic.Link.Configs, nil
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// forceTimeout bounds each read from a source that is probably lost, while producers wait.
+// forceTimeout limits each read from the source during a forced promotion, and other best-effort reads. It is short
+// because the source is probably down, and producers are waiting for the promotion.
 const forceTimeout = 3 * time.Second
 
 // force promotes the topics without waiting for the copy to catch up. If the source still responds, force reads its
@@ -22,7 +23,7 @@ const forceTimeout = 3 * time.Second
 func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 	others, collectedAt := p.others(), p.Now()
 	copied := p.collect(ctx, slices.Concat(p.topics, others), ReportRequest{Examine: true})
-	p.describeTopics(p.topics, copied) // saves the source's end offsets, which sealing makes leaders forget
+	p.describeTopics(p.topics, copied) // saves the source's end offsets; leaders forget them once the topics are sealed
 	if blockers := copied.unreported(p.topics); len(blockers) > 0 {
 		return blockers, nil
 	}
@@ -58,8 +59,9 @@ func (p *promotion) force(ctx context.Context) (blockers []string, err error) {
 	return nil, p.store(ctx, final, view)
 }
 
-// keepsOutcome reports whether an open transaction was uploaded to the bucket before its marker was lost, and adds a
-// warning if so. The partition's leader ends such a transaction with the outcome that it has in the bucket.
+// keepsOutcome reports whether a transaction that is open in the local log starts within the remote segments, and adds
+// a warning if so. It was then uploaded before its marker was lost, and the partition's leader ends it with the outcome
+// recorded in the bucket.
 func (p *promotion) keepsOutcome(open Transaction) bool {
 	partition, found := p.Metadata.Image().Partition(open.TopicPartition)
 	if !found || partition.Tier == nil || partition.Tier.Segments == 0 ||
@@ -105,8 +107,9 @@ func (p *promotion) askLostSource(ctx context.Context, others []image.TopicInfo)
 	return view
 }
 
-// finishGroups stores each group's newest offsets for which the output records have been copied too. It adds warnings
-// about input that groups may repeat or skip.
+// finishGroups copies the final consumer group offsets for a forced promotion. For each group it stores the newest
+// offsets whose output, the records that the group had produced by then, has been copied too. It adds warnings about
+// input that groups may repeat or skip.
 func (p *promotion) finishGroups(ctx context.Context, view sourceView) {
 	const atLeastOnce = "processing is at least once: groups continue at the last offsets whose output was copied in " +
 		"all topics, and repeat later input, also with exactly-once settings"
@@ -130,7 +133,7 @@ func (p *promotion) finishGroups(ctx context.Context, view sourceView) {
 	if len(groups) > 0 || err != nil {
 		p.warn(atLeastOnce)
 	}
-	if len(groups) > 0 || err != nil || len(p.Metadata.Image().Links()) > 1 { // another link may have the groups
+	if len(groups) > 0 || err != nil || len(p.Metadata.Image().Links()) > 1 { // another link may copy the groups
 		p.warnOfSkippedInput()
 	}
 	for _, group := range groups {
@@ -177,12 +180,14 @@ func (p *promotion) warnOfSkippedInput() {
 		"of a copy that this cluster has lost or replaced. In these cases, compare their offsets with their output")
 }
 
-// decisions returns what the source has decided about each open transaction.
+// decisions asks the source whether each transaction in p.result.Transactions was committed or aborted. An outcome that
+// cannot be determined is returned as unknown.
 func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
 	caughtUp func(kafka.TopicPartition) time.Time,
 ) []source.Decision {
 	decisions := make([]source.Decision, len(p.result.Transactions))
-	if view.metadata != nil && len(decisions) > 0 { // the markers of a diverged log belong to other transactions
+	// Check for divergence: if a log has diverged, the source's markers belong to other transactions.
+	if view.metadata != nil && len(decisions) > 0 {
 		reading, cancel := context.WithTimeout(ctx, forceTimeout)
 		defer cancel()
 		view.epochEnds = p.source(p.link).EpochEnds(reading, final.lastEpochs(p.topics, view.ends))
@@ -209,7 +214,8 @@ func (p *promotion) decisions(ctx context.Context, view sourceView, final logs,
 	return decisions
 }
 
-// warnOfTorn names the producers whose last transactions may be complete in some partitions and not in others.
+// warnOfTorn adds a warning for each producer whose last transactions may have been copied completely in some
+// partitions but not in others.
 func (p *promotion) warnOfTorn(found logs, topics []image.TopicInfo, view sourceView) {
 	ids, written, doubtful := found.producers(p.topics), map[int64][]string{}, map[int64]bool{}
 	for _, tp := range partitionsOf(topics...) {
@@ -233,8 +239,8 @@ func (p *promotion) warnOfTorn(found logs, topics []image.TopicInfo, view source
 	}
 }
 
-// recall adds the records lost in earlier promotions with --now to the result, because the client may not have received
-// the earlier response.
+// recall adds to the result the offset ranges that earlier promotions with --now have lost, because the client may not
+// have received the earlier response.
 func (p *promotion) recall(promoted []image.TopicInfo) {
 	promoted = slices.DeleteFunc(promoted, func(topic image.TopicInfo) bool { return !topic.Link.Forced })
 	for _, topic := range promoted {

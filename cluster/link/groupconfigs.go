@@ -17,13 +17,14 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// groupConfigs is what a task knows about the settings of its source's groups. Only a poll uses it.
+// groupConfigs is a task's state for copying the settings of the source's groups. It is accessed only during a poll.
 type groupConfigs struct {
-	last   map[string]map[string]string // the overrides at the source, by group
+	last   map[string]map[string]string // the source's overrides as last copied, by group
 	nextAt time.Time
 }
 
-// copyGroupConfigs copies the settings of the selected groups, and notes a warning about those that it cannot copy.
+// copyGroupConfigs copies the settings of the link's groups if that is due, and records a status warning about any
+// settings that it cannot copy.
 func (p *pass) copyGroupConfigs(ctx context.Context) {
 	if p.link.Active() && !p.allConfigs && time.Now().Before(p.groupConfigs.nextAt) {
 		return
@@ -58,7 +59,7 @@ func (p *pass) followGroupConfigs(ctx context.Context) (problems []string) {
 	configs, used := client.GroupConfigs(ctx, ids), p.usedGroups(ctx)
 	for _, id := range ids {
 		switch read := configs[id]; {
-		case errors.Is(read.Err, kafka.InvalidRequest): // the source has no group settings
+		case errors.Is(read.Err, kafka.InvalidRequest): // the source does not support group settings
 		case errors.Is(read.Err, kafka.GroupAuthorizationFailed):
 			problems = append(problems, "the link's user lacks DescribeConfigs on some groups")
 		case read.Err != nil:
@@ -70,7 +71,8 @@ func (p *pass) followGroupConfigs(ctx context.Context) (problems []string) {
 	return problems
 }
 
-// usedGroups returns a function that reports whether a group has moved here. It asks the coordinators at most once.
+// usedGroups returns a function that reports whether a group has moved from the source to this cluster. It asks the
+// coordinators at most once.
 func (p *pass) usedGroups(ctx context.Context) func(string) (bool, error) {
 	var used map[string]bool
 	var err error
@@ -122,7 +124,7 @@ func (p *pass) followGroup(ctx context.Context, id string, theirs map[string]str
 	return problems
 }
 
-// RejectedGroupConfigs returns why this cluster does not accept some settings that a group has at the source.
+// RejectedGroupConfigs returns a message for each of a source group's overrides that this cluster does not accept.
 func RejectedGroupConfigs(configs map[string]source.Config, broker settings.BrokerLookup) []string {
 	_, rejected := planGroupConfigs(nil, groupOverrides(configs), broker)
 	return rejected
@@ -138,8 +140,8 @@ func groupOverrides(configs map[string]source.Config) map[string]string {
 	return overrides
 }
 
-// planGroupConfigs returns the changes from a group's own settings to the wanted ones, without those that this cluster
-// does not accept.
+// planGroupConfigs returns the operations that change a group's current settings, own, into wanted. It leaves out
+// settings that this cluster does not accept, and returns the reasons in rejected.
 func planGroupConfigs(own, wanted map[string]string, broker settings.BrokerLookup) (
 	ops []command.ConfigOp, rejected []string,
 ) {

@@ -24,7 +24,8 @@ type sourceView struct {
 	epochEnds offsets // where the leader epoch of our last batch ends at the source
 }
 
-// diverges reports whether the source has said that it lacks the last batch of a log.
+// diverges reports whether the source's leader epochs show that it lacks the last batch of the local log that r
+// describes. It returns false if the source did not report them.
 func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
 	end, asked := v.epochEnds[tp]
 	return asked && end.Err == nil && end.Value.Offset >= 0 &&
@@ -32,7 +33,8 @@ func (v sourceView) diverges(tp kafka.TopicPartition, r *Report) bool {
 }
 
 // lastEpochs returns the leader epoch of each log's last batch. It omits the partitions for which the source reported
-// no leader epoch with its end offset: those use an old message format, and their batches get an epoch only here.
+// no leader epoch with its end offset. Those use an old message format without epochs, so the epochs of their copied
+// batches were assigned locally.
 func (l logs) lastEpochs(topics []image.TopicInfo, ends offsets) map[kafka.TopicPartition]kafka.LeaderEpoch {
 	epochs := map[kafka.TopicPartition]kafka.LeaderEpoch{}
 	for _, tp := range partitionsOf(topics...) {
@@ -56,7 +58,8 @@ func (l logs) unreported(topics []image.TopicInfo) (blockers []string) {
 	return blockers
 }
 
-// unsettled names the partitions whose end might still change in an election.
+// unsettled returns a blocker message for each partition that has no report or is not fully replicated, so that a
+// leader election could still change its end offset.
 func (l logs) unsettled(topics []image.TopicInfo) []string {
 	blockers := l.unreported(topics)
 	for _, tp := range partitionsOf(topics...) {
@@ -95,12 +98,14 @@ func replaced(topic image.TopicInfo, from *source.Topic) bool {
 	return from.Err == nil && len(from.Partitions) < int(topic.PartitionCount)
 }
 
-// gone reports whether the source, asked for a topic by name, has said that it was deleted or recreated.
+// gone reports whether the source has deleted or recreated a topic. from must come from a Metadata request that named
+// the topic.
 func gone(topic image.TopicInfo, from *source.Topic) bool {
 	return from != nil && (errors.Is(from.Err, kafka.UnknownTopicOrPartition) || replaced(topic, from))
 }
 
-// differing names the partitions whose committed records are not exactly the source's.
+// differing returns a blocker message for each topic or partition that is not known to have exactly the same committed
+// records as the source.
 func (l logs) differing(topics []image.TopicInfo, view sourceView) (blockers []string) {
 	for _, topic := range topics {
 		switch from := view.metadata.Topic(topic.Name); {
@@ -144,7 +149,8 @@ func difference(tp kafka.TopicPartition, r *Report, sourceEpoch kafka.LeaderEpoc
 	return ""
 }
 
-// growing names the partitions whose end at the source may differ between two reads.
+// growing returns a blocker message for each partition whose end offset at the source changed between two reads, or
+// could not be read the first time.
 func growing(topics []image.TopicInfo, before, after offsets) (blockers []string) {
 	for _, tp := range partitionsOf(topics...) {
 		switch a, b := before[tp], after[tp]; {
@@ -158,8 +164,8 @@ func growing(topics []image.TopicInfo, before, after offsets) (blockers []string
 	return blockers
 }
 
-// undeleted returns a blocker for each partition whose log start offset is still below the source's. A paused topic
-// will not catch up, so it gets a warning instead.
+// undeleted returns a blocker message for each partition that follows the source's deletions, but whose log start
+// offset is still below the source's. A paused topic will not catch up, so it gets a warning instead.
 func (l logs) undeleted(img *image.Image, topics []image.TopicInfo, starts offsets) (blockers, warnings []string) {
 	for _, topic := range topics {
 		if img.Forbids(topic, image.FollowDeletion) {
@@ -233,7 +239,8 @@ func reconcile(open []Transaction, decisions []source.Decision) (explanations []
 	return explanations
 }
 
-// cuts returns where the copy of each partition ends. view may be empty.
+// cuts returns the promotion point of each of a topic's partitions: the offset at which the copied records end, the
+// leader epoch for new records, and the source's end offset. view may be empty.
 func (l logs) cuts(topic image.TopicInfo, view sourceView) []image.LinkCut {
 	cuts := make([]image.LinkCut, topic.PartitionCount)
 	var from *source.Topic

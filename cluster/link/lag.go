@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// stalledEndsTimeout is short, because an unreachable broker is a common cause of a stall.
+// stalledEndsTimeout limits readStalledEnds. It is short because an unreachable source broker is a common cause of a
+// stalled copy.
 const stalledEndsTimeout = 3 * time.Second
 
 // stalled reports whether the copy is waiting, delayed or stopped, in which case its fetches do not update the source's
@@ -18,7 +19,8 @@ func (r *Report) stalled() bool {
 	return r != nil && (r.Waiting != "" || r.Delayed != "" || r.Stop != "")
 }
 
-// readStalledEnds reads the source's end offsets of the stalled partitions, so that their lag keeps growing.
+// readStalledEnds reads the source's end offsets for topics whose copy has stalled in some partition, so that the
+// reported lag stays accurate.
 func (p *pass) readStalledEnds(ctx context.Context, found logs) {
 	topics := slices.DeleteFunc(inState(p.topics, image.LinkCopying), func(topic image.TopicInfo) bool {
 		from := p.metadata.Topic(topic.Name)
@@ -44,8 +46,8 @@ func (p *pass) readStalledEnds(ctx context.Context, found logs) {
 	}
 }
 
-// lag returns how far a partition is behind. It also uses the values saved in k, because a new leader knows neither the
-// source's end offset nor how long the copy has lagged.
+// lag returns how far a partition's copy is behind the source, in records and in time. It also uses the values saved in
+// k, because a new leader knows neither the source's end offset nor how long the copy has lagged.
 func (k *topicKnowledge) lag(r *Report, now time.Time) (records int64, age time.Duration) {
 	index := int(r.Partition.Partition)
 	end := k.sourceEnds[index]

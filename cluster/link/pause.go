@@ -47,7 +47,8 @@ func (t *task) pause(ctx context.Context, change Change) (paused []string, err e
 	return paused, err
 }
 
-// delete removes the link. A topic that is not promoted stays read-only, and retention does not start on it.
+// delete removes the link, and returns its topics that were not promoted. Those topics stay read-only, and retention is
+// not applied to them.
 func (t *task) delete(ctx context.Context) (left []string, err error) {
 	if len(inState(t.Metadata.Image().LinkTopics(t.name), image.LinkOpen)) > 0 {
 		syncing, cancel := context.WithTimeout(ctx, sourceTimeout)

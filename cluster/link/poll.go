@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// pollTimeout bounds a poll. The next one continues with the topics that it has not created.
+	// pollTimeout limits one poll of the source. Topics that it has not created by then are left to the next poll.
 	pollTimeout = time.Minute
-	// partitionsPerInterval is the number of partitions for which a link waits one more Interval between polls. This
-	// bounds the CPU time of a large, idle link.
+	// partitionsPerInterval slows down the polls of large links: the pause between polls grows by one Interval for every
+	// partitionsPerInterval partitions. This bounds the CPU time of a large, idle link.
 	partitionsPerInterval = 4000
 )
 
 type pollOptions struct {
 	allConfigs    bool // read the settings of all topics
-	retryRejected bool // examine existing topics again
+	retryRejected bool // re-examine the existing topics that an earlier poll refused to adopt
 }
 
-// pass is one poll of the source.
+// pass holds the state of one poll of the source.
 type pass struct {
 	*task
 	pollOptions
@@ -39,7 +39,7 @@ type pass struct {
 	skipped  []Skipped
 }
 
-// runPolls follows the source until ctx ends.
+// runPolls polls the source periodically until ctx ends.
 func (t *task) runPolls(ctx context.Context) {
 	for {
 		_, _ = t.poll(ctx, pollOptions{}) // poll saves its error for the status
@@ -121,8 +121,8 @@ func (p *pass) skipInactive(fresh []*source.Topic, existing []image.TopicInfo) {
 	}
 }
 
-// record saves the outcome of a poll for the status, and logs new problems. If needed is false, err does not count as a
-// failure, because the source may have been shut down.
+// record saves the outcome of a poll for the status, and logs new problems. needed is false if the link no longer
+// copies anything. err then does not count as a failure, because the source may have been shut down.
 func (p *pass) record(err error, needed bool) {
 	failure, img := "", p.Metadata.Image()
 	if err != nil && needed && !errors.Is(err, kafka.InvalidUpdateVersion) {
@@ -156,7 +156,7 @@ func (p *pass) record(err error, needed bool) {
 	})
 }
 
-// snapshot returns what is known about the link as a whole.
+// snapshot returns a copy of t.known without the per-topic state.
 func (t *task) snapshot() knowledge {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,7 +183,8 @@ func (p *pass) stopGone(ctx context.Context, found logs) error {
 			suspects = append(suspects, topic)
 		}
 	}
-	if len(suspects) > 0 { // a list of all topics also omits those that the link's user may no longer describe
+	// Ask by name: the list of all topics also omits those that the link's user may no longer describe.
+	if len(suspects) > 0 {
 		named, err := p.source(p.link).Metadata(ctx, namesOf(suspects))
 		if err != nil {
 			return err
@@ -217,7 +218,8 @@ func (l logs) stopped(topic image.TopicInfo, reason string) bool {
 }
 
 // missedTombstones returns the topics to copy again automatically, because the source may have compacted tombstones
-// away before they were copied. A topic that is too slow to ever catch up is copied again only once.
+// away before they were copied. A topic that was already copied again qualifies only if it has caught up since, so that
+// a slow copy does not restart forever.
 func (p *pass) missedTombstones(found logs) (again []image.TopicInfo) {
 	for _, topic := range inState(p.topics, image.LinkCopying) {
 		from := p.metadata.Topic(topic.Name)
@@ -230,7 +232,8 @@ func (p *pass) missedTombstones(found logs) (again []image.TopicInfo) {
 	return again
 }
 
-// withoutUsed drops the topics that groups have read here. A new copy would move them back to the source's offsets.
+// withoutUsed filters out the topics that consumer groups have read in this cluster. Replacing such a topic with a new
+// copy would reset those groups to their offsets at the source.
 func (p *pass) withoutUsed(ctx context.Context, topics []image.TopicInfo) []image.TopicInfo {
 	if len(topics) == 0 {
 		return nil
@@ -242,7 +245,8 @@ func (p *pass) withoutUsed(ctx context.Context, topics []image.TopicInfo) []imag
 	return slices.DeleteFunc(topics, func(topic image.TopicInfo) bool { return slices.Contains(used, topic.Name) })
 }
 
-// sortNew returns the selected topics that the link does not copy yet: those to create, and those that exist here.
+// sortNew classifies the selected source topics that the link does not copy yet: fresh must be created, and existing
+// already exist in this cluster. Topics that must not be copied are added to p.skipped.
 func (p *pass) sortNew() (fresh []*source.Topic, existing []image.TopicInfo) {
 	selection, _ := Select(p.link) // checked when the link was created
 	for i := range p.metadata.Topics {

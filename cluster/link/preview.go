@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Preview is what a link would do with the topics of its source.
+// Preview describes which of its source's topics a link would copy or skip.
 type Preview struct {
 	Topics  []PreviewTopic
 	Skipped []Skipped
@@ -29,7 +29,8 @@ func (s *Service) Validate(link *image.Link) error {
 	return err
 }
 
-// Preview makes the decisions of a poll without storing them. It works on any node, and the link need not exist.
+// Preview reports what a poll of the source would do, without changing anything. It works on any node, and the link
+// need not exist.
 func (s *Service) Preview(ctx context.Context, link image.Link, client *source.Client, metadata *source.Metadata,
 ) (preview Preview) {
 	p := &pass{task: newTask(&s.options, link.Name), img: s.options.Metadata.Image(), link: &link, metadata: metadata}

@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// sourceTimeout bounds one step that reads from the source while a user waits.
+	// sourceTimeout limits one step of a link operation, such as a read from the source.
 	sourceTimeout = 10 * time.Second
 	// quietPeriod is how long the source's end offsets must stay unchanged before a promotion. Being caught up is not
 	// enough: a fast copy catches up between two requests of a running producer, whose later records would not be copied.
 	quietPeriod = 500 * time.Millisecond
-	// promotingFor is how long after an attempt its topics are shown as Promoting. The next attempt comes sooner.
+	// promotingFor is how long the status shows topics as Promoting after a promotion attempt. It is longer than the pause
+	// between attempts.
 	promotingFor = 2 * maxAttemptPause
 )
 
@@ -33,8 +34,8 @@ type promotion struct {
 	result Promotion
 }
 
-// promote makes one attempt to promote topics. blockers say why it has not finished. If result lists topics as well,
-// the promotion is stored, but the topics are not open for writes yet.
+// promote makes one attempt to promote topics. blockers explains why the promotion is not complete. If there are
+// blockers and result lists topics too, the promotion is stored, but the topics are not open for writes yet.
 func (t *task) promote(ctx context.Context, change Change) (result Promotion, blockers []string, err error) {
 	p := &promotion{task: t, change: change}
 	_, err = p.selectTopics()
@@ -55,7 +56,8 @@ func (t *task) promote(ctx context.Context, change Change) (result Promotion, bl
 	return p.carryOut(ctx)
 }
 
-// carryOut is the part of an attempt that changes the topics.
+// carryOut is the second half of a promotion attempt: it seals the topics, stores the promotion and opens them for
+// writes.
 func (p *promotion) carryOut(ctx context.Context) (result Promotion, blockers []string, err error) {
 	leave, err := p.enter(ctx)
 	if err != nil {
@@ -98,7 +100,8 @@ func (p *promotion) showPromoting() {
 	}
 }
 
-// refresh polls the source for its latest topics, partitions and settings.
+// refresh polls the source for its latest topics, partitions and settings. It returns blockers if that fails, or if the
+// whole link is being promoted and some topics are not copied yet.
 func (p *promotion) refresh(ctx context.Context) (blockers []string) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -143,7 +146,8 @@ func (p *promotion) prepare(ctx context.Context) (blockers []string, err error) 
 	return blockers, nil
 }
 
-// outdated names the paused topics whose settings are no longer the source's. An old retention might delete records.
+// outdated returns a blocker message for each paused topic whose settings have changed at the source. After a
+// promotion, an outdated retention setting might delete records.
 func (p *promotion) outdated(ctx context.Context) (blockers []string) {
 	paused := inState(p.topics, image.LinkPaused)
 	configs, img := p.source(p.link).Configs(ctx, namesOf(paused)), p.Metadata.Image()
@@ -180,7 +184,8 @@ func (p *promotion) torn(ctx context.Context, found logs, others []image.TopicIn
 	return found.torn(others, ids, p.source(p.link).Producers(ctx, behind))
 }
 
-// compare reads the source, and compares it with reports that were collected before.
+// compare reads the source's offsets and metadata, and checks the partition reports in found against them. It returns a
+// blocker message for each difference and each open transaction.
 func (p *promotion) compare(ctx context.Context, found logs) (view sourceView, blockers []string) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()

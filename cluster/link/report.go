@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ReportRequest asks a broker about the partitions of some topics that it leads. The topics need not be linked.
+// ReportRequest asks a broker for a Report on each partition that it leads in the given topics. The topics need not be
+// linked.
 type ReportRequest struct {
 	Topics []kafka.TopicID
 	// Flush asks each log to flush, as a waiting consumer would, so that its high watermark reaches its end offset.
@@ -15,7 +16,7 @@ type ReportRequest struct {
 	Examine, LastBatch bool
 }
 
-// Report is what the leader of a partition knows about its log and its copy.
+// Report is a partition leader's description of its log, and of its progress in copying from the source.
 type Report struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch // the leader's epoch, read before the offsets
@@ -32,21 +33,21 @@ type Report struct {
 	CutEpoch  kafka.LeaderEpoch // the epoch of the last copied batch, if the partition is promoted
 	LastEpoch kafka.LeaderEpoch // the epoch of the last batch, or -1
 	Producers []int64           // the ids of the producers that have written transactions
-	Discard   string            // why a sealed topic cannot drop what was written since its promotion
+	Discard   string            // why the records written since the promotion cannot be discarded, if the topic is sealed
 	LastBatch Fingerprint       // zero if the log is empty or its end is not committed
 
 	// The fields below are set only while the partition is being copied.
 	SourceEnd    int64         // the source's high watermark at the last contact, or -1
 	Verified     bool          // the source has confirmed in this leader epoch that the log does not diverge
 	CaughtUp     bool          // this leader has reached an end offset of the source at least once
-	Readable     bool          // the records up to the offset that set CaughtUp are committed
+	Readable     bool          // the records copied by the time CaughtUp was set are committed
 	SinceContact time.Duration // the time since the source's last response, or since the copy began
 	Behind       time.Duration // the time since the log last had all records of the source; 0 if it has them
 	Bytes        int64         // the bytes that this leader has copied
-	Throttled    time.Duration // the wait that the source's quota last asked for
-	Waiting      string        // why the copy makes no progress for now
-	Delayed      string        // why it has not advanced lately, although nothing has failed
-	Stop         string        // why the copy does not continue: one of the Stop constants of package image
+	Throttled    time.Duration // the throttle time that the source last returned
+	Waiting      string        // why the copy is temporarily blocked; empty if it is not
+	Delayed      string        // why the copy has not advanced lately, although nothing has failed
+	Stop         string        // why the copy has stopped: one of the Stop constants of package image, or empty
 	Reason       string        // the details of Stop
 	Events       []Event       // the latest gaps and truncations
 }

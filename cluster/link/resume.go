@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// resumption is a request to resume. It checks all topics before it changes any.
+// resumption holds the state of a request to resume copying. It checks all topics before it changes any.
 type resumption struct {
 	pass
 	change Change
@@ -70,7 +70,7 @@ func (r *resumption) replaces(topic image.TopicInfo) bool {
 	return slices.ContainsFunc(r.again, func(other image.TopicInfo) bool { return other.ID == topic.ID })
 }
 
-// checkNewCopies checks that the replacements can be created.
+// checkNewCopies checks that new copies of the topics in r.again can be created.
 func (r *resumption) checkNewCopies(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -166,7 +166,7 @@ func (r *resumption) checkReplacement(topic image.TopicInfo) error {
 	return err
 }
 
-// checkSource checks that the source has a topic of that name which the link may copy.
+// checkSource checks that the source has a topic with the same name as topic, and that the link may copy it.
 func (r *resumption) checkSource(ctx context.Context, topic image.TopicInfo) (err error) {
 	if r.metadata == nil {
 		ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
@@ -185,7 +185,8 @@ func (r *resumption) checkSource(ctx context.Context, topic image.TopicInfo) (er
 	return nil
 }
 
-// checkContinues checks that the source's topic is the one that was copied.
+// checkContinues checks that copying a stopped or promoted topic can continue where it ended. In particular, the
+// source's topic must still be the one that was copied.
 func (r *resumption) checkContinues(ctx context.Context, topic image.TopicInfo) error {
 	const advice = "--copy-anew replaces the copy"
 	if err := r.checkSource(ctx, topic); err != nil {
@@ -208,12 +209,12 @@ func (r *resumption) checkContinues(ctx context.Context, topic image.TopicInfo) 
 	return nil
 }
 
-// closeOpen seals the promoted topics, and plans their return to the link.
+// closeOpen seals the promoted topics in r.open against writes, and adds to r.cmd the changes that link them again.
 func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 	if blockers := found.unreported(r.open); len(blockers) > 0 {
 		return conflict("nothing was resumed: %s", listed(blockers))
 	}
-	if err := r.checkDiscard(r.open, found); err != nil { // before producers are interrupted
+	if err := r.checkDiscard(r.open, found); err != nil { // check before sealing interrupts the producers
 		return err
 	}
 	var changes []command.LinkChange
@@ -232,8 +233,9 @@ func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 	for _, topic := range sealed {
 		change := changeTo(topic, image.LinkCopying, "")
 		if r.replaces(topic) {
-			change = changeTo(topic, image.LinkStopped, image.StopDiverged) // until it is replaced
-			change.Link.Keep = false                                        // see checkSchemasReplacement
+			// The topic stays stopped until its new copy replaces it.
+			change = changeTo(topic, image.LinkStopped, image.StopDiverged)
+			change.Link.Keep = false // see checkSchemasReplacement
 		}
 		if len(final.writtenHere(topic)) == 0 {
 			change.Link.Cuts = nil
@@ -243,7 +245,7 @@ func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 	return nil
 }
 
-// writtenHere returns the offsets that a topic has gained since its promotion.
+// writtenHere returns the offset ranges that were written to a topic in this cluster since its promotion.
 func (l logs) writtenHere(topic image.TopicInfo) (written []Range) {
 	for i, tp := range partitionsOf(topic) {
 		own := Range{TopicPartition: tp, End: l[tp].End}
@@ -257,7 +259,8 @@ func (l logs) writtenHere(topic image.TopicInfo) (written []Range) {
 	return written
 }
 
-// checkDiscard checks that what was written here may be cut off, and that this restores the source's log.
+// checkDiscard checks that the records written since the promotion may be deleted, which the user must confirm with
+// --discard. Unless a topic is being replaced, truncating them must also leave a prefix of the source's log.
 func (r *resumption) checkDiscard(topics []image.TopicInfo, found logs) error {
 	img := r.Metadata.Image()
 	var lost []string

@@ -14,24 +14,25 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The functions of this file keep a schema id from having two meanings after a promotion.
+// The functions of this file keep one schema id from referring to two different schemas after a promotion.
 
-// hasOwnSchemas reports whether this cluster's schema registry has written to a topic, even if it was released since.
+// hasOwnSchemas reports whether topic is the schema registry's topic and this cluster's registry has written to it. It
+// remains true after releaseSchemas.
 func hasOwnSchemas(topic image.TopicInfo) bool {
 	_, set := topic.Configs[settings.RegistryManaged]
 	return set && topic.Name == settings.RegistryTopic
 }
 
-// discardsSchemas reports whether topic is the schema registry's topic and must be replaced even without --copy-anew.
-// That topic is compacted, so the schemas written here cannot be truncated away. An interrupted earlier attempt leaves
-// it in LinkStopped.
+// discardsSchemas reports whether resuming must replace topic with a new copy even without --copy-anew. That applies to
+// the schema registry's topic once this cluster has written to it: the topic is compacted, so the local schemas cannot
+// be truncated away. The topic is in LinkStopped if an earlier attempt to replace it was interrupted.
 func (r *resumption) discardsSchemas(topic image.TopicInfo) bool {
 	return hasOwnSchemas(topic) && (!topic.Linked() || r.change.Discard && topic.Link.Is(image.LinkStopped))
 }
 
-// checkSchemasReplacement checks that the schema registry's topic may be replaced with a new copy. This is allowed even
-// with --keep, under which that topic is still compacted, provided that the source has the same topic with all records
-// that were copied.
+// checkSchemasReplacement checks that the schema registry's topic may be replaced with a new copy. --keep normally
+// forbids replacing a topic, but the registry's topic is compacted even then. It may be replaced if the source still
+// has the same topic, with all the records that were copied.
 func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.TopicInfo, found logs) error {
 	if err := r.checkSource(ctx, topic); err != nil {
 		return err
@@ -49,7 +50,8 @@ func (r *resumption) checkSchemasReplacement(ctx context.Context, topic image.To
 	return r.checkReplacement(topic)
 }
 
-// checkSchemasAtSource checks that the source has not lost schemas that archived records may need.
+// checkSchemasAtSource checks that the source still has all the records of the schema registry's topic that were
+// copied. Records retained by --keep may need those schemas.
 func (r *resumption) checkSchemasAtSource(ctx context.Context, topic image.TopicInfo, found logs) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -71,7 +73,8 @@ func (r *resumption) checkSchemasAtSource(ctx context.Context, topic image.Topic
 	return nil
 }
 
-// checkSchemasUnused rejects discarding schemas while the link's topics keep records that may have their ids.
+// checkSchemasUnused returns an error if resuming would discard locally registered schemas while a topic that stays
+// promoted has locally written records, which may use those schemas.
 func (r *resumption) checkSchemasUnused(ctx context.Context) error {
 	if !slices.ContainsFunc(r.open, hasOwnSchemas) {
 		return nil
@@ -91,7 +94,8 @@ func (r *resumption) checkSchemasUnused(ctx context.Context) error {
 	return nil
 }
 
-// releaseSchemas allows the deletion of the registry's topic. It is linked again by now, so nobody can write to it.
+// releaseSchemas lifts the schema registry's protection of its topic, so that the topic can be deleted and copied
+// again. The topic is already linked again, so clients still cannot write to it.
 func (r *resumption) releaseSchemas(ctx context.Context) error {
 	topic, _ := r.Metadata.Image().TopicInfo(settings.RegistryTopic)
 	if !r.replaces(topic) || !settings.IsRegistryManaged(topic.Configs) {
@@ -104,8 +108,9 @@ func (r *resumption) releaseSchemas(ctx context.Context) error {
 	return err
 }
 
-// takeRegistryState removes the registry's settings from overrides. It returns the last assigned schema id, a setting
-// that a new copy of the topic keeps, so that the next promotion does not assign the discarded ids again.
+// takeRegistryState removes the schema registry's state settings from overrides. It returns the setting that holds the
+// last assigned schema id, if present. A new copy of the topic keeps that setting, so that the discarded ids are not
+// assigned again after the next promotion.
 func takeRegistryState(overrides map[string]string) (kept map[string]string) {
 	if last, set := overrides[settings.RegistryLastID]; set {
 		kept = map[string]string{settings.RegistryLastID: last}

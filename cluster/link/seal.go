@@ -11,11 +11,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// settleTimeout bounds the wait for all replicas to enter a new leader epoch and commit what the leader has.
+// settleTimeout limits the wait for all in-sync replicas to enter a new leader epoch and replicate the leader's whole
+// log.
 const settleTimeout = 15 * time.Second
 
-// enter acquires turn, and unseals the topics that a failure has left sealed. leave unseals them too, and releases
-// turn.
+// enter acquires the lock t.turn, and restores any topics that a failure has left in LinkSealed to their previous
+// state. leave does the same for topics that the caller has left sealed, and releases the lock.
 func (t *task) enter(ctx context.Context) (leave func(), err error) {
 	if err := t.turn.Enter(ctx); err != nil {
 		return nil, err
@@ -74,7 +75,9 @@ func (t *task) unseal(ctx context.Context) error {
 	return t.propose(ctx, cmd)
 }
 
-// repair unseals topics, and opens those whose leaders have ended all transactions. The caller must hold t.turn.
+// repair completes interrupted changes. It restores topics in LinkSealed to their previous state, and opens the topics
+// in LinkEnding for writes once all their transactions have ended. blockers explains why they cannot be opened yet. The
+// caller must hold t.turn.
 func (t *task) repair(ctx context.Context) (blockers []string, err error) {
 	if err := t.unseal(ctx); err != nil {
 		return nil, err

@@ -9,12 +9,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Selection holds the compiled patterns of a link.
+// Selection holds the compiled patterns that select the topics and groups that a link copies.
 type Selection struct {
 	topics, exclude, groups *regexp.Regexp // nil for an empty pattern
 }
 
-// Select compiles the patterns of a link.
+// Select compiles a link's --topics, --exclude and --groups patterns.
 func Select(link *image.Link) (s Selection, err error) {
 	for _, p := range []struct {
 		option, text string

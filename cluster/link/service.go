@@ -24,7 +24,7 @@ type Metadata interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
-// Topics plans topic changes under the same rules as for clients. api.LinkedTopics implements it.
+// Topics plans and validates topic changes under the same rules as client requests. api.LinkedTopics implements it.
 type Topics interface {
 	New(img *image.Image, name string, configs map[string]string, partitions int32, replicas int) (
 		command.NewTopic, *image.Image, error)
@@ -47,15 +47,16 @@ type Options struct {
 	Connect func(source.Link) *source.Client // creates a client for a link that does not exist yet
 	// Reports describes partitions that this broker leads.
 	Reports func(context.Context, ReportRequest) []Report
-	// SyncGroups returns once the groups have the offsets that the source had at the call. If topics is empty, it does not
-	// contact the source, and only stores the effect of earlier promotions on the groups' offsets.
+	// SyncGroups copies the groups' committed offsets for topics, and returns once they are as new as the source's were
+	// when it was called. If topics is empty, it does not contact the source, and only stores the effect of earlier
+	// promotions on the groups' offsets.
 	SyncGroups func(ctx context.Context, link string, topics []string) error
-	// SyncPassed stores each group's newest offsets for which the output records have been copied too. If topics is empty,
-	// it does not contact the source.
+	// SyncPassed stores each group's newest offsets whose output, the records that the group had produced by then, has
+	// been copied too. If topics is empty, it does not contact the source.
 	SyncPassed func(ctx context.Context, link string, topics []string) error
 	Groups     func(ctx context.Context, link string) ([]Group, error)
 	CopyAccess func(context.Context, *image.Link) error // copies ACLs and quotas
-	// ReserveSchemaIDs keeps the registry from assigning the ids that a forced promotion may have lost.
+	// ReserveSchemaIDs keeps the schema registry from reusing the ids of schemas that a forced promotion may have lost.
 	ReserveSchemaIDs func(ctx context.Context, link string) error
 	// UsedTopics filters topics to those in which some group's offset was set in this cluster rather than copied.
 	UsedTopics func(ctx context.Context, link string, topics []string) ([]string, error)
@@ -64,7 +65,7 @@ type Options struct {
 // Service manages the links while its node is the controller.
 type Service struct {
 	options Options
-	wake    chan struct{} // capacity 1
+	wake    chan struct{} // wakes Run after a metadata change; capacity 1
 
 	mu    sync.Mutex // guards tasks
 	tasks map[string]*task
@@ -78,14 +79,14 @@ func New(options Options, controller rpc.Server) *Service {
 	return s
 }
 
-// Apply handles a metadata change without blocking.
+// Apply wakes Run if a metadata change affects the links or the controller. It does not block.
 func (s *Service) Apply(_ *image.Image, delta image.Delta) {
 	if delta.Reset || delta.LinksChanged || delta.ControllerChanged {
 		retry.Wake(s.wake)
 	}
 }
 
-// Run runs a task for each link until ctx ends.
+// Run runs a task for each link while this node is the controller. It returns when ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -118,8 +119,8 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// wantedTasks returns the tasks that are to run, and forgets all others. A deleted link keeps its task while it has
-// topics that are not promoted.
+// wantedTasks returns the tasks that should be running, and removes all other tasks from s.tasks. There are none unless
+// this node is the controller. A deleted link keeps its task while it has topics that are not promoted.
 func (s *Service) wantedTasks() (wanted []*task) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,10 +21,10 @@ const (
 	Open      State = "open"
 )
 
-// Status describes a link as the controller sees it. Times are Unix milliseconds, and 0 is never.
+// Status describes a link as the controller sees it. Times are Unix milliseconds, and 0 means never.
 type Status struct {
 	Link      image.Link
-	State     State  // the state of the topic that most needs attention
+	State     State  // of the states of the link and its topics, the one that most needs attention
 	Error     string // why the last poll of the source failed
 	Progress  Progress
 	ContactAt int64
@@ -38,12 +38,12 @@ type Status struct {
 	Warnings     []Warning
 }
 
-// Progress says how far a copy is behind.
+// Progress describes how far a copy is behind its source, and how fast it is catching up.
 type Progress struct {
 	RecordsBehind  int64
 	SecondsBehind  int64
 	BytesPerSecond int64
-	SecondsLeft    int64 // -1 while the lag does not shrink
+	SecondsLeft    int64 // estimated time to catch up; -1 if it is unknown or the lag is not shrinking
 }
 
 // TopicStatus describes a topic of a link.
@@ -51,11 +51,11 @@ type TopicStatus struct {
 	Topic             string
 	State             State
 	Stop              string // why the topic is stopped: a Stop constant of package image
-	Reason            string // why it is waiting or stopped
+	Reason            string // why the topic is waiting, delayed or stopped
 	Partitions        int
 	Progress          Progress
 	SourceRetentionMs int64 // -1 if it is unlimited or unknown
-	WrittenAtSource   int64 // offsets that the source has gained since the promotion
+	WrittenAtSource   int64 // number of offsets written at the source since the promotion
 }
 
 // Skipped is a topic of the source that matches the link's patterns but is not copied.
@@ -75,13 +75,13 @@ type Warning struct {
 type Group struct {
 	Group                                   string
 	Share, Here, ActiveHere, ActiveAtSource bool
-	// OwnOffsets is true if some of the group's offsets no longer follow the source. Here is weaker: it is also true if a
-	// member is merely waiting in this cluster.
+	// OwnOffsets is true if some of the group's offsets are no longer copied from the source. The Here field is a weaker
+	// condition: it is also true if a member is merely waiting in this cluster.
 	OwnOffsets bool
-	// WaitsFor are the topics whose copy must advance before a consumer gets the group's offsets here.
+	// WaitsFor lists the topics whose copy must advance before a consumer can fetch the group's offsets in this cluster.
 	WaitsFor []string
-	// Behind is how long the group's newer offsets have waited for records to be copied before they can be stored. HeldBy
-	// lists some of the topics that they wait for.
+	// Behind is how long the group's latest offsets from the source have been held back, waiting for records to be copied.
+	// HeldBy lists some of the topics whose records they wait for.
 	Behind time.Duration
 	HeldBy []string
 	// Rewound is true if a committed offset lies beyond the end of its leader epoch at the source, so that the end offset
@@ -89,14 +89,14 @@ type Group struct {
 	Rewound bool
 }
 
-// Transaction is a transaction of the source in one partition.
+// Transaction is a transaction that is open in the copied records of one partition.
 type Transaction struct {
 	kafka.TopicPartition
 	OpenTransaction
-	Committed bool // the promotion committed it; false means aborted
+	Committed bool // in a Promotion: true if it was committed, false if it was aborted
 }
 
-// Range is a range of offsets in a partition.
+// Range is the range of offsets [Start, End) in a partition.
 type Range struct {
 	kafka.TopicPartition
 	Start, End int64
@@ -110,7 +110,7 @@ const (
 	EventCopiedAgain = "copied_again" // the whole topic was copied again; the partition is -1
 )
 
-// Event is a range in which the copy could not follow its source.
+// Event records a range of offsets that could not be copied normally, and when that happened.
 type Event struct {
 	Kind string
 	Range

@@ -17,8 +17,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// task is the controller's work on one link. Its commands name the revisions that they were decided on, so neither a
-// former controller nor a concurrent request can apply an outdated decision.
+// task holds the controller's state for managing one link. Its metadata commands carry the link and topic revisions on
+// which they are based, so neither a former controller nor a concurrent request can apply an outdated decision.
 type task struct {
 	*Options
 	name    string
@@ -26,10 +26,10 @@ type task struct {
 	logger  *slog.Logger
 	client  *source.Client // set only by Preview, whose link may not exist
 	changed chan struct{}  // wakes runRepairs when a topic may have been left sealed; capacity 1
-	// turn is a lock that is held for as long as topics are in LinkSealed. If a topic is sealed while turn is free, a
-	// failure has left it so.
+	// turn is a lock that an operation holds for as long as it keeps topics in LinkSealed. A topic that is sealed while
+	// turn is free was therefore left behind by a failure.
 	turn *limit.Gate
-	// polling is held during a poll, and taken before turn.
+	// polling is a lock that is held during a poll. It is taken before turn.
 	polling      *limit.Gate
 	groupConfigs groupConfigs
 
@@ -37,7 +37,7 @@ type task struct {
 	known knowledge
 }
 
-// knowledge is what a task has learned since this node became the controller.
+// knowledge holds the results of a task's polls since this node became the controller. It is not persisted.
 type knowledge struct {
 	failure      string // the error of the last poll
 	access       string // why ACLs or quotas were not copied
@@ -56,7 +56,7 @@ type topicKnowledge struct {
 	stalledEnds    []int64 // the source's end offsets at the last poll, if a partition was stalled
 	loggedAt       time.Time
 	promotingUntil time.Time
-	followed       bool // it has been in the state Following
+	followed       bool // the topic has reached the state Following at least once
 	history        history
 }
 
@@ -68,7 +68,8 @@ func newTask(options *Options, name string) *task {
 	}
 }
 
-// note changes what is known about a topic, if change is not nil, and returns a copy of it.
+// note returns a copy of a topic's topicKnowledge. If change is not nil, it first calls change to update it, while
+// holding t.mu.
 func (t *task) note(id kafka.TopicID, change func(*topicKnowledge)) topicKnowledge {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -146,7 +147,7 @@ func partitionsOf(topics ...image.TopicInfo) (partitions []kafka.TopicPartition)
 	return partitions
 }
 
-// listed joins the first few reasons.
+// listed joins up to ten items for a message, followed by the number of items omitted.
 func listed(reasons []string) string {
 	const shown = 10
 	if len(reasons) > shown {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// watchFor is how long after a promotion the source is watched for producers that were left behind.
+	// watchFor is how long after a promotion the source is checked for producers that still write there.
 	watchFor = 24 * time.Hour
 	// logGrowthEvery is the minimum time between warnings that a promoted topic still grows at the source.
 	logGrowthEvery = 10 * time.Minute
@@ -25,7 +25,7 @@ func (t *task) readEnds(ctx context.Context, link *image.Link, topics []image.To
 func (p *pass) watched() []image.TopicInfo {
 	return slices.DeleteFunc(inState(p.topics, image.LinkPaused, image.LinkOpen), func(topic image.TopicInfo) bool {
 		if hasOwnSchemas(topic) && slices.ContainsFunc(p.topics, image.TopicInfo.Linked) {
-			return false // see schemaWarnings
+			return false // keep watching the registry's topic, for schemaWarnings
 		}
 		return topic.Link.Is(image.LinkOpen) && p.Now().Sub(time.UnixMilli(topic.Link.PromotedAt)) > watchFor
 	})
@@ -54,7 +54,7 @@ func (p *pass) watch(ctx context.Context) {
 				continue
 			}
 			if ends[i] = read[tp].Value.Offset; recreated[topic.Name] && i < len(topic.Link.Cuts) {
-				ends[i] += topic.Link.Cuts[i].SourceEnd // none of its records were copied
+				ends[i] += topic.Link.Cuts[i].SourceEnd // offset the end so that all records of a recreated topic count as new
 			}
 		}
 		written := writtenAtSource(topic.Link, ends)
@@ -66,7 +66,8 @@ func (p *pass) watch(ctx context.Context) {
 	}
 }
 
-// writtenAtSource returns how many offsets the source has gained since a promotion.
+// writtenAtSource returns how many offsets were written at the source since a topic's promotion, given the source's
+// current end offsets. It returns 0 unless the topic is in LinkOpen.
 func writtenAtSource(link *image.TopicLink, ends []int64) (written int64) {
 	if !link.Is(image.LinkOpen) {
 		return 0

@@ -19,7 +19,7 @@ import (
 // Options configure a Client. All fields are required.
 type Options struct {
 	Network network.Network
-	Image   func() *image.Image // the metadata, which has the addresses of the brokers
+	Image   func() *image.Image // returns the current metadata, for looking up broker addresses
 	// Listener names the listener over which brokers reach each other.
 	Listener string
 	// ClientID is the client.id of the requests.
@@ -32,7 +32,7 @@ type Options struct {
 type Client struct {
 	options   Options
 	formatter *kmsg.RequestFormatter
-	work      chan struct{} // signals that start is not empty
+	work      chan struct{} // wakes Run when a connection is added to start
 
 	mu          sync.Mutex // guards the fields below
 	connections map[kafka.BrokerID]*connection
@@ -77,7 +77,7 @@ func (c *Client) takeStart() []*connection {
 
 var errStopped = errors.New("the node is shutting down")
 
-// stop fails the requests that wait for a connection, and all later ones.
+// stop fails the requests whose connections Run has not started yet, and makes all future requests fail.
 func (c *Client) stop() {
 	c.mu.Lock()
 	c.stopped = true
@@ -100,7 +100,8 @@ func (c *Client) Send(ctx context.Context, broker kafka.BrokerID, request kmsg.R
 	return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(request.Key()), broker, err)
 }
 
-// connection finds the connection to a broker, or has Run open one.
+// connection returns the shared connection to a broker. If there is none, or it must be replaced, it creates a new one
+// for Run to dial.
 func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
 	to, err := c.target(broker)
 	if err != nil {
@@ -124,7 +125,7 @@ func (c *Client) connection(broker kafka.BrokerID) (*connection, error) {
 	return conn, nil
 }
 
-// target returns the registered process of a broker, and where other brokers reach it.
+// target returns a broker's current incarnation and the address of its inter-broker listener.
 func (c *Client) target(id kafka.BrokerID) (target, error) {
 	broker, known := c.options.Image().Broker(id)
 	if !known {

@@ -23,13 +23,14 @@ const (
 	dialTimeout = 5 * time.Second
 	// redialAfter is the backoff after a failed dial.
 	redialAfter = 100 * time.Millisecond
-	// writeTimeout and responseTimeout distinguish a dead connection from a slow one. A broker responds to any request
-	// within 30 s.
+	// A connection is considered dead if a write takes longer than writeTimeout, or a response longer than
+	// responseTimeout. A live broker is expected to respond within 30 s.
 	writeTimeout    = 10 * time.Second
 	responseTimeout = 40 * time.Second
 	// maxInFlight bounds the in-flight requests of a connection. Further requests wait.
 	maxInFlight = 1000
-	// maxResponseBytes is far above the size of a response, which has a few bytes for each requested partition.
+	// maxResponseBytes limits the size of a response on a shared connection. Real responses are far smaller, with a few
+	// bytes per requested partition.
 	maxResponseBytes = 16 << 20
 )
 
@@ -39,12 +40,12 @@ type connection struct {
 	target target
 	opened chan struct{} // closed once there is a socket, or an error
 	places *limit.Gate   // limits the requests in flight
-	turn   chan struct{} // holds a token while a request is written
+	turn   chan struct{} // a lock that serializes the writing of requests
 
 	mu      sync.Mutex // guards the fields below
 	socket  net.Conn   // nil before it is opened
-	pending []*call    // in the order in which they were sent
-	sent    int32      // requests sent, which is the next correlation id
+	pending []*call    // the requests that await a response, oldest first
+	sent    int32      // the number of requests sent, which is also the next correlation id
 	err     error      // why the connection has ended
 	redial  time.Time  // earliest time of the next dial
 }
@@ -163,7 +164,7 @@ func (c *connection) setDeadline() error {
 	return c.socket.SetReadDeadline(at)
 }
 
-// end closes the connection. Only the first reason counts.
+// end closes the connection, and fails its pending requests with reason. Only the first call has an effect.
 func (c *connection) end(reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

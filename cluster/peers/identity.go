@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// identifyTimeout bounds each request of the identity check. A broker responds to them from memory.
+	// identifyTimeout limits each request that checks the cluster id and broker id on a new connection. A broker answers
+	// these requests from memory.
 	identifyTimeout = 5 * time.Second
 	// configsVersion is a version of DescribeConfigs that all firn releases support.
 	configsVersion = 1
@@ -30,8 +31,8 @@ type target struct {
 	address     string
 }
 
-// dial connects to a broker, and checks that this broker of this cluster has accepted the connection. A host name may
-// still resolve to an IP address that now belongs to another broker.
+// dial connects to a broker, and verifies the peer's cluster id and broker id. The check is needed because a stale DNS
+// entry may point to an IP address that now belongs to another broker.
 func (c *Client) dial(ctx context.Context, to target) (net.Conn, error) {
 	dialling, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -77,9 +78,9 @@ func (c *Client) identify(ctx context.Context, line *Line) error {
 	return nil
 }
 
-// identifyOlder checks the id of a broker whose release does not report it. It requests the expected broker's configs,
-// which any other broker rejects. Without the DescribeConfigs permission the id stays unknown, and the connection is
-// used anyway.
+// identifyOlder checks the id of a broker whose release is too old to report it in DescribeCluster. It requests the
+// expected broker's configs, a request that any other broker rejects. Without the DescribeConfigs permission the id
+// stays unknown, and the connection is used anyway.
 func identifyOlder(ctx context.Context, line *Line) error {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.SetVersion(configsVersion)

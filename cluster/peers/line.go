@@ -25,17 +25,18 @@ type Line struct {
 	target target
 	socket net.Conn
 	from   *bufio.Reader // reads from socket
-	sent   int32         // requests sent, which is the next correlation id
+	sent   int32         // the number of requests sent, which is also the next correlation id
 	out    []byte
 	in     bytes.Buffer
 	large  time.Time  // time of the last response larger than keptResponseBytes
-	nudged chan error // receives the result of writing a nudge
+	nudged chan error // receives the result of Line.nudge, which runs in its own goroutine
 }
 
 const (
 	// keptResponseBytes is the buffer size that a line retains while responses are small.
 	keptResponseBytes = 64 << 10
-	// keepLargeFor is how long a larger buffer is retained, since small and large responses alternate under load.
+	// keepLargeFor is how long a Line retains a large buffer after its last large response. Small and large responses
+	// alternate under load.
 	keepLargeFor = 10 * time.Second
 )
 
@@ -55,11 +56,11 @@ func (c *Client) Open(ctx context.Context, broker kafka.BrokerID) (*Line, error)
 // Close closes the connection.
 func (l *Line) Close() { _ = l.socket.Close() }
 
-// Send sends a request at its preset version, and waits up to patience for the response. Byte slices in the response
-// are valid until the next call. After an error, the line is unusable.
+// Send sends a request at its preset version, and waits for the response, with patience as the timeout. Byte slices in
+// the response are valid until the next call. After an error, the line is unusable.
 //
-// When calm ends, the line nudges the broker: it sends a further request, which makes a waiting follower fetch
-// return.
+// Cancelling calm asks for an early response: Send then writes a second request, which makes the broker answer a
+// waiting follower fetch at once.
 func (l *Line) Send(ctx, calm context.Context, request kmsg.Request, patience time.Duration) (kmsg.Response, error) {
 	defer context.AfterFunc(ctx, l.Close)()
 	body, err := l.exchange(calm, request, patience)
@@ -119,7 +120,7 @@ func (l *Line) write(request kmsg.Request) error {
 	return err
 }
 
-// readHeader returns the size of a response's body.
+// readHeader reads a response's size and correlation id, validates both, and returns the size of the body.
 func (l *Line) readHeader(correlation int32) (int64, error) {
 	var header [8]byte
 	if _, err := io.ReadFull(l.from, header[:]); err != nil {

@@ -14,8 +14,8 @@ import (
 // maxPooledLines bounds a pool's connections to one broker, and so its requests in flight there.
 const maxPooledLines = 16
 
-// Pool sends each request on a Line of its own, so that a slow one delays no other. It is for responses without byte
-// fields, which would alias the line's buffer.
+// Pool sends each concurrent request on a separate Line, so that a slow request does not delay the rest. It must not be
+// used for responses with []byte fields, which would alias the Line's reused buffer.
 type Pool struct {
 	client *Client
 
@@ -84,7 +84,7 @@ func (p *Pool) take(broker kafka.BrokerID) *Line {
 	return idle[len(idle)-1]
 }
 
-// Close closes the connections, after the last Send has returned.
+// Close closes the connections. It must not be called until all calls to Send have returned.
 func (p *Pool) Close() {
 	for _, lines := range p.idle {
 		for _, line := range lines {

@@ -22,17 +22,18 @@ import (
 const (
 	// maxInFlightRPCs bounds the in-flight RPCs of one kind to a broker. Each uses its own connection.
 	maxInFlightRPCs = 16
-	// maxKept and keepFor bound the number and age of idle connections to a broker. An open console polls every few
-	// seconds, and should not pay for a handshake and a login each time.
+	// maxKept limits the idle RPC connections per broker, and keepFor how long they stay open. They spare the web console,
+	// which polls every few seconds, a handshake and a login for each poll.
 	maxKept = 4
 	keepFor = time.Minute
-	// trustFor is how long an idle connection is assumed to work, for an RPC that cannot be retried.
+	// trustFor is the longest that a connection may have been idle and still be used for an RPC that cannot be retried.
 	trustFor = time.Second
 	// responseFraming is a generous allowance for the Kafka framing around an RPC response.
 	responseFraming = 1 << 10
 )
 
-// Questions sends and serves RPCs between brokers. Each RPC has its own connection, so a slow one delays no other.
+// Questions sends and serves RPCs between brokers. Concurrent RPCs use separate connections, so that a slow RPC does
+// not delay the rest.
 type Questions struct {
 	client  *Client
 	self    kafka.BrokerID
@@ -70,7 +71,7 @@ func NewQuestions(client *Client, self kafka.BrokerID) *Questions {
 	return q
 }
 
-// Stop cancels the running calls and handlers, and all later ones.
+// Stop cancels all running and future calls and handlers, and closes the idle connections.
 func (q *Questions) Stop() {
 	q.stop()
 	q.mu.Lock()
@@ -229,7 +230,8 @@ func (q *Questions) exchange(
 	}
 }
 
-// take returns an idle connection, or nil. If once is set, it must have been used within trustFor.
+// take removes a connection to the target from the idle pool, or returns nil if there is none. once is true for an RPC
+// that cannot be retried, which needs a connection that was used within trustFor.
 func (q *Questions) take(to target, once bool) *Line {
 	broker := to.broker
 	q.mu.Lock()

@@ -25,7 +25,8 @@ func underWay(img *image.Image, note throttle.Note) (moves []balance.Move) {
 	return moves
 }
 
-// advance starts as many waiting moves as the limit allows, and throttles exactly the active moves.
+// advance starts as many planned moves as the concurrency limit allows, and updates the throttle to cover exactly the
+// moves in progress. It also cancels the active moves that watch.inTheWay selects.
 func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, active []balance.Move,
 ) error {
 	r.waiting = slices.DeleteFunc(r.waiting, func(move balance.Move) bool { // drop started or outdated moves
@@ -65,8 +66,8 @@ func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, 
 	return nil
 }
 
-// count counts the started moves and logs the canceled ones. It skips the changes that the metastore rejected as
-// outdated, which had no effect.
+// count adds the started moves to the metrics, and logs the canceled moves. behindChanges maps each proposed partition
+// change to its index in asked. outdated lists the changes that the metastore rejected, which are skipped.
 func (r *Rebalancer) count(asked []command.Move, behindChanges, outdated []int) {
 	for change, number := range behindChanges {
 		switch {
@@ -80,8 +81,8 @@ func (r *Rebalancer) count(asked []command.Move, behindChanges, outdated []int) 
 	}
 }
 
-// conclude elects the preferred leaders of the partitions in the stored throttle.Note that have finished moving, and
-// replaces the throttle with spec.
+// conclude replaces the replication throttle with spec. Before that, it elects the preferred leader of each throttled
+// partition that has finished moving.
 func (r *Rebalancer) conclude(ctx context.Context, img *image.Image, spec throttle.Spec) error {
 	now := throttle.Settings{Cluster: img.BrokerConfig(""), Topics: map[string]map[string]string{}}
 	var arrived []kafka.TopicIDPartition
@@ -123,11 +124,12 @@ func alteration(edit throttle.Edit) command.AlterConfigs {
 	return cmd
 }
 
-// orphanTimeout is how long a CLI command's note may stay unchanged without an active move before it counts as
-// abandoned. A running command updates it at once, or gives up sooner.
+// orphanTimeout is how long a CLI command's throttle.Note may stay unchanged, with no reassignment in progress, before
+// the command is presumed dead. A live command updates the note or gives up within this time.
 const orphanTimeout = time.Minute
 
-// cleanUpOrphan cleans up after a CLI command that has died, once orphanTimeout has passed.
+// cleanUpOrphan removes the throttle left by a dead CLI command, once its throttle.Note has been unchanged for
+// orphanTimeout with no reassignment in progress. active is the number of reassignments in progress.
 func (r *Rebalancer) cleanUpOrphan(ctx context.Context, img *image.Image, active int) error {
 	if text := img.BrokerConfig("")[settings.ReassignNote]; active > 0 || text != r.left {
 		r.left, r.leftSince = text, time.Now()

@@ -31,7 +31,7 @@ const (
 	stuck           state = "stuck"
 )
 
-// status is a state with its reason in words.
+// status is a rebalancer state with a human-readable reason.
 type status struct {
 	state state
 	why   string
@@ -45,8 +45,8 @@ func because(s state, format string, args ...any) status {
 type watch struct {
 	brokers  map[kafka.BrokerID]sighting
 	cordoned []kafka.BrokerID
-	calm     time.Time // time of the last broker change or problem
-	// urgent says that replicas are missing, and may be replaced now.
+	calm     time.Time // the start of the quiet period: when a broker change or a problem was last observed
+	// urgent is true if a broker with replicas is down, and the replicas may be reassigned now.
 	urgent bool
 }
 
@@ -89,7 +89,8 @@ func (w *watch) findObstacle(img *image.Image, cfg Config, note throttle.Note, n
 	w.urgent = false
 	lost := slices.DeleteFunc(slices.Clone(found.absent), func(id kafka.BrokerID) bool {
 		_, registered := w.brokers[id]
-		return !registered || slices.Contains(w.cordoned, id) // an operator has unregistered or cordoned it
+		// Does not count as lost: an operator has unregistered or cordoned the broker.
+		return !registered || slices.Contains(w.cordoned, id)
 	})
 	trouble := found.trouble
 	if len(lost) > 1 {
@@ -105,7 +106,8 @@ func (w *watch) findObstacle(img *image.Image, cfg Config, note throttle.Note, n
 	}
 	quiet := cfg.Quiet
 	if len(found.absent) > 0 {
-		quiet = min(quiet, cfg.ReplaceAfter) // the broker's own failure must not delay its replacement
+		// The failure itself restarted the quiet period, which must not delay the replacement.
+		quiet = min(quiet, cfg.ReplaceAfter)
 	}
 	if now.Sub(w.calm) < quiet {
 		return new(because(settling, "the cluster has not been stable for firn.rebalance.quiet.ms"))
@@ -126,7 +128,7 @@ func (w *watch) inTheWay(move balance.Move, cfg Config, now time.Time) bool {
 // findings summarize the health of an image's partitions.
 type findings struct {
 	absent []kafka.BrokerID // brokers that have replicas but are not serving, sorted
-	// trouble is the first thing that is wrong, and that the absent brokers do not explain; nil if there is none.
+	// trouble describes a condition that blocks reassignments and is not explained by the absent brokers, or is nil.
 	trouble *status
 }
 
@@ -165,7 +167,8 @@ func troubleOf(id kafka.TopicPartition, p *image.Partition, note throttle.Note, 
 	}
 	if p.Leader == kafka.NoBroker {
 		if slices.ContainsFunc(p.Replicas, func(b kafka.BrokerID) bool { return !serves(b) }) {
-			return nil // it waits for an absent broker, whose other partitions must still be moved
+			// The leader is missing because a broker is down, which must not block moving that broker's other partitions.
+			return nil
 		}
 		return new(because(offline, "%s has no leader", id))
 	}
@@ -177,7 +180,8 @@ func troubleOf(id kafka.TopicPartition, p *image.Partition, note throttle.Note, 
 	return nil
 }
 
-// roles returns the brokers with their roles for a plan. Call it once findObstacle allows moves.
+// roles returns the brokers as input for package balance, marking those to drain and those closed to new replicas. It
+// treats every fenced broker as leaving, so call it only after findObstacle has returned nil.
 func (w *watch) roles(img *image.Image) (brokers []balance.Broker) {
 	for _, b := range img.Brokers {
 		one := balance.Broker{ID: b.ID}
@@ -194,11 +198,11 @@ func (w *watch) roles(img *image.Image) (brokers []balance.Broker) {
 	return brokers
 }
 
-// slackBytes is the imbalance between brokers that is too small for an automatic move.
+// slackBytes is the size imbalance between brokers that is tolerated without an automatic move.
 const slackBytes = 64 << 20
 
-// plan returns the next moves. It drains brokers first, and moves nothing else while one cannot be drained. Balancing
-// starts only at twice the tolerance that it aims for, so that plans are rare.
+// plan returns the next moves. It drains brokers first, and does not balance load while a broker cannot be drained.
+// Balancing starts only once the imbalance exceeds twice the target tolerance, so that it runs rarely.
 func plan(cluster balance.Cluster) ([]balance.Move, status) {
 	goal := balance.Goal{Tolerance: balance.DefaultTolerance, SlackBytes: slackBytes}
 	switch needed := balance.Make(cluster, goal); {

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is what a Rebalancer needs of the metastore.
+// Metadata is the subset of the metastore that a Rebalancer uses.
 type Metadata interface {
 	Image() *image.Image
 	Propose(ctx context.Context, cmd command.Command) (any, error)
@@ -38,15 +38,16 @@ type Options struct {
 type Rebalancer struct {
 	options Options
 	metrics metrics
-	wake    chan struct{} // capacity 1
+	wake    chan struct{} // wakes Run; has capacity 1
 
-	// The fields below belong to Run.
+	// The fields below are accessed only by Run's goroutine.
 	watch   watch
 	waiting []balance.Move // the moves of the last plan that have not been seen to start
 	planned status         // the outcome of the last plan
 	due     time.Time      // time of the next plan
 	told    status
-	// left is the text of a CLI command's throttle.Note, which has had no active move since leftSince.
+	// left is the text of a throttle.Note that a CLI command may have abandoned. Since leftSince, it has been unchanged
+	// and none of its moves has been in progress.
 	left      string
 	leftSince time.Time
 }
@@ -59,8 +60,8 @@ func New(options Options) *Rebalancer {
 	}
 }
 
-// inherited returns the status before the first plan. It is visible only while a previous controller's reassignments
-// delay that plan.
+// inherited returns a Rebalancer's initial status. It is published only if a previous controller's reassignments delay
+// the first plan.
 func inherited() status {
 	return because(settling, "the reassignments of a previous controller are still in progress")
 }
@@ -75,8 +76,8 @@ func (r *Rebalancer) Apply(_ *image.Image, delta image.Delta) {
 }
 
 const (
-	// Each check scans all partitions, so checks are frequent only during moves. Tiered partitions finish moving
-	// quickly.
+	// busyInterval is the time between checks of the cluster during moves, which finish quickly for tiered partitions.
+	// watchInterval applies otherwise, and is longer because each check scans all partitions.
 	busyInterval  = 500 * time.Millisecond
 	watchInterval = 5 * time.Second
 	// stepTimeout bounds how long one step waits for the quorum.
@@ -156,8 +157,9 @@ func (r *Rebalancer) step(ctx context.Context, img *image.Image, cfg Config) tim
 	return min(watchInterval, cfg.Quiet)
 }
 
-// plan measures the partitions and plans moves. After the moves it plans again at once to check the result, but it
-// balances the load only once per quiet period.
+// plan fetches the partition sizes, stores the planned moves in r.waiting, and schedules the next plan. If there are
+// moves, the next plan is due as soon as they finish, to check the result. Further moves for the same reason wait for
+// cfg.Quiet.
 func (r *Rebalancer) plan(ctx context.Context, img *image.Image, cfg Config) {
 	partitions, err := measure(ctx, r.options.Brokers, img)
 	if err != nil {

@@ -48,7 +48,7 @@ func ServeSizes(brokers rpc.Brokers, replicas *replica.Manager) {
 	})
 }
 
-// measure returns the partitions of an image with the sizes that their leaders have.
+// measure asks the live brokers for their log sizes, and returns all partitions of img with their sizes.
 func measure(ctx context.Context, brokers rpc.Brokers, img *image.Image) ([]balance.Partition, error) {
 	requests := map[kafka.BrokerID]struct{}{}
 	for _, b := range img.AliveBrokers() {

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// ChangeLog logs elections and ISR changes once they are committed, on the controller only. All partitions that one
-// metadata change affects in the same way share a line.
+// ChangeLog logs elections and ISR changes once they are committed, on the controller only. It writes one log line for
+// all partitions that a metadata change affects in the same way.
 type ChangeLog struct {
 	Logger *slog.Logger
 	NodeID kafka.BrokerID
@@ -19,7 +19,7 @@ type ChangeLog struct {
 	previous *image.Image
 }
 
-// partitionChange is what has happened to some partitions.
+// partitionChange describes a leader or ISR change. Partitions with the same partitionChange are logged together.
 type partitionChange struct {
 	kind     changeKind
 	broker   kafka.BrokerID // the new leader, or the replica that has left or joined the ISR
@@ -96,7 +96,8 @@ func partitionChanges(before, after *image.Image, ids []kafka.TopicIDPartition,
 	return changes
 }
 
-// removalReason says why a broker has left ISRs, as far as its registration shows.
+// removalReason returns the likely reason why a broker was removed from ISRs, judging by its registration before and
+// after the change.
 func removalReason(before, after *image.Image, id kafka.BrokerID) string {
 	is, registered := after.Broker(id)
 	was, known := before.Broker(id)

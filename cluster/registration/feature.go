@@ -5,14 +5,15 @@ import "github.com/firnlog/firn/metastore/command"
 const (
 	// Feature names the feature whose level selects the cluster's storage formats.
 	Feature = command.Feature
-	// NewestLevel is the highest level that this program offers.
+	// NewestLevel is the highest feature level that this release supports.
 	NewestLevel = command.Level10
 )
 
-// Features are the features that this program knows.
+// Features returns the features that this release supports, with their ranges of levels.
 func Features() []command.FeatureRange { return FeaturesUpTo(NewestLevel) }
 
-// FeaturesUpTo returns the features of a program whose highest level is the given one. Tests give them to a node.
+// FeaturesUpTo is like Features, but with level as the highest supported level. Tests use it to simulate an older
+// release.
 func FeaturesUpTo(level int16) []command.FeatureRange {
 	return []command.FeatureRange{{Name: Feature, Min: 0, Max: level}}
 }

@@ -18,10 +18,10 @@ type Quorum interface {
 	Ask(ctx context.Context, kind byte, question []byte) ([]byte, error)
 }
 
-// requestVersion is the first byte of each request about a broker.
+// requestVersion is the format version of a broker's requests to the Registrar, sent as their first byte.
 const requestVersion = 1
 
-// Link sends a Member's requests to the Registrar on the current controller.
+// Link sends a Member's requests to the Registrar on the current controller. It is unrelated to cluster links.
 type Link struct{ quorum Quorum }
 
 var _ Controller = Link{}

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// testify reports this broker's log end offsets for the leaderless partitions of which it is a witness. It repeats
-// that with each heartbeat until they have a leader, because the controller may change.
+// testify reports this broker's log end offsets for the leaderless partitions in which it was last known to be in sync
+// or eligible. The report is repeated with each heartbeat until they have a leader, because the controller may change.
 func (m *Member) testify(ctx context.Context) error {
 	if !m.witness.Swap(false) || m.options.LogEnd == nil {
 		return nil
@@ -41,7 +41,8 @@ func (m *Member) testify(ctx context.Context) error {
 	return m.options.Controller.Testify(ctx, m.options.NodeID, m.Epoch(), ends)
 }
 
-// becomesWitness reports whether a change makes a broker a witness.
+// becomesWitness reports whether a metadata change may require a broker to report its log end offset for a leaderless
+// partition.
 func becomesWitness(img *image.Image, delta *image.Delta, broker kafka.BrokerID) bool {
 	if delta.Reset {
 		return true
@@ -75,7 +76,7 @@ func (r *Registrar) serveLogEnds(ctx context.Context, _ kafka.BrokerID, question
 		ends   []controller.LogEnd
 	}
 	given, err := parseRequest(question, func(c *command.Cursor) testimony {
-		const minBytes = 16 + 3 // topic id and three numbers
+		const minBytes = 16 + 3 // the smallest encoded entry: a topic id and three one-byte varints
 		given := testimony{broker: c.Broker(), epoch: c.Int64(), ends: make([]controller.LogEnd, c.Count(minBytes))}
 		for i := range given.ends {
 			given.ends[i] = controller.LogEnd{Partition: c.Partition(), Epoch: c.LeaderEpoch(), Offset: c.Int64()}
@@ -88,7 +89,8 @@ func (r *Registrar) serveLogEnds(ctx context.Context, _ kafka.BrokerID, question
 	return nil, r.Testify(ctx, given.broker, given.epoch, given.ends)
 }
 
-// Testify records a witness's log end offsets, and elects leaders for the partitions that need no further reports.
+// Testify records the log end offsets that a broker reports for leaderless partitions, and elects leaders for the
+// partitions that need no further reports.
 func (r *Registrar) Testify(ctx context.Context, broker kafka.BrokerID, epoch int64, ends []controller.LogEnd) error {
 	_, err := r.ask(ctx, broker, func(img *image.Image) (command.Command, error) {
 		r.testimonies.Take(img, broker, epoch, ends, r.now())
@@ -107,7 +109,8 @@ func (r *Registrar) Testify(ctx context.Context, broker kafka.BrokerID, epoch in
 	return err
 }
 
-// absentWitnesses returns the fenced brokers that the elections have not waited for.
+// absentWitnesses returns the brokers that the elections did not wait for: those that were last known to be in sync or
+// eligible, but are not alive now.
 func absentWitnesses(img *image.Image, elections []command.PartitionChange) (absent []kafka.BrokerID) {
 	for i := range elections {
 		for _, id := range elections[i].Witnesses {

@@ -17,8 +17,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Controller reaches the registrar of the node that leads the quorum. When a call returns, this node's image includes
-// the call's changes.
+// Controller sends a broker's requests to the Registrar of the node that leads the quorum. When a call succeeds, this
+// node's metadata image includes the call's changes.
 type Controller interface {
 	Register(ctx context.Context, registration controller.Registration) (epoch int64, err error)
 	Beat(ctx context.Context, heartbeat controller.Heartbeat) error
@@ -59,9 +59,10 @@ type Member struct {
 	phase   atomic.Int32  // a controller.Phase
 	again   chan struct{} // capacity 1; signals that the broker must register again
 	wake    chan struct{} // capacity 1; signals a relevant metadata change
-	// witness means that the controller may need this broker's log end offsets for leaderless partitions.
+	// witness is true if the controller may need this broker's log end offsets for leaderless partitions.
 	witness atomic.Bool
-	// applied is the last index that Apply has seen. AppliedIndex advances too late for the heartbeat that Apply triggers.
+	// applied is the index of the last image passed to Apply. A heartbeat that Apply triggers needs it, because
+	// options.AppliedIndex may not have advanced yet.
 	applied atomic.Uint64
 }
 
@@ -76,8 +77,8 @@ func NewMember(options MemberOptions) *Member {
 // Epoch returns the broker epoch. The broker's proposals are valid only while it is registered with that epoch.
 func (m *Member) Epoch() int64 { return m.epoch.Load() }
 
-// RegisteredIn reports whether an image has the registration of this process. An older image describes the previous
-// process, some of whose records this one may have lost.
+// RegisteredIn reports whether img contains the registration of this process. An image without it still describes the
+// broker's previous process, whose logs may have lost records in the restart.
 func (m *Member) RegisteredIn(img *image.Image) bool {
 	broker, known := img.Broker(m.options.NodeID)
 	return known && broker.Incarnation == m.options.Incarnation
@@ -111,7 +112,8 @@ func (m *Member) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// FollowController watches the latest metadata: a new controller needs heartbeats even while Apply is held up.
+// FollowController triggers a heartbeat when the controller changes. It watches the latest metadata, because a new
+// controller needs heartbeats even while calls to Apply are delayed.
 func (m *Member) FollowController(_ *image.Image, delta image.Delta) {
 	if delta.ControllerChanged {
 		retry.Wake(m.wake)
@@ -154,7 +156,6 @@ func (m *Member) Join(ctx context.Context) error {
 	}
 }
 
-// isTransient reports whether an error is transient.
 func isTransient(err error) bool {
 	return errors.Is(err, kafka.NotController) || errors.Is(err, kafka.RequestTimedOut) ||
 		errors.Is(err, kafka.DuplicateBrokerRegistration) || errors.Is(err, kafka.InvalidUpdateVersion) ||
@@ -195,7 +196,8 @@ func (m *Member) beat(ctx context.Context) error {
 	})
 }
 
-// Run reports to the controller until ctx ends. It fails when another process has taken the broker's place.
+// Run sends heartbeats to the controller, and registers again when necessary, until ctx ends. It returns an error if
+// another process has registered with this broker's id.
 func (m *Member) Run(ctx context.Context) error {
 	outdated := false // the registration must be renewed
 	failed := false   // the last heartbeat failed; one failure is normal when the controller changes
@@ -248,7 +250,7 @@ func (m *Member) stay(ctx context.Context) error {
 	case known && broker.Incarnation != m.options.Incarnation && broker.Epoch > m.Epoch():
 		return errReplaced
 	case known && broker.Epoch > m.Epoch():
-		m.registered(broker.Epoch) // the response to this registration was lost
+		m.registered(broker.Epoch) // a registration succeeded, but its response was lost
 	case !known, !img.Alone() && len(broker.Features) == 0:
 		// The broker was unregistered, or it registered while it was a single node.
 		return m.register(ctx)
@@ -259,8 +261,8 @@ func (m *Member) stay(ctx context.Context) error {
 	return m.testify(ctx)
 }
 
-// Leave starts a controlled shutdown, so that leadership moves to other brokers. Call Left once the logs are closed.
-// The only broker of a cluster just stops: no other could lead, and it resumes after its restart.
+// Leave starts a controlled shutdown, so that leadership moves to other brokers. Call Left once the logs are closed. In
+// a cluster with one broker Leave does nothing, and the broker resumes its leaderships after a restart.
 func (m *Member) Leave(ctx context.Context) error { return m.leave(ctx, controller.Stopping) }
 
 // Left ends the broker's session, so that clients need not wait until it times out.
@@ -291,9 +293,11 @@ func (m *Member) leave(ctx context.Context, phase controller.Phase) error {
 	}
 }
 
-// shutdownRetryPause is the pause before the controller is asked again whether the others have taken over.
+// shutdownRetryPause is how long a stopping broker waits before it asks the controller again whether its leaderships
+// have moved.
 const shutdownRetryPause = 20 * time.Millisecond
 
-// shutdownAttemptTimeout is how long a stopping broker waits for the controller before it checks whether the quorum can
-// still elect one. In a full cluster shutdown, the last brokers would otherwise wait in vain.
+// shutdownAttemptTimeout is how long a stopping broker waits for the controller's response before it checks whether the
+// quorum can still elect a controller. Without that check, the last brokers in a full cluster shutdown would wait in
+// vain.
 const shutdownAttemptTimeout = 200 * time.Millisecond

@@ -27,7 +27,8 @@ type offlineReport struct {
 	at          time.Time
 }
 
-// noteOffline records a broker's report of offline logs. A new one may allow an unclean election.
+// noteOffline records that a broker's logs of the given partitions are offline. Newly reported partitions are
+// re-examined, because an unclean election may now be possible.
 func (r *Registrar) noteOffline(broker kafka.BrokerID, epoch int64, partitions []kafka.TopicIDPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -40,7 +41,8 @@ func (r *Registrar) noteOffline(broker kafka.BrokerID, epoch int64, partitions [
 	}
 }
 
-// offlineLogs returns the reports that still count, and forgets the others.
+// offlineLogs returns the replicas whose logs are currently reported as offline. It deletes reports that have expired
+// or belong to an outdated broker epoch.
 func (r *Registrar) offlineLogs(img *image.Image) controller.OfflineLogs {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +73,7 @@ func OfflineLogs(ctx context.Context, quorum Quorum) (controller.OfflineLogs, er
 	if err != nil {
 		return nil, fmt.Errorf("request the offline logs from the controller: %w", err)
 	}
-	const minBytes = 16 + 2 // topic id, partition and an empty list
+	const minBytes = 16 + 2 // the smallest encoded entry: a topic id, a partition and an empty broker list
 	c, logs := command.NewCursor(response), controller.OfflineLogs{}
 	for range c.Count(minBytes) {
 		tp := c.Partition()

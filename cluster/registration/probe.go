@@ -26,15 +26,16 @@ type Connections interface {
 	Disconnected() <-chan struct{}
 }
 
-// Probing is what the controller needs to detect lost brokers early.
+// Probing holds the dependencies with which the controller detects failed brokers before their sessions expire.
 type Probing struct {
 	Connections Connections
-	// Refuses reports, within a fraction of a second, whether no process serves a broker's port.
+	// Refuses reports whether a broker's port refuses connections, meaning that no process serves it. It returns within a
+	// fraction of a second.
 	Refuses func(ctx context.Context, broker *image.Broker) bool
 }
 
-// Probe checks the other brokers while this node is the controller, until ctx ends. It needs RegistrarOptions.Probing.
-// It has no timer on other nodes, or without other brokers.
+// Probe monitors the reachability of the other brokers while this node is the controller, until ctx ends. It requires
+// RegistrarOptions.Probing. It runs no timer while the node is not the controller, or there are no other brokers.
 func (r *Registrar) Probe(ctx context.Context) error {
 	var contacts controller.Contacts
 	for {
@@ -76,7 +77,8 @@ func anyDisconnected(contacts controller.Contacts) bool {
 	return false
 }
 
-// check returns the contacts after one more check. It probes the port of each broker that has no connection open.
+// check returns the updated connection state of all other unfenced brokers, given the previous result in before. It
+// probes the port of each broker that has no open connection. It returns nil if this node is not the controller.
 func (r *Registrar) check(ctx context.Context, before controller.Contacts) controller.Contacts {
 	img, connections := r.options.Metadata.Image(), r.options.Probing.Connections
 	if img.Controller != r.options.NodeID {

@@ -21,7 +21,7 @@ import (
 type Metadata interface {
 	Image() *image.Image
 	Propose(ctx context.Context, cmd command.Command) (any, error)
-	// LeaderHeard returns when this node last heard from another node as the quorum's leader.
+	// LeaderHeard returns when this node last heard from a quorum leader other than itself.
 	LeaderHeard() time.Time
 }
 
@@ -31,9 +31,10 @@ type RegistrarOptions struct {
 	NodeID         kafka.BrokerID
 	Metadata       Metadata
 	SessionTimeout time.Duration
-	// ControllerOnly means that the node has no broker role. If it used to, that registration expires like any other.
+	// ControllerOnly is true if the node has no broker role. If the node was a broker before, its old session expires as
+	// usual.
 	ControllerOnly bool
-	// Clustered says that the node's settings name other voters, which may not have joined yet.
+	// Clustered is true if the node's settings name other voters, even if they have not joined yet.
 	Clustered bool
 	// CarriedOut returns the index of the last command that the local broker has applied. Other brokers report theirs
 	// in heartbeats.
@@ -59,7 +60,7 @@ type RegistrarOptions struct {
 // each on an image that includes its earlier decisions.
 type Registrar struct {
 	options  RegistrarOptions
-	begun    time.Time // the origin of the session clock
+	begun    time.Time // session times are in milliseconds since this instant
 	requests chan request
 	wake     chan struct{} // capacity 1; signals a new quorum leader
 	look     chan struct{} // capacity 1; signals partitions to re-examine
@@ -67,10 +68,10 @@ type Registrar struct {
 	metrics  failOverMetrics
 	sessions *controller.Sessions
 	term     uint64 // the controller term in which the sessions began
-	// testimonies are the reported log end offsets. They are reset with the sessions, and witnesses then report
-	// again.
+	// testimonies holds the log end offsets that brokers have reported for leaderless partitions. It is cleared when
+	// sessions is recreated, and the brokers then report again.
 	testimonies controller.LogEndReports
-	statuses    controller.Statuses // also reset with the sessions
+	statuses    controller.Statuses // the brokers' health reports; cleared when sessions is recreated
 	balanced    time.Time           // time of the last preferred leader check
 	detector    controller.Detector
 	lost        []kafka.BrokerID // the brokers that the detector currently considers lost
@@ -80,10 +81,10 @@ type Registrar struct {
 	predecessor kafka.BrokerID // the previous quorum leader
 	unsettled   unsettled
 	offline     map[replica]offlineReport
-	// arrived holds the arrival times of heartbeats not yet applied to the sessions. Decisions wait for the metadata
-	// disks, and a slow disk must not make all sessions expire.
+	// arrived holds the arrival times of heartbeats not yet applied to the sessions. They are recorded outside Run, which
+	// blocks while it commits, so that a slow metadata disk does not make all sessions expire.
 	arrived  map[kafka.BrokerID]int64
-	contacts controller.Contacts // the result of the last check; replaced, never modified
+	contacts controller.Contacts // the result of Probe's last check; replaced, never modified
 }
 
 // request is a broker's request, queued for Run.
@@ -110,8 +111,8 @@ func NewRegistrar(options RegistrarOptions) *Registrar {
 
 func (r *Registrar) now() int64 { return time.Since(r.begun).Milliseconds() }
 
-// Apply tracks the quorum's leader, and partition changes made outside the registrar. For example, a new topic may
-// have been assigned to a broker that has since failed.
+// Apply handles a metadata change. It tracks the quorum's leader, and queues the affected partitions for the controller
+// to re-examine. For example, a new topic may have been assigned to a broker that has since failed.
 func (r *Registrar) Apply(img *image.Image, delta image.Delta) {
 	if img.Controller == r.options.NodeID && !img.Alone() {
 		if more := unsettledBy(img, &delta); !more.none() {
@@ -162,8 +163,8 @@ func (r *Registrar) Run(ctx context.Context) error {
 	}
 }
 
-// attend commits the controller's pending decisions. It returns the time until more are due, or false if none is
-// scheduled.
+// attend commits the controller's pending decisions. It returns the time until it must be called again, or false if
+// nothing is scheduled.
 func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 	img := r.options.Metadata.Image()
 	if img.Controller != r.options.NodeID {
@@ -195,7 +196,8 @@ func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 	return wait, some
 }
 
-// balance gives leadership back to preferred replicas, from time to time.
+// balance returns the command, if any, that moves leadership back to preferred replicas. It checks at most once per
+// BalanceInterval.
 func (r *Registrar) balance(img *image.Image) []command.Command {
 	if r.options.BalanceInterval == 0 || time.Since(r.balanced) < r.options.BalanceInterval {
 		return nil
@@ -209,14 +211,17 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 	return []command.Command{command.ChangePartitions{Changes: changes}}
 }
 
-// pendingCommands returns the commands that the image requires. A newly elected controller examines every partition.
+// pendingCommands returns the next commands that the controller must commit for img, such as fencing a broker or
+// electing leaders. On a newly elected controller, it first starts the broker sessions and queues every partition for
+// examination.
 func (r *Registrar) pendingCommands(img *image.Image) []command.Command {
 	if len(img.Voters) > 0 && !img.Supports(feature.Cluster) {
-		// The node is no longer alone. Raise the level only as far as necessary, so that older releases can join.
+		// The node is no longer a single node. Raise the feature level only as far as necessary, so that older releases can
+		// join.
 		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: feature.Cluster}}
 	}
 	if due := controller.RecallReplicas(img, r.options.InternalTopics); len(due) > 0 {
-		r.unsettle(everything()) // no delta says that a topic wants more replicas
+		r.unsettle(everything()) // a metadata delta does not show that a topic needs more replicas
 		return due
 	}
 	if r.sessions == nil {
@@ -263,7 +268,8 @@ func (r *Registrar) own(img *image.Image) kafka.BrokerID {
 	return r.options.NodeID
 }
 
-// updateSessions tells the sessions what has happened while the registrar was busy.
+// updateSessions brings r.sessions up to date with the clock, the local broker's progress and newly arrived heartbeats.
+// It queues the partitions that may be affected for re-examination.
 func (r *Registrar) updateSessions() {
 	r.sessions.SetOwn(r.own(r.options.Metadata.Image()))
 	r.sessions.Follows(r.options.NodeID, r.options.CarriedOut())
@@ -282,8 +288,9 @@ func (r *Registrar) updateSessions() {
 	}
 }
 
-// settle returns the changes that the unsettled partitions need. They are examined again after the commit, because a
-// concurrent change may have intervened.
+// settle examines the partitions queued in r.unsettled, and returns the next command that they need, such as an
+// election. If there is one, the partitions stay queued for another check after the commit, because a concurrent change
+// may intervene.
 func (r *Registrar) settle() []command.Command {
 	open := r.takeUnsettled()
 	if open.none() {

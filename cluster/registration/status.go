@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// SendStatus reports a broker's status to the controller. The quorum should be a metastore.ControllerView: an
-// unhealthy node may never apply what follows from its status. It needs feature.BrokerStatus.
+// SendStatus reports a broker's status to the controller, and requires feature.BrokerStatus. quorum should be a
+// metastore.ControllerView, which does not wait for this node to apply the resulting metadata change: an unhealthy node
+// may never do so.
 func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (controller.Verdict, error) {
 	response, err := quorum.Ask(ctx, rpc.BrokerStatus, encodeStatus(status))
 	if err != nil {
@@ -29,8 +30,8 @@ func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (
 	return verdict, nil
 }
 
-// silentEpoch is the broker epoch with which Status.Silent is encoded into the list of unreachable brokers. No
-// registration has this epoch, so a controller without early failover ignores these entries.
+// silentEpoch is a placeholder broker epoch that marks the entries of Status.Silent, which are encoded in the same list
+// as Status.Unreachable. No registration has this epoch, so a controller without early failover ignores these entries.
 const silentEpoch = -1
 
 func encodeStatus(status *controller.Status) []byte {
@@ -47,7 +48,7 @@ func encodeStatus(status *controller.Status) []byte {
 }
 
 func readStatus(c *command.Cursor) controller.Status {
-	const minPeerBytes = 2 // two numbers
+	const minPeerBytes = 2 // the smallest encoded entry: two one-byte varints
 	status := controller.Status{ID: c.Broker(), Epoch: c.Int64(), Sickness: image.Sickness(c.Uint8())}
 	for range c.Count(minPeerBytes) {
 		if peer := (controller.Peer{ID: c.Broker(), Epoch: c.Int64()}); peer.Epoch == silentEpoch {
@@ -70,7 +71,7 @@ func appendLeaderships(dst []byte, all []controller.Leadership) []byte {
 }
 
 func readLeaderships(c *command.Cursor) (all []controller.Leadership) {
-	const minBytes = 16 + 3 // topic id and three numbers
+	const minBytes = 16 + 3 // the smallest encoded entry: a topic id and three one-byte varints
 	for range c.Count(minBytes) {
 		all = append(all, controller.Leadership{Partition: c.Partition(), Leader: c.Broker(), Epoch: c.LeaderEpoch()})
 	}

@@ -17,7 +17,7 @@ type unsettled struct {
 	settings   bool                                // defaults changed, which any topic may inherit
 }
 
-// everything marks all partitions as unsettled, for when the changes are unknown.
+// everything returns the set of all partitions, for use when it is unknown what has changed.
 func everything() unsettled { return unsettled{brokers: true, settings: true} }
 
 // unsettledBy returns the partitions that a metadata change may affect.
@@ -57,7 +57,7 @@ func (u *unsettled) add(more unsettled) {
 
 func (u *unsettled) none() bool { return !u.brokers && !u.settings && len(u.partitions) == 0 }
 
-// named lists the partitions in order, so that those of a topic follow each other.
+// named returns the keys of u.partitions, sorted by topic id and partition.
 func (u *unsettled) named() []kafka.TopicIDPartition {
 	return slices.SortedFunc(maps.Keys(u.partitions), func(a, b kafka.TopicIDPartition) int {
 		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))

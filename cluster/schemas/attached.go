@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Of returns the read-only registry of an attached cluster, or the cluster's own for a zero id. It also releases the
-// registries of detached clusters.
+// Of returns the read-only registry of the attached cluster with the id source, or this cluster's own registry if
+// source is zero. It also releases the registries of detached clusters.
 func (s *Service) Of(source kafka.UUID) *Service {
 	img := s.options.Metadata.Image()
 	s.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/breakage"
 )
 
-// enterSubject locks a subject until leave is called, so that concurrent changes of it do not invalidate each other's
-// drafts.
+// enterSubject locks a subject until leave is called, so that one change to the subject cannot invalidate the checks
+// that Service.draft has made for another.
 func (s *Service) enterSubject(ctx context.Context, subject string) (leave func(), err error) {
 	done := make(chan struct{})
 	for {
@@ -28,8 +28,8 @@ func (s *Service) enterSubject(ctx context.Context, subject string) (leave func(
 	}
 }
 
-// draft parses and checks a change against the current state. This is slow, so it runs while changes of other subjects
-// continue.
+// draft parses a change and validates it against the current state. Because this is slow, it runs concurrently with
+// changes to other subjects.
 func (s *Service) draft(ctx context.Context, change registry.Change) (draft *registry.Draft, err error) {
 	state := s.Cached()
 	if !breakage.RegistryStaleDecision || state == nil {
@@ -43,7 +43,8 @@ func (s *Service) draft(ctx context.Context, change registry.Change) (draft *reg
 	return draft, err
 }
 
-// withMemory runs work that parses the schema of a change under a reservation from the node's budget.
+// withMemory calls work. If change registers a schema, it first reserves the memory needed to parse the schema from the
+// node's budget.
 func (s *Service) withMemory(ctx context.Context, state *registry.State, change registry.Change, work func()) error {
 	if change.Operation == registry.Register {
 		release, err := s.options.Memory.Reserve(ctx, change.User, state.Memory(change.Subject, change.Schema))

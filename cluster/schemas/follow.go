@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// readBytes bounds the records of one response, unless a single batch is larger.
+	// readBytes limits the size of the batches in one readRPC response, unless a single batch is larger.
 	readBytes = 1 << 20
-	// maxLoadPause is how long an interrupted load can be resumed. It is far below the day for which tombstones stay.
+	// maxLoadPause is how long the initial read of the schemas topic may be interrupted before it must start over. It is
+	// far shorter than the tombstone retention of one day, so a resumed read misses no tombstone.
 	maxLoadPause = time.Minute
 )
 
-// readRPC is used in place of Fetch, which needs Read on the topic and does not tell whether a new leader's high
-// watermark is current.
+// readRPC reads the schemas topic from its leader. A Fetch request would need Read permission on the topic, and would
+// not show whether a new leader's high watermark is current.
 const readRPC = rpc.Method[readRequest, readResponse](rpc.ReadSchemas)
 
 type readRequest struct {
@@ -34,7 +35,7 @@ type readRequest struct {
 }
 
 type readResponse struct {
-	Diverged   bool // the log does not continue at the requested position
+	Diverged   bool // true if the requested offset and epoch do not match the leader's log
 	Start, End int64
 	Batches    []byte
 	Aborted    []record.AbortedTransaction
@@ -47,11 +48,12 @@ type position struct {
 	start  int64 // the log start offset when loading began; an undo can lower it
 	offset int64
 	epoch  kafka.LeaderEpoch
-	// firstEnd is the end of the log when the load started. Compaction above it may have removed an unread tombstone.
+	// firstEnd is the log's end offset when loading began. A gap in the offsets above it forces a reload, because
+	// compaction may have removed a tombstone that was not yet read.
 	firstEnd int64
 	readAt   time.Time
-	// origins is the topic's Origins. They change when the source cluster of an attached topic is restored, which may lose
-	// records that were already read.
+	// origins is the topic's Origins when loading began. They change when an attached topic's source cluster is restored.
+	// That forces a reload, because the restore may have lost records that were already read.
 	origins []kafka.UUID
 }
 
@@ -59,7 +61,7 @@ func startOf(topic kafka.TopicID) position {
 	return position{state: registry.NewState(), topic: topic, offset: -1, epoch: kafka.NoLeaderEpoch}
 }
 
-// continues reports whether reading a topic can go on from the position.
+// continues reports whether reading of topic can resume at p, rather than having to start over.
 func (p *position) continues(topic *image.Topic) bool {
 	return p.topic == topic.ID && slices.Equal(p.origins, topic.Origins) &&
 		(p.offset >= p.firstEnd || time.Since(p.readAt) <= maxLoadPause)
@@ -160,7 +162,7 @@ func (s *Service) serveRead(ctx context.Context, request readRequest) (readRespo
 	return response, err
 }
 
-// apply applies the batches of a response.
+// apply applies the committed records in a response to p.state, and advances p.
 func (p *position) apply(response readResponse) error {
 	var committed record.ReadCommitted
 	var records record.Iterator

@@ -14,12 +14,14 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// maxBatchRecords keeps the tombstones of a large subject within maxMessageBytes. Any other change is one batch.
+// maxBatchRecords limits the records per batch, so that the tombstones for a subject with many versions are split into
+// batches below maxMessageBytes. Any other change fits in one batch.
 const maxBatchRecords = 2000
 
 var errOtherWriter = errors.New("another client is writing to " + settings.RegistryTopic)
 
-// serveChange decides a change and appends its records, all within one leader epoch.
+// serveChange handles changeRPC on the leader of _schemas. It validates a change and appends its records, both within
+// one leader epoch.
 func (s *Service) serveChange(ctx context.Context, change registry.Change) (changeResponse, error) {
 	leave, err := s.enterSubject(ctx, change.Subject)
 	if err != nil {
@@ -44,7 +46,8 @@ func (s *Service) serveChange(ctx context.Context, change registry.Change) (chan
 	journal := partition.Journal()
 	decision, end, err := s.decide(ctx, journal, draft)
 	if rejected, ok := errors.AsType[*registry.Error](err); ok {
-		// Nothing was appended, so no commit proves that this broker still leads.
+		// Confirm that this broker is still the leader before rejecting the change. A committed append would prove that, but
+		// a rejection appends nothing.
 		if err = errors.Join(s.confirm(ctx), s.awaitCommit(ctx, journal, end)); err == nil {
 			return changeResponse{Rejected: rejected}, nil
 		}
@@ -56,8 +59,8 @@ func (s *Service) serveChange(ctx context.Context, change registry.Change) (chan
 	return changeResponse{Result: decision.Result}, s.append(ctx, journal, end, decision.Records)
 }
 
-// decide reads the log to its end, and turns a draft into the records to append. It first reserves any new schema id in
-// the metadata.
+// decide reads the log to its end, and returns the records to append for a draft, along with that end offset. It
+// reserves any new schema id in the metadata before returning.
 func (s *Service) decide(ctx context.Context, journal replica.Journal, draft *registry.Draft) (
 	decision registry.Decision, end int64, err error,
 ) {
@@ -96,7 +99,8 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, draft *re
 		return decision, end, err
 	}
 	highestID := int64(max(decision.Result.ID, at.state.Stats().HighestID))
-	if lastID > settings.RegistryID(topic.Configs, settings.RegistryLastID) { // also if this change assigns no id
+	// Record the ids skipped after a forced promotion, even if this change assigns no id.
+	if lastID > settings.RegistryID(topic.Configs, settings.RegistryLastID) {
 		highestID = max(highestID, lastID)
 	}
 	if err := s.claim(ctx, topic, highestID); err != nil {
@@ -108,7 +112,8 @@ func (s *Service) decide(ctx context.Context, journal replica.Journal, draft *re
 	return decision, end, ctx.Err()
 }
 
-// append appends records at an offset, and waits until they are committed.
+// append appends records, and waits until they are committed. offset is the expected log end offset; if the records
+// land elsewhere, append returns errOtherWriter.
 func (s *Service) append(ctx context.Context, journal replica.Journal, offset int64, records []registry.Record) error {
 	for chunk := range slices.Chunk(records, maxBatchRecords) {
 		builder, now := record.NewBuilder(record.PlainProducer()), s.options.Now().UnixMilli()

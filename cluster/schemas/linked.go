@@ -10,11 +10,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// sourceTimeout is below the five seconds for which decoders wait, so that they learn the cause.
+// sourceTimeout limits AwaitSource. It is shorter than the record decoders' timeout of five seconds, so that they
+// receive an error that names the cause.
 const sourceTimeout = 3 * time.Second
 
-// AwaitSource returns once the state has all schemas that the source of a linked topic had at the call. Its error text
-// is worded for inclusion in the caller's message.
+// AwaitSource waits, if a link copies the schemas topic, until the registry contains all schemas that the link's source
+// had at the time of the call. Its error text is worded for inclusion in the caller's message.
 func (s *Service) AwaitSource(ctx context.Context) error {
 	topic := s.topic()
 	if topic == nil || !topic.Linked() {

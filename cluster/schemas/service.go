@@ -23,9 +23,11 @@ import (
 )
 
 const (
-	// requestTimeout outlasts a failover, and is below the 30 seconds after which most clients give up.
+	// requestTimeout limits a registry request, including retries. It is longer than a leader failover, and shorter than
+	// the 30 seconds after which most clients give up.
 	requestTimeout = 15 * time.Second
-	// followInterval is how often a node with a listener polls the leader while no request does.
+	// followInterval is how often Run polls the leader of _schemas for new records, and how often a forwarded change
+	// checks for a new leader.
 	followInterval = time.Second
 )
 
@@ -46,27 +48,27 @@ type Options struct {
 	Layers   func(*image.Image) settings.BrokerLayers
 	Now      func() time.Time
 	Memory   *memory.Budget
-	// ReplicationFactor is the node's offsets.topic.replication.factor, which _schemas also gets.
+	// ReplicationFactor is the node's offsets.topic.replication.factor, which is also used for _schemas.
 	ReplicationFactor int16
-	// Checkpointed returns once the bucket has a topic's current settings.
+	// Checkpointed waits until a metadata checkpoint in the bucket contains the topic's current settings.
 	Checkpointed func(context.Context, kafka.TopicID) error
 	// SourceEnd returns the last stable offset of _schemas at the source of a link.
 	SourceEnd func(context.Context, *image.Link) (int64, error)
 }
 
-// Service is the schema registry of one node. Its methods return errors of type *registry.Error.
+// Service is the schema registry of one node. Read and Write report failures as *registry.Error.
 type Service struct {
 	options  Options
-	source   kafka.UUID  // the attached cluster whose topic it follows, or zero
-	changing sync.Map    // a lock (channel) for each subject that is being changed; acquire before writing
-	writing  *limit.Gate // serializes changes; acquire before the gate reading
+	source   kafka.UUID  // the id of the attached cluster whose schemas are served; zero for this cluster's own
+	changing sync.Map    // holds a lock (a channel) for each subject being changed; acquired before Service.writing
+	writing  *limit.Gate // serializes changes; acquired before Service.reading
 	loaded   atomic.Pointer[position]
 	failure  atomic.Pointer[error] // the error of Run's latest poll
-	rounds   atomic.Uint64         // attempts to catch up that have started
+	rounds   atomic.Uint64         // the number of reads that catchUp has started
 
 	reading   *limit.Gate // guards the fields below
 	position  position
-	succeeded uint64 // the latest round that has reached the end of the log
+	succeeded uint64 // the value of rounds for the last read that reached the end of the log
 
 	mu       sync.Mutex // guards the field below; a leaf lock
 	attached map[kafka.UUID]*Service
@@ -81,7 +83,8 @@ func New(options Options) *Service {
 	return s
 }
 
-// Run follows the topic until ctx ends, so that ids can be served without a leader. It is optional.
+// Run keeps the cached state current until ctx ends, so that schemas can still be looked up by id when _schemas has no
+// leader. The Service also works without Run.
 func (s *Service) Run(ctx context.Context) error {
 	for {
 		if _, err := s.served().current(ctx); err == nil {
@@ -95,7 +98,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// Status returns the counts of the loaded state, and the error of Run's latest poll.
+// Status returns statistics about the loaded schemas, and the error of Run's latest poll.
 func (s *Service) Status() (stats registry.Stats, err error) {
 	if state := s.served().Cached(); state != nil {
 		stats = state.Stats()
@@ -106,7 +109,7 @@ func (s *Service) Status() (stats registry.Stats, err error) {
 	return stats, err
 }
 
-// Exists reports whether the cluster has the topic _schemas.
+// Exists reports whether this registry's schemas topic exists.
 func (s *Service) Exists() bool { return s.topic() != nil }
 
 func (s *Service) topic() *image.Topic {
@@ -181,7 +184,7 @@ func retryRequest(ctx context.Context, attempt func(context.Context) error) erro
 		},
 	}, func() error {
 		err := attempt(ctx)
-		if cause == nil || ctx.Err() == nil { // an earlier error says more than the deadline does
+		if cause == nil || ctx.Err() == nil { // once ctx has ended, keep the earlier error, which is more informative
 			cause = err
 		}
 		return err

@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// maxMessageBytes has room for the largest request with everything that it inherits, escaped as JSON.
+	// maxMessageBytes is the max.message.bytes of _schemas. It fits the record for the largest request, including
+	// inherited fields and JSON escaping.
 	maxMessageBytes = 16 << 20
-	// checkpointTimeout is below requestTimeout, so that the client learns the cause.
+	// checkpointTimeout limits the wait for a metadata checkpoint in the bucket. It is shorter than requestTimeout, so
+	// that the client's error names the cause.
 	checkpointTimeout = 10 * time.Second
 )
 
@@ -45,7 +47,8 @@ func (s *Service) createTopic(ctx context.Context) (err error) {
 	return nil
 }
 
-// missingSettings returns the settings that make the topic managed and, if the cluster allows it, tiered.
+// missingSettings returns the topic settings to add to current so that _schemas is managed by the registry and, if the
+// cluster allows it, tiered.
 func (s *Service) missingSettings(img *image.Image, current map[string]string) map[string]string {
 	missing := map[string]string{}
 	if !settings.IsRegistryManaged(current) {
@@ -68,8 +71,8 @@ func (s *Service) missingSettings(img *image.Image, current map[string]string) m
 	return missing
 }
 
-// lastAssignedID returns the schema id above which new ids start. A forced promotion may have lost schemas that copied
-// records use, so settings.RegistryIDGap ids are then skipped, as after a restore.
+// lastAssignedID returns the highest reserved schema id; new ids must be above it. After a link's forced promotion, it
+// skips settings.RegistryIDGap ids, as a restore does, because copied records may use schemas that were not copied.
 func lastAssignedID(topic *image.Topic, highestInLog int64) int64 {
 	last := settings.RegistryID(topic.Configs, settings.RegistryLastID)
 	if topic.Link != nil && topic.Link.Forced && !settings.IsRegistryManaged(topic.Configs) {
@@ -78,8 +81,8 @@ func lastAssignedID(topic *image.Topic, highestInLog int64) int64 {
 	return last
 }
 
-// ReserveLostIDs marks the schema ids that a forced promotion may have lost as used. It must precede the deletion of
-// the link, which is the only other record of that promotion.
+// ReserveLostIDs reserves the ids of schemas that a forced promotion of the link may have lost, so that they are not
+// reused. It must be called before the link is deleted, which removes the record that the promotion was forced.
 func (s *Service) ReserveLostIDs(ctx context.Context, link string) error {
 	topic := s.topic()
 	if topic == nil || topic.Link == nil || topic.Link.Name != link || topic.Linked() || !topic.Link.Forced ||
@@ -97,8 +100,8 @@ func (s *Service) ReserveLostIDs(ctx context.Context, link string) error {
 	return s.alter(ctx, map[string]string{settings.RegistryLastID: strconv.FormatInt(last, 10)})
 }
 
-// claim marks the topic as managed by the registry, and records the highest schema id in the metadata. If a restore
-// from the latest known checkpoint could assign that id again, claim waits for a new checkpoint.
+// claim marks the topic as managed by the registry, and records the highest schema id in the metadata. If a cluster
+// restored from the last known metadata checkpoint could assign that id again, claim waits for a new checkpoint.
 func (s *Service) claim(ctx context.Context, topic *image.Topic, highestID int64) error {
 	changes := s.missingSettings(s.options.Metadata.Image(), topic.Configs)
 	id := strconv.FormatInt(highestID, 10)

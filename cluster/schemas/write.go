@@ -22,10 +22,10 @@ const changeRPC = rpc.Method[registry.Change, changeResponse](rpc.ChangeSchemas)
 type changeResponse struct {
 	Result   registry.Result
 	Rejected *registry.Error
-	Retry    string // why the leader has appended nothing this time
+	Retry    string // if not empty, the reason why nothing was appended; the caller should retry
 }
 
-// Write asks the leader of _schemas to decide a change, and returns once it is committed.
+// Write sends a change to the leader of _schemas, and returns once it is committed or rejected.
 func (s *Service) Write(ctx context.Context, change registry.Change) (result registry.Result, err error) {
 	err = retryRequest(ctx, func(ctx context.Context) error {
 		at, err := s.catchUp(ctx)
@@ -39,7 +39,7 @@ func (s *Service) Write(ctx context.Context, change registry.Change) (result reg
 				return err
 			}
 		}
-		// A leader of an earlier release would not check the context.
+		// Check the subject's schema context here, because a leader that runs an older release does not.
 		if err := cmp.Or(s.checkWritable(), registry.CheckContext(change.Subject)); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (s *Service) forward(ctx context.Context, change registry.Change) (result r
 	case outcome.Response.Retry != "":
 		return result, errors.New(outcome.Response.Retry)
 	}
-	_, _ = s.catchUp(ctx) // only refreshes Cached: the change is committed
+	_, _ = s.catchUp(ctx) // refresh the cached state; the change is committed even if this fails
 	return outcome.Response.Result, nil
 }
 

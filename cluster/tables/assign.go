@@ -36,7 +36,7 @@ func hasTable(topic image.TopicInfo, found bool) bool {
 	return found && settings.ExportOf(topic.Configs).Table != ""
 }
 
-// mayAssign reports whether a change can have given a broker a table, or moved one.
+// mayAssign reports whether a metadata change may have added or modified a table, or moved a table to another broker.
 func mayAssign(img *image.Image, delta image.Delta) bool {
 	return delta.Reset || delta.AttachmentsChanged ||
 		slices.ContainsFunc(delta.ConfigsChanged, func(r image.ConfigResource) bool {

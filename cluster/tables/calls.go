@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// permitTimeout bounds the wait for the object store, and schemaTimeout that for the schema registry.
+// permitTimeout limits a PermitCall, which may wait for the object store. schemaTimeout limits a schema lookup for the
+// export process.
 const permitTimeout, schemaTimeout = 30 * time.Second, time.Minute
 
 var errWithdrawn = errors.New("this broker no longer exports the table")
@@ -40,7 +41,8 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	})
 }
 
-// update calls change, which may be nil, on a job's task under the lock, and returns the job's table.
+// update calls change, if it is not nil, on a job's task while holding m.mu. It returns the job's table, or
+// errWithdrawn if the job was cancelled.
 func (m *Manager) update(job JobID, change func(*task)) (Table, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,7 +67,7 @@ func (m *Manager) permit(ctx context.Context, job JobID) (none struct{}, err err
 	if table.Schema == "registry" && !hasSchemas && !m.options.Config.NamedRegistry {
 		return none, errors.New("the cluster has no schemas: register one, or set firn.console.schema.registry.url")
 	}
-	// A restore can bring the setting into a cluster at a lower level.
+	// A restore can bring firn.export.table into a cluster whose feature level is too low for it.
 	level := m.options.Image().FeatureLevel(command.Feature)
 	if err := command.NeedLevel(settings.ExportTable, feature.ManagedTables, level); err != nil {
 		return none, err

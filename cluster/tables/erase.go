@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// ErasedCall tells the node that a job's table has none of the records of its erasure any more.
+	// ErasedCall tells the node that the export process has removed the records of a job's erasure from the table.
 	ErasedCall duplex.Method[Erased, struct{}] = 11
 	// DecodeKeysCall asks the export process to decode record keys into the forms in which a table stores them.
 	DecodeKeysCall duplex.Method[Keys, DecodedKeys] = 12
 )
 
-// Erasure is what the export process needs of an image.Erasure.
+// Erasure holds the fields of an image.Erasure that the export process needs to delete records by key from a table.
 type Erasure struct {
-	// ID changes with a restore, which starts the erasure again.
+	// ID combines the erasure id and the cluster id. It therefore changes after a restore, so that the erasure is applied
+	// again.
 	ID        string
 	KeyList   string
 	Ends      []int64 // the end offset of the erasure in each partition
@@ -46,11 +47,13 @@ type Keys struct {
 // DecodedKeys is the response of DecodeKeysCall.
 type DecodedKeys struct {
 	Forms [][]byte
-	// Unknown counts the keys that name no schema of the registry, so the table may have them in other forms.
+	// Unknown counts the keys without a known schema id. The table may store such keys in a form that Forms does not
+	// include.
 	Unknown int
 }
 
-// dueErasure returns the id of the oldest erasure that waits for a topic's table, or zero.
+// dueErasure returns the id of the oldest erasure that has yet to be applied to a topic's table. It returns zero if
+// there is none, or if removing the topic's records is currently forbidden.
 func dueErasure(img *image.Image, topic image.TopicInfo, table string) kafka.UUID {
 	for _, e := range img.Erasures {
 		if e.TopicID == topic.ID && e.AwaitsTable(table) && !img.Forbids(topic, image.RemoveRecords) {

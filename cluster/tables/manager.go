@@ -21,7 +21,7 @@ const (
 	// The backoff before the export process is restarted grows between these bounds. It is reset once a process has run
 	// for restartMax.
 	restartMin, restartMax = time.Second, 30 * time.Second
-	// pinTimeout bounds the wait for the metadata quorum.
+	// pinTimeout limits the wait for the metadata quorum when a pin is changed or an erasure is confirmed.
 	pinTimeout = 15 * time.Second
 )
 
@@ -41,9 +41,9 @@ type Options struct {
 	Schemas func(Table) schema.Source
 	// InheritsSSEC is copied to each table's Status.
 	InheritsSSEC bool
-	// Permit returns why this cluster must not write to its tables now, or nil.
+	// Permit returns an error if this cluster must not write to its tables now.
 	Permit func(ctx context.Context) error
-	// Kafka serves a request of KafkaCall, and Pin one of PinCall.
+	// Kafka handles KafkaCall, and Pin handles PinCall.
 	Kafka func(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error)
 	Pin   func(ctx context.Context, topic kafka.TopicID, from map[int32]int64) (json.RawMessage, error)
 	// Suspect serves a request of SuspectCall.
@@ -83,8 +83,8 @@ func (m *Manager) hasTasks() bool {
 	return len(m.tasks) > 0
 }
 
-// assign brings the tasks in line with an image. A task keeps its status when export settings change, unless the
-// table's name does.
+// assign updates m.tasks to match the tables that img assigns to this broker. A task keeps its status when export
+// settings change, unless the table's name changes.
 func (m *Manager) assign(img *image.Image) {
 	wanted := assigned(img, m.options.NodeID)
 	m.mu.Lock()
@@ -149,7 +149,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			pause := backoff.Next()
 			m.options.Logger.Warn("failed to run the export process", "err", err, "retry_after", pause)
 			m.processFailed(err)
-			_ = retry.Sleep(ctx, pause) // the loop ends with ctx
+			_ = retry.Sleep(ctx, pause) // the loop condition checks ctx
 		}
 	}
 	return nil

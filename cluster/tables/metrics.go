@@ -2,7 +2,7 @@ package tables
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Collector has the metrics of the tables that a broker exports.
+// Collector is a Prometheus collector for the tables that a broker exports.
 type Collector struct {
 	manager                                              *Manager
 	lag, rows, dead, missed, misfits, failures, restarts *prometheus.Desc

@@ -10,13 +10,15 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// KeepCall is the call from the node to its export process that keeps a table current until it is cancelled.
+// KeepCall asks the export process to keep a table up to date. The node makes the call, which runs until it is
+// cancelled.
 const KeepCall duplex.Method[Job, struct{}] = 0
 
-// The calls from the export process to its node. Those that name a job fail once the node has withdrawn it.
-// Schemas and erasures use the numbers 6 to 12.
+// The calls from the export process to its node. A call that names a job fails once the node has cancelled that job.
+// The call numbers 6 to 12 are defined in schemas.go and erase.go.
 const (
-	// PermitCall fails unless the job may write to its table now. It precedes each run and each commit.
+	// PermitCall fails unless the job may write to its table now. The export process calls it before each export run and
+	// each table commit.
 	PermitCall duplex.Method[JobID, struct{}] = 1
 	// ReportCall reports the outcome of an export run.
 	ReportCall duplex.Method[Report, struct{}] = 2
@@ -24,22 +26,25 @@ const (
 	NoteCall duplex.Method[Note, struct{}] = 3
 	// PinCall replaces the job's pin. It returns a view.Pin, or null if the bucket has none of the requested offsets.
 	PinCall duplex.Method[PinRequest, json.RawMessage] = 4
-	// KafkaCall takes a broker id of four bytes, followed by a request of api.TableReader. It returns the response frame.
+	// KafkaCall forwards a Kafka request to a broker. Its payload is a four-byte broker id, followed by a request that
+	// api.TableReader accepts. It returns the response frame.
 	KafkaCall byte = 5
-	// SuspectCall has the node check an object, and repair it if it is damaged.
+	// SuspectCall asks the node to check an object in the bucket, and to repair it if it is damaged.
 	SuspectCall duplex.Method[Suspect, struct{}] = 13
 )
 
 // JobID identifies one assignment of a table to the export process.
 type JobID uint64
 
-// Config is the same for all tables of a node, except those of attached topics.
+// Config is a node's export configuration. It is the same for all tables, except that an attached topic may override
+// Store and NamedRegistry.
 type Config struct {
-	// Warehouse is a URL. It may be empty with a Catalog.
+	// Warehouse is the URL under which tables are stored. It may be empty if Catalog names an Iceberg catalog.
 	Warehouse, Catalog string
 	// Store is the URL of the cluster's object store.
 	Store string
-	// NamedRegistry says that the node's schemas come from a URL, and not from the cluster's own registry.
+	// NamedRegistry is true if the node reads schemas from a configured registry URL instead of the cluster's own
+	// registry.
 	NamedRegistry bool
 	// Scratch is the directory for temporary files, on whose disk LeaveBytes must stay free.
 	Scratch    string
@@ -54,8 +59,8 @@ type Table struct {
 	TopicID kafka.TopicID
 	settings.Export
 	Erasure kafka.UUID // the id of the erasure that must be applied to the table, or zero
-	// Source and SourceStore are the cluster and the object store of an attached topic. SourceSchemas says that its
-	// schemas are attached, too.
+	// Source and SourceStore are the cluster id and the object store URL of an attached topic's source. SourceSchemas is
+	// true if that cluster's schemas are attached too.
 	Source        kafka.UUID
 	SourceStore   string
 	SourceSchemas bool
@@ -79,17 +84,18 @@ type Job struct {
 type Report struct {
 	Job                       JobID
 	Rows, DeadLetters, Missed int64
-	// Complete says that the table had all committed records Age ago.
+	// Complete is true if the run caught up with the topic's committed records. Age is how long ago that was.
 	Complete bool
 	Age      time.Duration
 	Waiting  string // why the export cannot continue yet
 	Err      string
 	Location string
-	Start    map[int32]int64 // see Status
+	Start    map[int32]int64 // see Status.Start
 	Misfits  *Misfits        // nil if the run did not get far enough to know
 }
 
-// Misfits counts, over all runs, the values that fit no column of a table and the changes that were not applied to it.
+// Misfits counts, over all export runs, the values that fit no column of a table and the change events that were not
+// applied to it.
 type Misfits struct {
 	Count int64
 	// Advice describes the misfits and what to do about them. It is empty if Count is within the number that the user has
@@ -97,7 +103,7 @@ type Misfits struct {
 	Advice []string
 }
 
-// Note is something that the operator should know about a job.
+// Note is a message about a job for the node's log. It is the request of NoteCall.
 type Note struct {
 	Job     JobID
 	Text    string
@@ -111,7 +117,8 @@ type Suspect struct {
 	Corrupt bool
 }
 
-// PinRequest gives the first offset to pin in each partition. An empty From releases the pin.
+// PinRequest is the request of PinCall. From holds the first offset to pin in each partition; if it is empty, the pin
+// is released.
 type PinRequest struct {
 	Job  JobID
 	From map[int32]int64

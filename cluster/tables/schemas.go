@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// lookUp is a call for one method of the node's schema.Source.
+// lookUp is an RPC through which the export process calls one method of the node's schema.Source.
 type lookUp[T any] = duplex.Method[schemaQuery, schemaResult[T]]
 
 const (
@@ -32,7 +32,8 @@ type schemaResult[T any] struct {
 	Err   *schemaError
 }
 
-// schemaError keeps the class of an error, which decides between a dead letter and a failed run.
+// schemaError carries a schema lookup error to the export process. It preserves the kind of error, which determines
+// whether the record becomes a dead letter or the export run fails.
 type schemaError struct {
 	Text                             string
 	NotFound, Unavailable, Forbidden bool
@@ -124,7 +125,7 @@ func (s Schemas) Version(ctx context.Context, subject string, version int) (sche
 	return callLookUp(ctx, s, versionCall, schemaQuery{Subject: subject, Version: version})
 }
 
-// IDs lists all schemas, if the node's source can.
+// IDs lists the ids of all schemas. It fails if the node's schema.Source does not support listing.
 func (s Schemas) IDs(ctx context.Context) ([]schema.ID, error) {
 	return callLookUp(ctx, s, idsCall, schemaQuery{})
 }

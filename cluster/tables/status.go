@@ -28,8 +28,8 @@ const maxReason = 1000
 // StatusRPC returns the status of a topic's table from the broker that exports it.
 const StatusRPC = rpc.Method[kafka.TopicID, Status](rpc.TableStatus)
 
-// Status is the state of a table since a broker has taken it over. It goes between nodes as JSON, so its fields keep
-// their names.
+// Status describes the export of a table. Its counters, except Misfits, restart when a broker takes over the export.
+// Nodes exchange it as JSON, so its fields must not be renamed.
 type Status struct {
 	Topic, Table, Location string
 	State, Reason          string
@@ -38,10 +38,11 @@ type Status struct {
 	Rows, DeadLetters, Missed, Failures int64
 	// Streak is the number of consecutive failed runs.
 	Streak int
-	// Start has the offsets above 0 at which the table started in its partitions. It is nil if they are not known.
+	// Start maps each partition to the offset at which its export began, omitting offset 0. It is nil if the offsets are
+	// unknown.
 	Start   map[int32]int64
 	Misfits Misfits
-	// InheritsSSEC says that the table is encrypted with the SSE-C key of the cluster's object store.
+	// InheritsSSEC is true if the table is encrypted with the SSE-C key of the cluster's object store.
 	InheritsSSEC bool
 }
 
@@ -49,13 +50,13 @@ type Status struct {
 type task struct {
 	table   Table
 	erasure *Erasure // the details of table.Erasure
-	status  Status   // without the names and the lag
+	status  Status   // Topic, Table and Lag are unset; describe fills them in
 	asOf    time.Time
 
 	job     JobID // 0 while the table is not assigned to the export process
 	cancel  context.CancelCauseFunc
-	running bool // a run has started and not reported
-	crashes int  // consecutive runs in which the process has died
+	running bool // true if an export run has started and not yet reported its outcome
+	crashes int  // the number of consecutive export runs during which the export process died
 }
 
 func (t *task) apply(r Report, now time.Time) {
@@ -119,7 +120,8 @@ func (m *Manager) Status(_ context.Context, topic kafka.TopicID) (Status, error)
 	return Status{}, nil
 }
 
-// Describe asks for the status of a topic's table, and reports whether the topic has one.
+// Describe fetches the status of a topic's table from the broker that exports it. It returns false if the topic has no
+// table.
 func Describe(ctx context.Context, brokers rpc.Brokers, img *image.Image, topic *image.Topic) (Status, bool) {
 	status := Status{Topic: topic.Name, Table: settings.ExportOf(topic.Configs).Table, State: Unknown}
 	broker := Exporter(img, topic.ID)

@@ -15,8 +15,9 @@ import (
 const (
 	// stagger is the delay between the starts of two tables, which also spreads out their later runs.
 	stagger = 50 * time.Millisecond
-	// A table that was in a run each time the process died may be the cause. It starts at a random time within a window
-	// that doubles up to about half an hour, so that the other tables complete their runs without it.
+	// A table that was being exported during repeated crashes of the export process may be their cause. Its start is
+	// delayed randomly, so that the other tables can finish their runs. The maximum delay is suspectWindow, doubled for
+	// each crash up to maxSuspectDoublings times (about half an hour).
 	suspectWindow, maxSuspectDoublings = 2 * time.Second, 10
 )
 
@@ -56,7 +57,7 @@ func (m *Manager) supervise(ctx context.Context) error {
 	return nil
 }
 
-// startJobs gives each task a job, and reports whether there are any.
+// startJobs starts a job in the export process for each task that has none. It reports whether there are any tasks.
 func (m *Manager) startJobs(ctx context.Context, conn *duplex.Conn, running *sync.WaitGroup) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -59,7 +59,7 @@ func (a ACL) covers(name string) bool {
 	return a.Resource.Name == name || a.Resource.Name == Wildcard
 }
 
-// Filter selects ACLs. A nil field matches any value.
+// Filter selects ACLs. A nil pointer field matches any value, as does an enum field set to its Any constant.
 type Filter struct {
 	Type       ResourceType
 	Name       *string

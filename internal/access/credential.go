@@ -12,7 +12,7 @@ import (
 // Mechanism is a SCRAM mechanism.
 type Mechanism int8
 
-// The mechanisms.
+// The SCRAM mechanisms, numbered as in the Kafka protocol.
 const (
 	ScramSHA256 Mechanism = iota + 1
 	ScramSHA512
@@ -26,7 +26,7 @@ const (
 	MaxIterations = 16384
 )
 
-// maxSaltBytes is far above the 16 to 64 bytes that clients generate.
+// maxSaltBytes limits the length of a SCRAM salt. It is far above the 16 to 64 bytes that clients generate.
 const maxSaltBytes = 1024
 
 // CredentialID names a credential: a user has at most one for each mechanism.
@@ -46,7 +46,7 @@ type Credential struct {
 	ServerKey  []byte
 }
 
-// ID names the credential.
+// ID returns the user and mechanism that identify the credential.
 func (c Credential) ID() CredentialID { return CredentialID{User: c.User, Mechanism: c.Mechanism} }
 
 func (c Credential) String() string {

@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ResourceType is the kind of thing that an ACL is about.
+// ResourceType is the type of resource that an ACL applies to.
 type ResourceType int8
 
 // The types of resources. AnyResource is for filters.
@@ -24,7 +24,7 @@ func (t ResourceType) String() string {
 	return nameOf(t, "ANY", "TOPIC", "GROUP", "CLUSTER", "TRANSACTIONAL_ID", "DELEGATION_TOKEN", "USER")
 }
 
-// PatternType says how the name in an ACL is compared with that of a resource.
+// PatternType determines how an ACL's resource name is matched against the name of a resource.
 type PatternType int8
 
 // The types of patterns. AnyPattern and Match are for filters.
@@ -37,7 +37,7 @@ const (
 
 func (t PatternType) String() string { return nameOf(t, "ANY", "MATCH", "LITERAL", "PREFIXED") }
 
-// Operation is what is done with a resource.
+// Operation is an action on a resource that an ACL allows or denies.
 type Operation int8
 
 // The operations. AnyOperation is for filters.
@@ -64,7 +64,7 @@ func (o Operation) String() string {
 		"DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "CREATE_TOKENS", "DESCRIBE_TOKENS", "TWO_PHASE_COMMIT")
 }
 
-// Permission says whether an ACL allows or denies.
+// Permission specifies whether an ACL allows or denies its operation.
 type Permission int8
 
 // The permissions. AnyPermission is for filters.
@@ -76,7 +76,7 @@ const (
 
 func (p Permission) String() string { return nameOf(p, "ANY", "DENY", "ALLOW") }
 
-// Special names.
+// Resource names, hosts and principals with a special meaning in ACLs.
 const (
 	ClusterName = "kafka-cluster" // the only resource of type Cluster
 	Wildcard    = "*"             // every host or, in a literal pattern, every name
@@ -84,8 +84,8 @@ const (
 	Anonymous   = "User:ANONYMOUS"
 )
 
-// MaxNameBytes limits every name, because all nodes keep names in memory. A certificate subject takes a few hundred
-// bytes.
+// MaxNameBytes limits the length of the names in ACLs, credentials and quotas, because every node keeps them in memory.
+// It is ample for a certificate subject, which takes a few hundred bytes.
 const MaxNameBytes = 4096
 
 // nameOf returns the name of an enum value that is numbered from one.

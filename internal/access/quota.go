@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// QuotaKey is what a quota limits. The numbers are stored.
+// QuotaKey identifies the quantity that a quota limits. Its values are persisted and must not change.
 type QuotaKey int8
 
 // The quota keys. ConnectionCreationRate applies to IP addresses, and the others to users and client ids.
@@ -24,7 +24,7 @@ func (k QuotaKey) String() string {
 		"connection_creation_rate")
 }
 
-// ParseQuotaKey finds a key by Kafka's name for it.
+// ParseQuotaKey returns the key with the given Kafka name, such as producer_byte_rate, and whether it exists.
 func ParseQuotaKey(text string) (QuotaKey, bool) {
 	for key := ProducerByteRate; key <= ConnectionCreationRate; key++ {
 		if key.String() == text {
@@ -34,26 +34,27 @@ func ParseQuotaKey(text string) (QuotaKey, bool) {
 	return 0, false
 }
 
-// NameKind says whether a component of a quota entity is absent, the default or a name. The numbers are stored.
+// NameKind indicates whether a component of a quota entity is absent, the default, or a specific name. Its values are
+// persisted and must not change.
 type NameKind uint8
 
 // The kinds of names.
 const (
-	NoName      NameKind = iota // the entity lacks this part
+	NoName      NameKind = iota // the entity does not have this component
 	DefaultName                 // applies to all names without their own quota
 	GivenName
 )
 
-// Name is a component of a quota entity.
+// Name is one component of a quota entity: its user, client id or IP address.
 type Name struct {
 	Kind NameKind
 	Text string // set if Kind is GivenName
 }
 
-// Default stands for each user, client id or address that has no quota under its own name.
+// Default returns the Name that matches any user, client id or address without a quota of its own.
 func Default() Name { return Name{Kind: DefaultName} }
 
-// Named stands for one user, client id or address.
+// Named returns the Name of one specific user, client id or address.
 func Named(text string) Name { return Name{Kind: GivenName, Text: text} }
 
 // Entity is the subject of a quota: a user, a client id, both, or an IP address.
@@ -61,10 +62,10 @@ type Entity struct {
 	User, ClientID, IP Name
 }
 
-// EntityTypes are Kafka's words for the parts of an entity.
+// EntityTypes returns Kafka's names for the components of a quota entity.
 func EntityTypes() [3]string { return [...]string{"user", "client-id", "ip"} }
 
-// Names are the parts of the entity, in the order of EntityTypes.
+// Names returns pointers to the entity's components, in the order of EntityTypes.
 func (e *Entity) Names() [3]*Name { return [...]*Name{&e.User, &e.ClientID, &e.IP} }
 
 func (e Entity) String() string {
@@ -114,7 +115,8 @@ func (q Quota) String() string {
 	return q.Key.String() + "=" + strconv.FormatFloat(q.Value, 'f', -1, 64) + " for " + q.Entity.String()
 }
 
-// Validate returns an error if the quota cannot be set or, if its value is 0, removed.
+// Validate returns an error if the quota's entity, key or value is invalid. A value of 0, which removes the quota, is
+// valid.
 func (q Quota) Validate() error {
 	if err := q.Entity.Validate(); err != nil {
 		return err

@@ -19,7 +19,7 @@ func ParseName[T fmt.Stringer](word string, known []T) (value T, err error) {
 
 // PrincipalOf adds "User:" to a name that has no principal type.
 func PrincipalOf(name string) string {
-	// A certificate subject may contain colons.
+	// A colon after an equals sign is part of a certificate subject, as in CN=a:b, and does not end a principal type.
 	if kind, _, found := strings.Cut(name, ":"); found && !strings.Contains(kind, "=") {
 		return name
 	}

@@ -38,7 +38,8 @@ const (
 	EraseKeepsLocal = false
 	// EraseWholeBatch makes an erasure remove every record of a batch that has a match.
 	EraseWholeBatch = false
-	// RegistryStaleDecision makes the leader of _schemas decide a write without applying its log first.
+	// RegistryStaleDecision makes the leader of _schemas validate a write against cached state, without first catching up
+	// with its log.
 	RegistryStaleDecision = false
 	// RegistryNoIDGap makes a restored cluster assign schema ids directly after the last id in the bucket.
 	RegistryNoIDGap = false
@@ -52,16 +53,17 @@ const (
 	RestoreReusesOffsets = false
 	// ImportTrustsPosition makes an import continue at its stored position without checking it against the log.
 	ImportTrustsPosition = false
-	// RecoveryKeepsOutdated makes a quorum recovery keep the surviving controller's outdated ACLs and topics, and skip
-	// no schema ids.
+	// RecoveryKeepsOutdated makes a quorum recovery keep the surviving controller's outdated ACLs and topics, and reuse
+	// schema ids that the lost nodes may have assigned.
 	RecoveryKeepsOutdated = false
-	// ServeUnchecked makes a log serve sealed segments without checking them.
+	// ServeUnchecked makes a log serve sealed segments without checking them for corruption.
 	ServeUnchecked = false
 	// NoLocalRepair makes a replica keep a corrupt segment although another copy is intact.
 	NoLocalRepair = false
 	// NoObjectRepair makes a leader leave a missing or corrupt object as it is.
 	NoObjectRepair = false
-	// RetentionTrustsUpload makes local retention delete segments without confirming their objects.
+	// RetentionTrustsUpload makes local retention delete uploaded segments without confirming that their objects are in
+	// the bucket.
 	RetentionTrustsUpload = false
 	// NoShardRepair makes new checkpoints keep referring to a checkpoint shard that is lost from the bucket.
 	NoShardRepair = false
@@ -69,15 +71,17 @@ const (
 	BackupNoPause = false
 	// BackupNoCommitting leaves the producers that are committing a transaction out of a restore point.
 	BackupNoCommitting = false
-	// BackupUploadsDoNotWait lets uploads overtake the newest restore point.
+	// BackupUploadsDoNotWait lets a leader upload segments beyond the last stable offset in the newest restore point.
 	BackupUploadsDoNotWait = false
-	// BackupRemovalDoesNotWait lets the removal of records overtake the newest restore point.
+	// BackupRemovalDoesNotWait lets the removal of records advance beyond the log start offset in the newest restore
+	// point.
 	BackupRemovalDoesNotWait = false
 	// BackupCompactionDoesNotWait lets local compaction pass the offsets that were sampled for a restore point that is
 	// still being written.
 	BackupCompactionDoesNotWait = false
 )
 
-// Stall marks a point where the simulation sometimes delays a goroutine, as a busy machine would, regardless of the
-// chosen breakage. Fake time does not otherwise advance between two statements.
+// Stall marks a place where the simulation sometimes delays a goroutine, as a busy machine would. Simulated time does
+// not otherwise advance between two statements. Stall does nothing in this build; with the "breakages" tag it is active
+// regardless of FIRN_BREAK.
 func Stall() {}

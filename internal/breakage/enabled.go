@@ -48,7 +48,8 @@ var (
 	BackupCompactionDoesNotWait = chosen == "backup-compaction-does-not-wait"
 )
 
-// Stall delays one caller in ten. The choice depends on the fake time, so the seed determines it.
+// Stall delays about one call in ten, by up to a second. The choice depends only on the simulated time, so it is
+// reproducible from the simulation's seed.
 func Stall() {
 	if now := time.Now().UnixMicro(); now/1000%10 == 0 {
 		<-time.After(time.Duration(now%1000) * time.Millisecond)

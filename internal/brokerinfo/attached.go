@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Source is the origin of an attached topic.
+// Source identifies the origin of an attached topic, which a read replica serves from another cluster's bucket.
 type Source struct {
 	Cluster kafka.UUID
 	Topic   string // the topic's name in the source cluster

@@ -1,6 +1,6 @@
-// Package brokerinfo encodes what a broker reports about itself in tagged fields of Kafka responses, which other
-// brokers and older releases ignore. broker/api writes the fields; cluster/peers and the command line read them. It
-// opens no connection. docs/internals/format.md has the layouts.
+// Package brokerinfo encodes firn-specific information about brokers, topics and partitions in tagged fields of Kafka
+// messages, which other Kafka implementations and older releases ignore. broker/api writes the response fields; other
+// nodes and the command line read them. The package does no I/O. See docs/internals/format.md for the layouts.
 package brokerinfo
 
 import "github.com/twmb/franz-go/pkg/kmsg"
@@ -8,7 +8,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // tag is the number of this package's first tagged field. Package httpaddr uses 10,000 in DescribeCluster.
 const tag = 10_001
 
-// Ask marks a request, so that its response has the fields of this package.
+// Ask adds a tagged field to a request that asks the broker to include this package's fields in its response.
 func Ask(request *kmsg.Tags) { request.Set(tag, []byte{1}) }
 
 // Asked reports whether a request was marked by Ask.

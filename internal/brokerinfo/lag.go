@@ -8,10 +8,10 @@ import (
 
 const followerSize = 28 // bytes of an encoded Follower
 
-// Follower is how far a follower is behind the end of its leader's log, as the leader measures it.
+// Follower describes a follower's replication lag, as measured by its leader.
 type Follower struct {
 	Broker    int32
-	EndOffset int64 // −1 if it has not fetched from this leader
+	EndOffset int64 // the follower's log end offset; −1 if it has not fetched from this leader
 	Records   int64
 	Millis    int64 // time since the follower was last caught up; −1 if it never was
 }

@@ -8,7 +8,8 @@ const (
 	linkSourceTag = tag + 2
 )
 
-// AddLink marks a topic in a Metadata response as a copy that is not promoted yet.
+// AddLink marks a topic in a Metadata response as a cluster link's copy that is not promoted yet. It records the link's
+// name and the source's cluster id.
 func AddLink(topic *kmsg.MetadataResponseTopic, link, sourceCluster string) {
 	topic.UnknownTags.Set(linkTag, []byte(link))
 	topic.UnknownTags.Set(linkSourceTag, []byte(sourceCluster))

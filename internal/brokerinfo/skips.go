@@ -15,8 +15,8 @@ const (
 	maxSkips = 4096
 )
 
-// AskSkips makes a ListOffsets request also ask for the offset ranges, after the listed offset, that have no record in
-// the query's time window.
+// AskSkips makes a ListOffsets request also ask for the offset ranges that a reader can skip: ranges after the returned
+// offset that contain no record in the query's time window.
 func AskSkips(partition *kmsg.ListOffsetsRequestTopicPartition, query skip.Query) {
 	partition.UnknownTags.Set(skipsTag, appendNumbers(nil, query.SinceMs, query.UntilMs, query.LateOffset))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-const statusSize = 12 // bytes: a node id and the metadata age in milliseconds
+const statusSize = 12 // bytes of an encoded Status: a 4-byte node id and an 8-byte metadata age in milliseconds
 
 // Status describes the broker that has responded to DescribeCluster.
 type Status struct {

@@ -9,7 +9,8 @@ import (
 // Forever is the undo period of a deleted topic whose objects are kept indefinitely.
 const Forever = -1
 
-// AddUndo says in a DeleteTopics response for how many milliseconds, at least, the topic can be brought back.
+// AddUndo adds a deleted topic's undo period to a DeleteTopics response. ms is the minimum time for which the topic can
+// be brought back, or Forever.
 func AddUndo(topic *kmsg.DeleteTopicsResponseTopic, ms int64) {
 	topic.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(nil, uint64(ms)))
 }
@@ -26,13 +27,14 @@ func UndoIn(topic *kmsg.DeleteTopicsResponseTopic) (ms int64, found bool) {
 // keptTag is the tagged field of AddKeptStart. It differs from tag, which AddFollowers uses in the same structure.
 const keptTag = 10_002
 
-// AddKeptStart puts into a ListOffsets response the first offset that clients see or an undo can bring back.
+// AddKeptStart adds a partition's first retained offset to a ListOffsets response. Unlike the log start offset, it
+// includes hidden records, which an undo can bring back.
 func AddKeptStart(partition *kmsg.ListOffsetsResponseTopicPartition, offset int64) {
 	partition.UnknownTags.Set(keptTag, binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }
 
-// KeptStartIn returns the offset that AddKeptStart put into a response. Brokers without undo do not send the field, and
-// then it returns the listed offset.
+// KeptStartIn returns the offset that AddKeptStart put into a response. If the field is absent, as with brokers that do
+// not support undo, it returns partition.Offset.
 func KeptStartIn(partition *kmsg.ListOffsetsResponseTopicPartition) int64 {
 	offset := partition.Offset
 	partition.UnknownTags.Each(func(number uint32, value []byte) {

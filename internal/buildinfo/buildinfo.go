@@ -10,15 +10,15 @@ const Release = "0.6"
 
 const modulePath = "github.com/firnlog/firn"
 
-// The linker sets these for packaging/release.sh and the Dockerfile. The revision ends in -dirty if files differed from
-// the commit.
+// releaseVersion and releaseRevision are set at link time by packaging/release.sh and the Dockerfile. The revision ends
+// in -dirty if the working tree had uncommitted changes.
 var releaseVersion, releaseRevision string
 
 // Build identifies a binary.
 type Build struct {
 	Version  string // a semantic version with a leading v
 	Revision string // the commit; empty if unknown
-	Modified bool   // files differed from the commit
+	Modified bool   // true if the working tree had uncommitted changes
 }
 
 // Current returns the build of this program.
@@ -36,7 +36,7 @@ func Current() Build {
 
 func buildOf(info *debug.BuildInfo) Build {
 	for _, module := range info.Deps {
-		if module.Path == modulePath { // firn is embedded, and the commit is that of another program
+		if module.Path == modulePath { // firn is a dependency, so the VCS settings describe the program that embeds it
 			return Build{Version: versionOf(module.Version)}
 		}
 	}
@@ -52,7 +52,8 @@ func buildOf(info *debug.BuildInfo) Build {
 	return build
 }
 
-// versionOf returns the version to report for a Go module version. If Go found no git tag, it is based on Release.
+// versionOf returns the version to report for a Go module version. For a development build or an untagged commit, it
+// derives the version from Release.
 func versionOf(module string) string {
 	const release = "v" + Release + ".0"
 	if module == "" || module == "(devel)" {

@@ -74,8 +74,8 @@ func (c controller) hierarchies(files fs.FS) (found []hierarchy) {
 	return found
 }
 
-// findMount returns the mount point of a hierarchy and the group that is mounted there. A container often sees its own
-// group as the root.
+// findMount returns the mount point of the cgroup v2 hierarchy if second is true, and otherwise of the controller's v1
+// hierarchy. root is the group mounted there, which in a container is often the container's own group.
 func (c controller) findMount(mounts []byte, second bool) (mount, root string, found bool) {
 	lines := bufio.NewScanner(bytes.NewReader(mounts))
 	for lines.Scan() {
@@ -95,8 +95,8 @@ func (c controller) findMount(mounts []byte, second bool) (mount, root string, f
 // unescape decodes the octal escapes in mountinfo paths.
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// below returns the path of group relative to root. If group is outside root, as when the path is from the host's view,
-// it returns "", because only the root is visible.
+// below returns the path of group relative to root, the cgroup at the mount point. If group is outside root, as when a
+// container sees a host path, it returns "" to select root itself.
 func below(root, group string) string {
 	rest, inside := strings.CutPrefix(group, strings.TrimSuffix(root, "/"))
 	if !inside || rest != "" && rest[0] != '/' || slices.Contains(strings.Split(rest, "/"), "..") {
@@ -108,7 +108,7 @@ func below(root, group string) string {
 func readLimit(files fs.FS, folder, name string) int64 {
 	text, err := fs.ReadFile(files, path.Join(folder, name))
 	if err != nil {
-		return math.MaxInt64 // the root group has no limits, and a group may have gone
+		return math.MaxInt64 // the root group has no limit files, and a group may have been removed
 	}
 	return parseLimit(string(text))
 }

@@ -16,7 +16,8 @@ func limitV2(files fs.FS, folder string) int64 {
 	return min(readLimit(files, folder, "memory.max"), readLimit(files, folder, "memory.high"))
 }
 
-// limitV1 returns the lower of the group's own limit and its hierarchical limit, which includes invisible parents.
+// limitV1 returns the lower of the group's own memory limit and its hierarchical limit, which also covers parent groups
+// above the mount point.
 func limitV1(files fs.FS, folder string) int64 {
 	least := readLimit(files, folder, "memory.limit_in_bytes")
 	stat, _ := fs.ReadFile(files, path.Join(folder, "memory.stat"))

@@ -31,7 +31,8 @@ func readCAs(location string) ([]byte, error) {
 			continue
 		}
 		data, err := readFile(file)
-		if err != nil && !errors.Is(err, fs.ErrPermission) { // a private key may be in the same directory
+		// Skip unreadable files, such as a private key in the same directory.
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
 			return nil, err
 		}
 		if bytes.Contains(data, []byte("-----BEGIN CERTIFICATE-----")) {

@@ -12,14 +12,14 @@ import (
 	"github.com/firnlog/firn/internal/keystore"
 )
 
-// Config is how a command connects. The zero value is plain text without a login.
+// Config holds the settings for connecting to a Kafka cluster. The zero value means plaintext without authentication.
 type Config struct {
 	Brokers  string      // bootstrap.servers
 	HTTP     string      // http.url
 	ClientID string      // client.id
 	TLS      *tls.Config // nil without TLS
 	Login    *Login      // nil without SASL
-	Warnings []string    // about properties that are ignored
+	Warnings []string    // warnings about ignored TLS settings and certificates
 
 	written clientProperties
 	environ []string
@@ -34,7 +34,8 @@ func Load(file string, environ []string) (*Config, error) {
 	return configOf(written, environ, jaas.FileIn(environ))
 }
 
-// LoadFile reads only a properties file. It uses environ only to resolve the file's config providers.
+// LoadFile is like Load, but ignores the FIRN_CLIENT_… variables and KAFKA_OPTS. It uses environ only to resolve the
+// file's config providers.
 func LoadFile(file string, environ []string) (*Config, error) {
 	written, err := readProperties(file, nil)
 	if err != nil {
@@ -42,7 +43,7 @@ func LoadFile(file string, environ []string) (*Config, error) {
 	}
 	cfg, err := configOf(written, environ, "")
 	if err != nil {
-		return nil, written.redact(err) // users who may not read the file see the error
+		return nil, written.redact(err) // the error may be shown to users who are not allowed to read the file
 	}
 	return cfg, nil
 }
@@ -83,8 +84,8 @@ func (p clientProperties) brokers() string {
 	return strings.Join(addresses, ",")
 }
 
-// protocol returns security.protocol. If it is unset, Kafka's clients use plaintext even with ssl.* or sasl.*
-// properties. That is never intended, so it is an error here.
+// protocol returns security.protocol, which defaults to PLAINTEXT. Leaving it unset while ssl.* or sasl.* properties
+// are set is an error here. Kafka's clients silently use plaintext in that case, which is never intended.
 func (p clientProperties) protocol() (string, error) {
 	const known = "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
 	switch protocol := strings.ToUpper(p["security.protocol"]); protocol {
@@ -101,8 +102,8 @@ func (p clientProperties) protocol() (string, error) {
 	return "", fmt.Errorf("security.protocol is %q: use %s, without quotes", p.keyword("security.protocol"), known)
 }
 
-// keyword returns a value for an error message. It stops at "=", since a missing line break may have joined a password
-// to it.
+// keyword returns the value of the named property for use in an error message. It cuts the value at "=", because a
+// missing line break may have joined the next property, possibly a password, to it.
 func (p clientProperties) keyword(name string) string {
 	if before, _, joined := strings.Cut(p[name], "="); joined {
 		return before + "=…"
@@ -128,7 +129,8 @@ func (p clientProperties) tls() (*keystore.Store, error) {
 		{"ssl.key", "ssl.keystore", "key"},
 	} {
 		var content []byte
-		if file := p[piece.theirs+".location"]; file != "" && file != "probe" { // probe means the system's CAs
+		// Librdkafka's special value "probe" selects the system's CAs.
+		if file := p[piece.theirs+".location"]; file != "" && file != "probe" {
 			read := readFile
 			if piece.theirs == "ssl.ca" {
 				read = readCAs
@@ -137,7 +139,7 @@ func (p clientProperties) tls() (*keystore.Store, error) {
 			if content, err = read(file); err != nil {
 				return nil, fmt.Errorf("%s.location: %w", piece.theirs, err)
 			}
-			if len(content) == 0 { // otherwise the system CAs would be used
+			if len(content) == 0 { // an empty file would count as unset, which for ssl.ca means trusting the system's CAs
 				return nil, fmt.Errorf("%s.location: %s is empty", piece.theirs, file)
 			}
 		}

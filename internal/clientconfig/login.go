@@ -15,13 +15,13 @@ import (
 	"github.com/firnlog/firn/internal/jaas"
 )
 
-// Login holds the credentials of a command.
+// Login holds a client's credentials, for both SASL and HTTP.
 type Login struct {
 	// Mechanism authenticates to brokers.
 	Mechanism sasl.Mechanism
 	// Authorization returns the value of the HTTP Authorization header.
 	Authorization func(ctx context.Context) (string, error)
-	// User is the name that goes with the password; a token has none.
+	// User is the PLAIN or SCRAM user name. It is empty for OAUTHBEARER.
 	User string
 }
 
@@ -36,7 +36,7 @@ func (p clientProperties) login(jaasFile string) (*Login, error) {
 		}
 	} else if jaasFile != "" && p["sasl.password"] == "" {
 		file, err := jaas.ReadFile(jaasFile)
-		if err != nil && !strings.EqualFold(p["sasl.mechanism"], "OAUTHBEARER") { // a token needs no login module
+		if err != nil && !strings.EqualFold(p["sasl.mechanism"], "OAUTHBEARER") { // OAUTHBEARER works without a JAAS file
 			return nil, fmt.Errorf("KAFKA_OPTS: %w", err)
 		}
 		entry = jaas.For(file["KafkaClient"], p["sasl.mechanism"])

@@ -14,7 +14,8 @@ import (
 // have the same names and may be set in the same container.
 const variablePrefix = "FIRN_CLIENT_"
 
-// maxFileBytes has room for all public certificate authorities as PEM.
+// maxFileBytes limits the size of the files and token responses that are read. It is enough for all public CA
+// certificates as PEM.
 const maxFileBytes = 4 << 20
 
 // clientProperties maps Java property names to values.
@@ -85,7 +86,7 @@ func (p clientProperties) set(name, value string) {
 	p[name] = strings.TrimSpace(value)
 }
 
-// readFile reads a small file, or a pipe.
+// readFile reads a file or pipe, and fails if it exceeds maxFileBytes.
 func readFile(name string) ([]byte, error) {
 	file, err := os.Open(name)
 	if err != nil {

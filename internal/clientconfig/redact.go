@@ -16,8 +16,8 @@ type redactedError struct {
 func (e redactedError) Error() string { return e.text }
 func (e redactedError) Unwrap() error { return e.cause }
 
-// redact replaces the values in an error with the names of their properties. Keywords such as SASL_SSL and very short
-// values stay, because the error's own advice may contain the same words.
+// redact replaces each property value in err's text with <NAME>. It leaves keywords such as SASL_SSL and very short
+// values, because the error's own advice may contain the same words.
 func (p clientProperties) redact(err error) error {
 	const shortest = 6
 	var pairs []string
@@ -26,7 +26,8 @@ func (p clientProperties) redact(err error) error {
 	}) {
 		value := p[name]
 		keyword := (name == "security.protocol" || name == "sasl.mechanism") && value == strings.ToUpper(value)
-		// No error quotes credentials, and replacing one that is an ordinary word would reveal it.
+		// Skip credentials. No error quotes them, and if a password were a word that happens to occur in the message,
+		// replacing that word would reveal the password.
 		credential := strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret") || name == "sasl.username"
 		if len(value) >= shortest && !keyword && !credential {
 			pairs = append(pairs, value, "<"+name+">")

@@ -10,7 +10,7 @@ import (
 
 const registryPrefix = "schema.registry."
 
-// Registry is how a command connects to a schema registry.
+// Registry holds the settings for connecting to a schema registry.
 type Registry struct {
 	URL      string      // schema.registry.url, which may be a list
 	UserInfo string      // basic.auth.user.info
@@ -19,7 +19,8 @@ type Registry struct {
 	TLS      *tls.Config // from schema.registry.ssl.*; nil if none of them is set
 }
 
-// Registry returns the registry's properties. They are checked only here, so that they cannot fail other commands.
+// Registry returns the schema registry settings. They are validated here and not by Load, so that an invalid value does
+// not break commands that use no registry.
 func (c *Config) Registry() (Registry, error) {
 	written, err := c.written.resolve(c.environ, func(name string) bool {
 		return strings.HasPrefix(name, registryPrefix) || strings.HasPrefix(name, "basic.auth.") ||

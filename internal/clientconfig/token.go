@@ -27,18 +27,19 @@ const (
 
 	jwtBearerGrant = "urn:ietf:params:oauth:grant-type:jwt-bearer" //nolint:gosec // a name
 
-	// issuerTimeout is shorter than a command's timeout for its first response, so that the error names the issuer and
-	// not the broker.
+	// issuerTimeout is the timeout of a token request. It is shorter than a command's timeout for a broker's first
+	// response, so that the error blames the token issuer and not the broker.
 	issuerTimeout = 8 * time.Second
 )
 
 // ErrNoToken means that no token could be obtained for an OAUTHBEARER login.
 var ErrNoToken = errors.New("no token from " + endpointProperty)
 
-// errRejected marks a response of the issuer that a retry would not change.
+// errRejected is wrapped by the error for a token request that the issuer rejected, where retrying would not help.
 var errRejected = errors.New("check the URL, the client's credentials, and the scope")
 
-// tokenSource takes tokens from a file, or from an issuer as in RFC 6749 4.4 and RFC 7523 2.1 and 2.2.
+// tokenSource reads OAuth tokens from a file, or requests them from an issuer (RFC 6749, section 4.4; RFC 7523,
+// sections 2.1 and 2.2).
 type tokenSource struct {
 	endpoint          *url.URL
 	id, secret, scope string
@@ -49,7 +50,7 @@ type tokenSource struct {
 	last              atomic.Pointer[issued]
 }
 
-// issued is a token, with the time up to which new connections use it.
+// issued is a cached token, which new connections reuse until renewAt.
 type issued struct {
 	token   string
 	renewAt time.Time
@@ -118,8 +119,9 @@ func readToken(file string) (string, error) {
 	return words[0], nil
 }
 
-// ask gets a token from the issuer. An assertion authenticates the client (KIP-1258), unless the properties ask for the
-// jwt-bearer grant or the issuer rejects that request.
+// ask requests a token from the issuer. If an assertion file is configured, the assertion is sent as client
+// authentication (KIP-1258). It is sent as a jwt-bearer grant instead if the properties select that grant, or if the
+// issuer rejects the first request.
 func (s *tokenSource) ask(ctx context.Context) (string, error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if s.assertionFile == "" {
@@ -148,7 +150,7 @@ func (s *tokenSource) ask(ctx context.Context) (string, error) {
 	return token, nil
 }
 
-// post sends one token request. The token is used for half of its lifetime.
+// post sends one token request, and caches the token for half of its lifetime.
 func (s *tokenSource) post(ctx context.Context, form url.Values) (string, error) {
 	request, err := s.request(ctx, form)
 	if err != nil {

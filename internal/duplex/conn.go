@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// A frame starts with its type, its method, the number of its call and the size of its body.
+// headerBytes is the size of a frame header: the frame type, the method, the call id and the body size.
 const headerBytes = 1 + 1 + 8 + 4
 
 // The types of frames.
@@ -20,7 +20,7 @@ const (
 	frameError
 )
 
-// ErrClosed is the error of a call whose stream has ended.
+// ErrClosed is returned by Call once the stream has ended.
 var ErrClosed = errors.New("the connection to the other process is closed")
 
 // Handler serves a call. Its context ends when the caller's context ends or the stream closes.
@@ -57,10 +57,11 @@ func New(stream io.ReadWriteCloser) *Conn {
 // Serve sets the handler of a method. Call it before Run.
 func (c *Conn) Serve(method byte, handler Handler) { c.handlers[method] = handler }
 
-// Closed is closed when the stream has ended. Handlers may still be running.
+// Closed returns a channel that is closed when the stream has ended. Handlers may still be running at that time.
 func (c *Conn) Closed() <-chan struct{} { return c.closed }
 
-// Run carries calls until the stream or ctx ends. It closes the stream, and waits for the handlers.
+// Run sends and serves calls until the stream ends or ctx is done. It then closes the stream and waits for running
+// handlers.
 func (c *Conn) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -160,8 +161,8 @@ func (c *Conn) handle(ctx context.Context, request frame) {
 	c.send(frame{kind: frameResponse, call: request.call, body: body})
 }
 
-// Call calls a method of the other end. A handler's error arrives as text, without its type. The request must not be
-// changed afterwards.
+// Call calls a method at the other end and waits for its response. A handler's error arrives as text, without its type.
+// The caller must not modify request, even after Call returns.
 func (c *Conn) Call(ctx context.Context, method byte, request []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -1,3 +1,3 @@
-// Package duplex carries concurrent calls in both directions over one stream. A node and its export process use it.
-// Both ends run the same binary, so it has no versions. It never reconnects.
+// Package duplex carries concurrent RPCs in both directions over one stream, between a node and its export process.
+// Both ends run the same binary, so the protocol is not versioned. A Conn never reconnects.
 package duplex

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 )
 
-// Method is a method whose request and response are JSON.
+// Method is the number of an RPC method, typed with its request and response, which are encoded as JSON.
 type Method[Request, Response any] byte
 
-// Serve sets the method's handler at one end.
+// Serve registers handle as the method's handler on c. Call it before c.Run.
 func (m Method[Request, Response]) Serve(c *Conn, handle func(context.Context, Request) (Response, error)) {
 	c.Serve(byte(m), func(ctx context.Context, data []byte) ([]byte, error) {
 		var request Request

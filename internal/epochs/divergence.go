@@ -12,8 +12,9 @@ func (e End) Covers(epoch kafka.LeaderEpoch, endOffset int64) bool {
 	return e.Epoch >= epoch && e.EndOffset >= endOffset
 }
 
-// DivergesAt returns where a follower truncates its log, given where its latest epoch ends at the leader. If the
-// follower's log lacks leader.Epoch, it removes only the epochs above that, and its next fetch compares again.
+// DivergesAt returns the offset to which a follower with history h and log end offset logEnd must truncate. leader is
+// the end of the follower's latest epoch in the leader's log. If the follower's log lacks leader.Epoch, the result may
+// not be final, and the next fetch compares the logs again.
 func (h History) DivergesAt(logEnd int64, leader End) int64 {
 	switch own := h.EndOf(leader.Epoch, logEnd); own.Epoch {
 	case leader.Epoch:
@@ -25,9 +26,9 @@ func (h History) DivergesAt(logEnd int64, leader End) int64 {
 	}
 }
 
-// CommonEnd returns the first offset at which the logs with the histories h and other may differ, and at most
-// endOffset. Unlike DivergesAt, it gives the final result in one call. An epoch that is older than all of other counts
-// as common to both logs.
+// CommonEnd returns the first offset at which the logs with the histories h and other may differ, capped at endOffset.
+// Unlike DivergesAt, it returns the final result in one call. An epoch older than every epoch in other is assumed to be
+// common to both logs.
 func (h History) CommonEnd(other History, endOffset int64) int64 {
 	for _, own := range slices.Backward(h) {
 		endOffset = other.Clamp(own.Epoch, endOffset)

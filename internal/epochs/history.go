@@ -12,14 +12,14 @@ type Start struct {
 	StartOffset int64
 }
 
-// End is the result of looking up where an epoch ends: the log's newest epoch that is not above the requested one, and
-// its exclusive end offset. Both are -1 if the log does not know.
+// End is the result of looking up where an epoch ends, as in OffsetForLeaderEpoch. Normally it holds the log's newest
+// epoch that is not above the requested one, and that epoch's exclusive end offset. Both are -1 if the end is unknown.
 type End struct {
 	Epoch     kafka.LeaderEpoch
 	EndOffset int64
 }
 
-// Unknown returns the End of an epoch that a log does not know.
+// Unknown returns the End that stands for an unknown epoch, with both fields -1.
 func Unknown() End { return End{Epoch: kafka.NoLeaderEpoch, EndOffset: -1} }
 
 // History lists the leader epochs of a log, possibly only the most recent ones. Epochs increase, and offsets do not
@@ -61,15 +61,16 @@ func (h History) EndOf(epoch kafka.LeaderEpoch, logEnd int64) End {
 	switch next := len(h.Through(epoch)); next {
 	case len(h):
 		return End{epoch, logEnd}
-	case 0: // the epoch ended before the first record
+	case 0: // the epoch is older than every epoch in h
 		return End{epoch, h[0].StartOffset}
 	default:
 		return End{h[next-1].Epoch, h[next].StartOffset}
 	}
 }
 
-// ClosedEndOf is EndOf for a log that a link copies, whose history does not include the local leader's epoch. For an
-// epoch above the latest one, it returns the latest epoch and logEnd.
+// ClosedEndOf is like EndOf, but returns the latest epoch and logEnd for an epoch above the latest one. It is meant for
+// a log that a cluster link copies, whose history does not include the local leader's epoch. If h is empty, it behaves
+// like OpenEndOf.
 func (h History) ClosedEndOf(epoch kafka.LeaderEpoch, logEnd int64) End {
 	if len(h) > 0 && epoch > h.Latest() {
 		return End{h.Latest(), logEnd}
@@ -77,8 +78,8 @@ func (h History) ClosedEndOf(epoch kafka.LeaderEpoch, logEnd int64) End {
 	return h.OpenEndOf(epoch, logEnd)
 }
 
-// OpenEndOf is EndOf for a history that may be behind its log, like one from the bucket. An epoch above the latest one
-// is treated as the current epoch, and ends at logEnd.
+// OpenEndOf is like EndOf, but treats an epoch above the latest one as the current epoch, ending at logEnd. It is meant
+// for a history that may lag behind its log, such as a history read from the bucket.
 func (h History) OpenEndOf(epoch kafka.LeaderEpoch, logEnd int64) End {
 	if epoch > h.Latest() {
 		return End{epoch, logEnd}

@@ -1,6 +1,6 @@
 package feature
 
-// Name is the Kafka feature that has these levels.
+// Name is the name of the Kafka feature (KIP-584) whose value is firn's feature level.
 const Name = "firn.version"
 
 // Level 1.
@@ -11,7 +11,7 @@ const (
 // Level 2.
 const (
 	BrokerStatus      = 2 // brokers report their health, and unhealthy ones give up leadership
-	PublishedSettings = 2 // a release that knows this level stores its static settings in the metadata
+	PublishedSettings = 2 // brokers that support this level publish their static settings in the metadata
 	NoDowngrade       = 2 // the level can no longer be lowered
 )
 
@@ -54,29 +54,30 @@ const (
 // Level 9.
 const (
 	CompactionHoldCheck  = 9 // a legal hold also rejects a compaction that is about to commit
-	UndoFence            = 9 // a delayed request cannot delete a topic again after an undo
+	UndoFence            = 9 // a delayed deletion request cannot delete a topic again after an undo
 	OwnerGenerations     = 9 // a clone of the cluster cannot replace the checkpoints in the bucket
 	MetadataDigests      = 9 // nodes compare their metadata
 	OfflineLogReports    = 9 // an unclean election avoids replicas whose logs are offline
-	UploadRenewal        = 9 // a slow upload renews its reservation
+	UploadRenewal        = 9 // a slow upload extends its deadline instead of starting again
 	PartialUploads       = 9 // the intact batches of a corrupt segment are uploaded
-	DropRemoteRecords    = 9 // an operator can give up remote records
+	DropRemoteRecords    = 9 // `firn tier drop` can delete the records that block disabling tiered storage
 	StoredLogStart       = 9 // the metadata has the log start offsets of untiered partitions
-	Watermarks           = 9 // checkpoints record how far each partition had been written
+	Watermarks           = 9 // metadata checkpoints record how far each partition had been written
 	OffsetCeilings       = 9 // new records do not get the offsets of lost ones
-	CheckpointedSettings = 9 // checkpoints have the retention settings of the configuration files
+	CheckpointedSettings = 9 // metadata checkpoints include the retention settings from the brokers' configuration files
 	LinkGaps             = 9 // a link with hidden records continues after a gap in its source
-	LinkOffsetOrder      = 9 // a link stores a group's offsets only after its output
-	TableOptions         = 9 // a managed table has all options of `firn export`
+	// A link commits a group's offsets only after it has copied the records that the group produced.
+	LinkOffsetOrder = 9
+	TableOptions    = 9 // managed tables support all options of `firn export`
 )
 
 // Level 10, which is not released yet.
 const (
 	Backup               = 10 // the continuous backup
 	GuardedRestore       = 10 // a restore detects a running cluster, and can be undone
-	CheckpointResharding = 10 // the number of a checkpoint's shards follows the number of partitions
+	CheckpointResharding = 10 // the number of shards in a metadata checkpoint scales with the number of partitions
 	TimedShardIDs        = 10 // the ids of checkpoint shards sort by time
 	TimeBounds           = 10 // remote segments record the bounds of their records' timestamps
 	ProducerTimes        = 10 // logs store when each producer last wrote
-	EmptySegmentAge      = 10 // a segment that compaction has emptied does not extend the time for undo
+	EmptySegmentAge      = 10 // a segment that compaction has emptied does not extend the undo period
 )

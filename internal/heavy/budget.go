@@ -14,13 +14,14 @@ const (
 	// how long steps run without yielding. Both are per processor. Together they bound the delay of a live request.
 	smallStep = 64 << 10
 	smallTurn = 20 * time.Microsecond
-	// largeStep and largeTurn apply without live traffic, and bound the delay of the first request after a pause. A
-	// turn is no longer than a large step, so that lagging consumers get their responses in rotation.
+	// largeStep and largeTurn replace smallStep and smallTurn when there is no live traffic. They bound the delay of the
+	// first live request after an idle period. largeTurn is no longer than one large step takes, so that lagging consumers
+	// are served in rotation.
 	largeStep = 1 << 20
 	largeTurn = 250 * time.Microsecond
-	// appendTime is how long a write to the page cache takes, about.
+	// appendTime is the approximate duration of a write to the page cache.
 	appendTime = 100 * time.Microsecond
-	// sendTime is how long sendfile takes for a large step, about.
+	// sendTime is the approximate duration of a sendfile call for largeStep bytes.
 	sendTime = 300 * time.Microsecond
 )
 
@@ -32,18 +33,19 @@ type Budget struct {
 	width   int // multiplier of smallStep and smallTurn
 	began   time.Time
 	disks   []disk
-	buffers sync.Pool // of *[loadStep]byte
+	buffers sync.Pool // holds the *[loadStep]byte buffers of Load
 
-	// The times, in nanoseconds since began, at which live traffic and the current turn of background work end.
+	// The node counts as having live traffic until liveUntil. Background work may run without yielding until turnUntil.
+	// Both are nanoseconds since began.
 	liveUntil atomic.Int64
 	turnUntil atomic.Int64
 
-	appending atomic.Int32 // live appends under way
-	sending   atomic.Int32 // steps that are in sendfile
+	appending atomic.Int32 // number of live appends in progress
+	sending   atomic.Int32 // number of background sendfile calls in progress
 	yielded   atomic.Int64 // total nanoseconds that background work has waited for live traffic
 }
 
-// New makes the budget of a node.
+// New returns a Budget for a node that runs on machine.
 func New(machine Machine) *Budget {
 	return &Budget{
 		machine: machine, share: share{busy: machine.Busy}, width: min(machine.Processors, largeStep/smallStep),
@@ -67,37 +69,39 @@ func (b *Budget) BeginLive(bytes int) {
 	}
 }
 
-// EndLive follows each BeginLive.
+// EndLive marks the end of the live append that BeginLive announced.
 func (b *Budget) EndLive() {
 	if b != nil {
 		b.appending.Add(-1)
 	}
 }
 
-// BeginSend records that background work enters a sendfile call that does not wait for the client. Call EndSend when it
-// returns.
+// BeginSend records that background work is entering a sendfile call. The call must not block on the client. Call
+// EndSend when it returns.
 func (b *Budget) BeginSend() {
 	if b != nil {
 		b.sending.Add(1)
 	}
 }
 
-// EndSend follows each BeginSend.
+// EndSend records that the sendfile call announced by BeginSend has returned.
 func (b *Budget) EndSend() {
 	if b != nil {
 		b.sending.Add(-1)
 	}
 }
 
-// crowded reports whether at least as many background steps are in sendfile as there are processors. The caller then
-// runs on a processor that Go took from such a step, and should yield: otherwise Linux would make that step wait for
-// several scheduler ticks.
+// crowded reports whether there are at least as many background sendfile calls as processors. If so, the caller runs
+// only because the Go runtime handed off the P of a thread that is still busy in the kernel. The caller should yield,
+// or it would keep that thread off the CPU for several Linux scheduler ticks.
 func (b *Budget) crowded() bool { return int(b.sending.Load()) >= b.machine.Processors }
 
-// Shared reports whether there is live traffic.
+// Shared reports whether background work currently shares the node with live traffic, that is, whether a live append
+// began within about the last liveFor.
 func (b *Budget) Shared() bool { return b != nil && b.now() < b.liveUntil.Load() }
 
-// Yield is called before a step. If the turn of background work is over, it waits for the next turn.
+// Yield lets other work run first if the time slice (turn) of background work has expired, or if background sendfile
+// calls occupy all processors. Background work calls it before each step.
 func (b *Budget) Yield() {
 	if b == nil || b.now() < b.turnUntil.Load() && !b.crowded() {
 		return
@@ -108,14 +112,15 @@ func (b *Budget) Yield() {
 		turn = max(smallTurn*time.Duration(b.width), b.share.claim(time.Duration(b.now()), waited))
 	} else {
 		b.machine.GiveWay()
-		if b.crowded() { // wait only once, because the step in sendfile may be waiting for a hung disk
+		if b.crowded() { // sleep once rather than in a loop, because a sendfile call may be stuck on a hung disk
 			<-time.After(sendTime)
 		}
 	}
 	b.turnUntil.Store(b.now() + int64(turn))
 }
 
-// standBack waits for a turn under live traffic, and returns how long live requests had the processor.
+// standBack lets live traffic run before the next time slice of background work. It returns how long it yielded to
+// other work, excluding any pause to limit CPU utilization.
 func (b *Budget) standBack() (waited time.Duration) {
 	began := b.now()
 	if rest := b.share.rest(time.Duration(began)); rest > 0 {
@@ -123,8 +128,8 @@ func (b *Budget) standBack() (waited time.Duration) {
 	}
 	waited = b.machine.GiveWay()
 	if int(b.appending.Load()) >= b.machine.Processors {
-		// The appends are in system calls, and Go has given their processors to other threads, which would compete with
-		// them.
+		// Live appends may occupy all CPUs in system calls, while the Go runtime has handed their Ps to other threads. Sleep,
+		// so that this thread does not compete with them.
 		<-time.After(appendTime)
 		waited += appendTime + b.machine.GiveWay()
 	}
@@ -135,7 +140,8 @@ func (b *Budget) standBack() (waited time.Duration) {
 // Yielded returns the total time that background goroutines have waited for live traffic.
 func (b *Budget) Yielded() time.Duration { return time.Duration(b.yielded.Load()) }
 
-// Step yields, and returns how many of the remaining bytes the next step may process.
+// Step yields if necessary, and returns how many bytes the caller may process before it calls Step again. left is the
+// number of bytes remaining.
 func (b *Budget) Step(left int) int {
 	if b == nil {
 		return left
@@ -149,7 +155,8 @@ func (b *Budget) Step(left int) int {
 	return size
 }
 
-// Steps cuts bytes into steps, and yields before each.
+// Steps returns an iterator over consecutive pieces of data. It calls Step before each piece, to give way to live
+// traffic and to choose the piece's size.
 func (b *Budget) Steps(data []byte) iter.Seq[[]byte] {
 	return func(visit func([]byte) bool) {
 		for rest := data; len(rest) > 0; {

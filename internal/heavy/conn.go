@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn wraps a connection so that it is read and written in steps.
+// Conn wraps a connection for background work. Reads and writes are split into steps, with a call to Yield before each.
 func (b *Budget) Conn(conn net.Conn) net.Conn {
 	if b == nil {
 		return conn
 	}
 	stepped := &steppedConn{Conn: conn, budget: b}
 	if socket, ok := conn.(syscall.Conn); ok {
-		stepped.socket, _ = socket.SyscallConn() // it fails only for a connection whose reads fail too
+		stepped.socket, _ = socket.SyscallConn() // ignore the error: it occurs only for a connection whose reads fail too
 	}
 	return stepped
 }
@@ -25,8 +25,8 @@ type steppedConn struct {
 	socket syscall.RawConn // nil for a connection in memory
 }
 
-// Read waits for data first and for its turn second while there is live traffic. In the other order, all connections
-// that became readable together would copy one step each ahead of a live request.
+// Read reads at most one step. Under live traffic, it waits for data before it yields. If it yielded first, all
+// connections that became readable together would each copy one step ahead of a live request.
 func (c *steppedConn) Read(p []byte) (int, error) {
 	if c.socket != nil && len(p) > 0 && c.budget.Shared() && c.socket.Read(isReadable) != nil {
 		return c.Conn.Read(p) // let Read report the deadline or the closed connection with its usual error

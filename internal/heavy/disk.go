@@ -10,16 +10,17 @@ import (
 )
 
 const (
-	// diskTurnTimeout is how long a step waits for its turn at the disk: one disk that hangs must not stop the others.
+	// diskTurnTimeout is how long a background I/O step waits for a slot at its disk before it proceeds without one, so
+	// that a hung disk cannot block all background I/O.
 	diskTurnTimeout = 250 * time.Millisecond
-	// diskStep is the size of one disk operation under live traffic. A flush waits for at most one step, not for a
-	// whole file.
+	// diskStep is the unit in which background work writes back or evicts a file under live traffic. A live flush then
+	// waits behind one step instead of a whole file.
 	diskStep = 512 << 10
 	// loadStep is how much Load reads at once.
 	loadStep = 256 << 10
 )
 
-// disk limits the steps at one disk.
+// disk limits the concurrent background I/O operations on one disk.
 type disk struct {
 	prefix string        // path prefix of the files on this disk
 	steps  chan struct{} // semaphore for the running steps
@@ -59,7 +60,8 @@ func (b *Budget) atDisk(file vfs.File, step func()) {
 	step()
 }
 
-// FS wraps a file system so that its files are read, written and removed in steps.
+// FS wraps a file system for background work. Its files are read, written and removed in steps that yield to live
+// traffic.
 func (b *Budget) FS(fsys vfs.FS) vfs.FS {
 	if b == nil {
 		return fsys
@@ -92,7 +94,7 @@ func (s *steppedFS) stepped(file vfs.File, err error) (vfs.File, error) {
 	return s.budget.File(file), nil
 }
 
-// File wraps a file so that it is read and written in steps.
+// File wraps a file for background work. ReadAt and WriteAt are split into steps that yield to live traffic.
 func (b *Budget) File(file vfs.File) vfs.File {
 	if b == nil {
 		return file
@@ -153,7 +155,8 @@ func (b *Budget) Load(region vfs.Region) error {
 	if b.isResident(vfs.NewRegion(file, region.Position(), region.Size(), nil)) {
 		return nil
 	}
-	// Read the whole region. Probing a page loads that page, so a second probe says nothing about its neighbours.
+	// Read the whole region without probing again. The probe above loaded the pages that it tested, so a second probe
+	// would succeed even if their neighbours are missing.
 	region = vfs.NewRegion(b.File(file), region.Position(), region.Size(), nil)
 	var buffer *[loadStep]byte
 	if b == nil {
@@ -180,8 +183,9 @@ func (b *Budget) isResident(region vfs.Region) bool {
 	return true
 }
 
-// Evict drops a file from the page cache in steps before it is removed or replaced. The kernel would do that all at
-// once, taking about 0.1 s per GB. Evict is best effort, and does nothing without live traffic.
+// Evict drops a file from the page cache in steps. Call it before removing or replacing the file, which would make the
+// kernel drop all pages at once, taking about 0.1 s per GB. Evict is best effort, and does nothing without live
+// traffic.
 func (b *Budget) Evict(fsys vfs.FS, name string) {
 	if !b.Shared() {
 		return

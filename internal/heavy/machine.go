@@ -13,9 +13,9 @@ import (
 type Machine struct {
 	// Processors is how many goroutines run at a time.
 	Processors int
-	// Disks has one directory for each disk. Files in none of them count as on the first.
+	// Disks lists one directory per disk. A file outside all of them is attributed to the first disk.
 	Disks []string
-	// DiskSteps is the number of concurrent steps per disk under live traffic, at least one.
+	// DiskSteps limits the concurrent background I/O operations per disk under live traffic. A value below 1 means 1.
 	DiskSteps int
 	// GiveWay yields to all other runnable work, and returns how long that took.
 	GiveWay func() time.Duration
@@ -33,13 +33,13 @@ func ThisMachine() (m Machine, release func() error) {
 	turnstiles := newTurnstiles(processors)
 	return Machine{Processors: processors, GiveWay: turnstiles.pass, Busy: func() time.Duration {
 		var used syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // it fails for wrong arguments only
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // Getrusage fails only for invalid arguments
 		return time.Duration(float64(used.Utime.Nano()+used.Stime.Nano()) / capacity)
 	}}, turnstiles.close
 }
 
-// InMemory returns the Machine for a node on an in-memory network. There, pending requests are runnable goroutines, and
-// the clock may be fake, so CPU time is not measured.
+// InMemory returns the Machine for a node on an in-memory network. Pending requests are runnable goroutines there, so
+// runtime.Gosched is enough to yield to them. CPU time is not measured, because the clock may be simulated.
 func InMemory() Machine {
 	return Machine{
 		Processors: runtime.GOMAXPROCS(0),

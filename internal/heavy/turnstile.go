@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// mostTurnstiles limits the file descriptors used. Passing a turnstile takes microseconds unless all processors are
-// busy.
+// mostTurnstiles limits the number of turnstiles, each of which holds a pipe. A few are enough, because passing one
+// takes only microseconds unless all processors are busy.
 const mostTurnstiles = 8
 
-// turnstiles give priority to requests that have arrived over TCP. Go's scheduler polls the network only when no
-// goroutine is runnable, or every 10 ms, so runtime.Gosched admits no request. A goroutine in a turnstile waits for a
-// pipe that it has made readable itself, so the poll that wakes it also finds every ready connection.
+// turnstiles is a pool of pipes through which background work yields to requests that have arrived over TCP.
+// runtime.Gosched is not enough, because Go's scheduler polls the network only when no goroutine is runnable, or every
+// 10 ms. Instead, the goroutine writes to a pipe and waits for the poller to report it readable. The poll that wakes it
+// also finds every ready connection.
 type turnstiles struct {
 	free chan *turnstile
 }

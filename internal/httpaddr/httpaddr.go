@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ClusterHeader names the intended cluster in a request to a discovered listener. Behind a tunnel or a published port,
-// another cluster may listen at the same address.
+// ClusterHeader is the HTTP header in which a client names the cluster that it expects at a discovered address. Behind
+// a tunnel or a port mapping, a different cluster may be listening there.
 const ClusterHeader = "Firn-Cluster"
 
 // Listener is the HTTP listener of a node.
@@ -37,7 +37,8 @@ type Place struct {
 	Problem    string `json:"problem,omitempty"`
 }
 
-// Parse parses an advertised address: HOST:PORT, :PORT or a URL without a path. Omitted parts are empty.
+// Parse parses an advertised address: HOST:PORT, :PORT or a URL without a path. An omitted scheme or host is empty, and
+// a URL's port defaults to 80 or 443.
 func Parse(advertised string) (scheme, host, port string, err error) {
 	text := advertised
 	if !strings.Contains(text, "://") {
@@ -57,7 +58,8 @@ func Parse(advertised string) (scheme, host, port string, err error) {
 	return "", "", "", fmt.Errorf("clients cannot connect to %q: use HOST:PORT, :PORT or https://HOST", advertised)
 }
 
-// For returns the Place for a client that knows the broker as brokerHost and is connected from remote to local.
+// For returns where a client can reach the listener. brokerHost is the host under which the client knows the broker.
+// local and remote are the broker's and the client's addresses on their Kafka connection.
 func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
 	return l.place("HTTP listener", "firn.http.listener", brokerHost, local, remote)
 }
@@ -83,7 +85,7 @@ func (l Listener) place(name, setting, brokerHost string, local, remote netip.Ad
 	return place
 }
 
-// tag is the first of firn's own tagged field numbers.
+// tag is the DescribeCluster tagged field for the HTTP listener's address. It is the first of firn's own tag numbers.
 const tag = 10_000
 
 // Request returns a DescribeCluster request that also asks for the Place of the HTTP listener.
@@ -98,7 +100,7 @@ func requestWith(tag uint32) *kmsg.DescribeClusterRequest {
 // Asks reports whether a request was built by Request.
 func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags, tag) != nil }
 
-// Tell adds the Place to a response.
+// Tell adds p to a DescribeCluster response as the address of the HTTP listener.
 func (p Place) Tell(response *kmsg.DescribeClusterResponse) { p.addTo(response, tag) }
 
 func (p Place) addTo(response *kmsg.DescribeClusterResponse, tag uint32) {
@@ -106,7 +108,7 @@ func (p Place) addTo(response *kmsg.DescribeClusterResponse, tag uint32) {
 	response.UnknownTags.Set(tag, text)
 }
 
-// PlaceFrom returns the Place in a response.
+// PlaceFrom returns the Place that Tell added to a response, and whether there is one.
 func PlaceFrom(response *kmsg.DescribeClusterResponse) (place Place, found bool) {
 	return placeIn(response, tag)
 }

@@ -2,7 +2,7 @@ package invariant
 
 import "fmt"
 
-// Violation is what Check and Fail panic with.
+// Violation is the panic value of Check and Fail.
 type Violation struct{ Message string }
 
 func (v Violation) Error() string { return "invariant violated: " + v.Message }

@@ -63,7 +63,8 @@ func parseFile(text string) (File, error) {
 	return file, nil
 }
 
-// For returns the login module of a section that belongs to a SASL mechanism. It is the zero Entry if there is none.
+// For returns the entry in a JAAS section whose login module matches a SASL mechanism. Except for OAUTHBEARER, it falls
+// back to the first entry with a username option. It returns the zero Entry if there is none.
 func For(section []Entry, mechanism string) Entry {
 	family, _, _ := strings.Cut(strings.ToLower(mechanism), "-")
 	at := slices.IndexFunc(section, func(e Entry) bool {

@@ -12,7 +12,8 @@ type Entry struct {
 	Options map[string]string
 }
 
-// Parse reads one entry: MODULE FLAG NAME="VALUE" … ; with the quotes, escapes and comments that Java takes.
+// Parse parses a single entry of the form `MODULE FLAG NAME="VALUE" … ;`. It accepts the same quotes, escapes and
+// comments as Java.
 func Parse(text string) (Entry, error) {
 	s := scanner{text: text}
 	entry, err := s.entry()
@@ -67,7 +68,7 @@ func (s *scanner) expected(what string) error {
 	return fmt.Errorf(`%s is expected at character %d; the form is MODULE required NAME="VALUE" ... ;`, what, s.began+1)
 }
 
-// skip goes over blanks and comments.
+// skip advances past white space and comments.
 func (s *scanner) skip() {
 	for rest := s.text[s.position:]; ; {
 		rest = strings.TrimLeft(rest, blanks)
@@ -124,8 +125,8 @@ func (s *scanner) quoted(quote byte) (string, bool) {
 	return "", false
 }
 
-// unescape reads what follows a backslash, as Java's StreamTokenizer does: an octal number up to 377, a letter that
-// stands for a control character, or any other character for itself.
+// unescape decodes the escape sequence after a backslash and appends it to value. As in Java's StreamTokenizer, it is
+// an octal number up to 377, a letter that stands for a control character, or any other character, taken literally.
 func (s *scanner) unescape(value *strings.Builder) {
 	code, from := rune(0), s.position
 	for ; s.position < min(from+3, len(s.text)) && code < 0o40 && s.text[s.position]&^7 == '0'; s.position++ {

@@ -13,16 +13,18 @@ import (
 // Invalid is the position that is returned for invalid JSON.
 const Invalid = -1
 
-// maxDepth equals the limit of encoding/json, which Fault uses to explain rejected input.
+// maxDepth is the maximum nesting depth. It matches the limit of encoding/json, because Fault relies on that package to
+// explain rejected input.
 const maxDepth = 10000
 
-// Valid reports whether a text is one value.
+// Valid reports whether text is exactly one valid JSON value, with optional white space around it.
 func Valid(text []byte) bool {
 	text = bytes.Trim(text, " \t\r\n")
 	return SkipValue(text, 0) == len(text)
 }
 
-// Fault explains why a text is invalid. The message completes a sentence such as "the value is …".
+// Fault returns an error that explains why text is not valid JSON. The message starts with "not JSON", so that it can
+// follow a phrase such as "the value is".
 func Fault(text []byte) error {
 	var syntax *json.SyntaxError
 	if !errors.As(json.Unmarshal(text, new(json.RawMessage)), &syntax) {
@@ -33,7 +35,7 @@ func Fault(text []byte) error {
 	return fmt.Errorf("not JSON near %#q: %w", text[max(at-around, 0):min(at+around, len(text))], syntax)
 }
 
-// SkipValue skips any value.
+// SkipValue returns the position after the JSON value that starts at text[at], or Invalid.
 func SkipValue(text []byte, at int) int { return skipValue(text, at, 0) }
 
 func skipValue(text []byte, at, depth int) int {
@@ -54,7 +56,8 @@ func skipValue(text []byte, at, depth int) int {
 	return SkipNumber(text, at)
 }
 
-// ByteAt returns the byte at a position, or 0 outside the text, so that Invalid propagates.
+// ByteAt returns text[at], or 0 if at is out of range. Since 0 starts no JSON token, callers can pass on the position
+// Invalid without checking it.
 func ByteAt(text []byte, at int) byte {
 	if uint(at) < uint(len(text)) {
 		return text[at]
@@ -62,7 +65,7 @@ func ByteAt(text []byte, at int) byte {
 	return 0
 }
 
-// SkipSpace skips optional white space.
+// SkipSpace returns the position after any white space that starts at text[at].
 func SkipSpace(text []byte, at int) int {
 	for IsSpace(ByteAt(text, at)) {
 		at++
@@ -73,7 +76,8 @@ func SkipSpace(text []byte, at int) int {
 // IsSpace reports whether a byte is white space.
 func IsSpace(c byte) bool { return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r') }
 
-// SkipWord skips a literal such as null.
+// SkipWord returns the position after the literal word, such as null, if it starts at text[at]. Otherwise it returns
+// Invalid.
 func SkipWord(text []byte, at int, word string) int {
 	if end := at + len(word); end <= len(text) && string(text[at:end]) == word {
 		return end
@@ -81,7 +85,8 @@ func SkipWord(text []byte, at int, word string) int {
 	return Invalid
 }
 
-// Members skips the object at the start of text, and visits each member. Names include their quotes.
+// Members calls visit for each member of the JSON object at the start of text, and returns the position after the
+// object, or Invalid. The names passed to visit include their quotes.
 func Members(text []byte, visit func(name, value []byte)) int { return skipObject(text, 0, 1, visit) }
 
 func skipObject(text []byte, at, depth int, visit func(name, value []byte)) int {
@@ -128,7 +133,7 @@ func skipArray(text []byte, at, depth int) int {
 	return Invalid
 }
 
-// SkipString skips the string whose opening quote is at the given position.
+// SkipString returns the position after the string whose opening quote is text[at], or Invalid.
 func SkipString(text []byte, at int) int {
 	for at++; ; {
 		at = SkipPlain(text, at)
@@ -148,7 +153,8 @@ func SkipString(text []byte, at int) int {
 	}
 }
 
-// SkipPlain skips string bytes that need no escape, eight at a time.
+// SkipPlain returns the position of the first quote, backslash or control character from text[at] on, or len(text) if
+// there is none. It scans eight bytes at a time.
 func SkipPlain(text []byte, at int) int {
 	const ones, signs = 0x0101010101010101, 0x8080808080808080
 	for ; at+8 <= len(text); at += 8 {
@@ -166,7 +172,7 @@ func SkipPlain(text []byte, at int) int {
 	return at
 }
 
-// SkipNumber skips a number.
+// SkipNumber returns the position after the number that starts at text[at], or Invalid.
 func SkipNumber(text []byte, at int) int {
 	if ByteAt(text, at) == '-' {
 		at++
@@ -188,7 +194,7 @@ func SkipNumber(text []byte, at int) int {
 	return at
 }
 
-// SkipDigits skips one or more digits.
+// SkipDigits returns the position after the digits that start at text[at], or Invalid if there are none.
 func SkipDigits(text []byte, at int) int {
 	end := at
 	for ByteAt(text, end)-'0' <= 9 {

@@ -7,8 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// UnpairedSurrogate returns the first escape in valid JSON that is a surrogate without its other half, or "". Programs
-// write them for bytes that are not text, and Go's decoder would substitute a replacement character.
+// UnpairedSurrogate returns the first \uXXXX escape in text that is an unpaired UTF-16 surrogate, or "". text must be
+// valid JSON. Some programs write such escapes for bytes that are not text, and Go's decoder would silently replace
+// them with U+FFFD.
 func UnpairedSurrogate(text []byte) string {
 	for {
 		at := bytes.IndexByte(text, '\\')

@@ -126,7 +126,7 @@ const (
 	ControllerIDNotRegistered          Errno = 136
 )
 
-// Error prints the protocol's name of the code and what it means.
+// Error returns the code's protocol name and description.
 func (e Errno) Error() string {
 	if known := kerr.TypedErrorForCode(int16(e)); known != nil && known.Code == int16(e) {
 		return fmt.Sprintf("%s: %s", known.Message, known.Description)
@@ -134,7 +134,7 @@ func (e Errno) Error() string {
 	return fmt.Sprintf("Kafka error code %d", int16(e))
 }
 
-// Name is the protocol's name of the code, as metrics label it: NONE, NOT_LEADER_OR_FOLLOWER, ….
+// Name returns the code's protocol name, such as NONE or NOT_LEADER_OR_FOLLOWER, as used in metric labels.
 func (e Errno) Name() string {
 	switch e {
 	case None:
@@ -154,7 +154,7 @@ func (e Errno) Retriable() bool {
 	return known != nil && known.Retriable
 }
 
-// CodeOf finds the code an error carries. No error is None; an error without a code is UnknownServerError.
+// CodeOf returns the Errno that err wraps. It returns None if err is nil, and UnknownServerError if err wraps no Errno.
 func CodeOf(err error) Errno {
 	if err == nil {
 		return None

@@ -14,16 +14,17 @@ type BrokerID int32
 // NoBroker means no broker, for example as the leader of an offline partition.
 const NoBroker BrokerID = -1
 
-// LeaderEpoch counts the leaderships of one partition (KIP-101). It only grows; −1 means unknown.
+// LeaderEpoch is a partition's leader epoch (KIP-101), which increases with each change of leader. −1 means unknown.
 type LeaderEpoch int32
 
-// NoLeaderEpoch is the epoch a request carries when it does not know one.
+// NoLeaderEpoch stands for an unknown or absent leader epoch.
 const NoLeaderEpoch LeaderEpoch = -1
 
-// UUID is the 128-bit identifier that Kafka prints as URL-safe base64 without padding: cluster ids, directory ids.
+// UUID is a 128-bit Kafka identifier, such as a cluster id or directory id. Its text form is URL-safe base64 without
+// padding.
 type UUID [16]byte
 
-// TopicID names one incarnation of a topic (KIP-516): a topic created again under the same name has another one.
+// TopicID uniquely identifies a topic (KIP-516). A topic that is recreated under the same name gets a new id.
 type TopicID = UUID
 
 // NewUUID returns a random id. Its text never starts with a dash, which Kafka's tools would parse as an option.
@@ -37,7 +38,7 @@ func NewUUID() UUID {
 	}
 }
 
-// ParseUUID reads Kafka's 22-character form.
+// ParseUUID parses an id in Kafka's 22-character base64 form.
 func ParseUUID(text string) (UUID, error) {
 	var id UUID
 	raw, err := base64.RawURLEncoding.DecodeString(text)
@@ -48,13 +49,13 @@ func ParseUUID(text string) (UUID, error) {
 	return id, nil
 }
 
-// String prints Kafka's 22-character form.
+// String returns the id in Kafka's 22-character base64 form.
 func (id UUID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// Hex prints 32 hexadecimal digits: the form used in object keys, where case must not matter.
+// Hex returns the id as 32 hexadecimal digits. Object keys use this form, because they must not depend on letter case.
 func (id UUID) Hex() string { return hex.EncodeToString(id[:]) }
 
-// IsZero reports whether the id is unset, which on the wire means "by name".
+// IsZero reports whether the id is unset. In a request, a zero topic id means that the topic is identified by name.
 func (id UUID) IsZero() bool { return id == UUID{} }
 
 // TopicPartition names a partition by its topic's name.
@@ -68,13 +69,13 @@ func (tp TopicPartition) String() string {
 	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
 }
 
-// TopicIDPartition names a partition by its topic's id, so that it never means a later topic of the same name.
+// TopicIDPartition identifies a partition by topic id, so that it cannot refer to a recreated topic of the same name.
 type TopicIDPartition struct {
 	ID        TopicID
 	Partition int32
 }
 
-// String prints id:partition.
+// String formats the partition as id:partition.
 func (tp TopicIDPartition) String() string {
 	return tp.ID.String() + ":" + strconv.Itoa(int(tp.Partition))
 }

@@ -11,7 +11,8 @@ import (
 // These limits keep a log line about thousands of partitions below a few KiB.
 const maxListedTopics, maxListedRanges = 10, 8
 
-// ListPartitions names partitions for one log line: "events-3 orders-[0-11,14]". It sorts its argument.
+// ListPartitions formats partitions compactly for a log line, as in "events-3 orders-[0-11,14]", and truncates a long
+// list. It sorts its argument in place.
 func ListPartitions(partitions []TopicPartition) string {
 	slices.SortFunc(partitions, func(a, b TopicPartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

@@ -6,13 +6,13 @@ import (
 	"errors"
 )
 
-// maxBERDepth is more than twice the nesting of PKCS12.
+// maxBERDepth limits the nesting of BER values. It is more than twice the depth that PKCS12 files need.
 const maxBERDepth = 32
 
 var errBER = errors.New("its ASN.1 structure is malformed or truncated")
 
-// unmarshalBER is asn1.Unmarshal for exactly one value, which may have indefinite lengths and octet strings in pieces.
-// Bouncy Castle and NSS write PKCS12 files like that.
+// unmarshalBER is like asn1.Unmarshal, but accepts BER's indefinite lengths and constructed octet strings, which Bouncy
+// Castle and NSS write in PKCS12 files. data must hold exactly one value.
 func unmarshalBER(data []byte, into any) error {
 	value, rest, err := readBER(data, maxBERDepth)
 	if err != nil || len(rest) > 0 {
@@ -23,12 +23,13 @@ func unmarshalBER(data []byte, into any) error {
 		_, err = asn1.Unmarshal(der, into)
 	}
 	if err != nil {
-		return errBER // the errors of encoding/asn1 print Go structs
+		return errBER // hide the error of encoding/asn1, which prints Go structs
 	}
 	return nil
 }
 
-// readBER reads one value, and gives its content definite lengths.
+// readBER reads one BER value, and re-encodes its content with definite lengths and with constructed octet strings
+// joined. depth is the remaining nesting limit.
 func readBER(data []byte, depth int) (value asn1.RawValue, rest []byte, err error) {
 	const longTag, indefinite = 0x1f, 0x80
 	if len(data) < 2 || depth == 0 || data[0]&longTag == longTag {

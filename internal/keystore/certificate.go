@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// certificateStart is the beginning of an X.509 certificate.
+// certificateStart holds the leading ASN.1 fields of an X.509 certificate, up to the subject.
 type certificateStart struct {
 	Signed struct {
 		Version                              int `asn1:"optional,explicit,tag:0"`
@@ -18,7 +18,7 @@ type certificateStart struct {
 	}
 }
 
-// splitCertificates splits DER certificates that follow each other. It returns nil for any other data.
+// splitCertificates splits concatenated DER certificates. It returns nil if data contains anything else.
 func splitCertificates(data []byte) (encoded [][]byte) {
 	for len(data) > 0 {
 		rest, err := asn1.Unmarshal(data, new(certificateStart))
@@ -53,8 +53,8 @@ func parseCertificates(encoded [][]byte) (parsed []*x509.Certificate, warnings [
 	return parsed, warnings, nil
 }
 
-// parseCertificate is x509.ParseCertificate, but also accepts a negative serial number, as Java and OpenSSL do,
-// whatever GODEBUG says.
+// parseCertificate is like x509.ParseCertificate, but accepts a negative serial number regardless of GODEBUG, as Java
+// and OpenSSL do.
 func parseCertificate(der []byte) (*x509.Certificate, error) {
 	der = bytes.Clone(der)
 	var start certificateStart
@@ -63,7 +63,8 @@ func parseCertificate(der []byte) (*x509.Certificate, error) {
 	if err != nil || len(serial.Bytes) == 0 || serial.Bytes[0] < 0x80 {
 		return x509.ParseCertificate(der)
 	}
-	// The serial number and the raw fields of the result alias der, so the sign is changed for the parser only.
+	// Make the serial number positive while parsing. serial.Bytes and the certificate's raw fields both alias der, so
+	// restoring the byte afterwards also restores the signed data.
 	first := serial.Bytes[0]
 	serial.Bytes[0] = 1
 	certificate, err := x509.ParseCertificate(der)

@@ -23,7 +23,7 @@ var (
 type entries struct {
 	keys     []keyEntry
 	trusted  [][]byte // Java's trusted certificate entries
-	unmarked int      // certificates that are neither trusted entries nor a key's own
+	unmarked int      // number of certificates that are neither marked as trusted nor a key's own certificate
 }
 
 type keyEntry struct {
@@ -33,7 +33,7 @@ type keyEntry struct {
 	others  [][]byte // candidates for the rest of its chain
 }
 
-// isDER reports whether data begins as PKCS12 and a bare certificate do: with a sequence of ASN.1.
+// isDER reports whether data starts with an ASN.1 SEQUENCE tag, as PKCS12 files and DER certificates and keys do.
 func isDER(data []byte) bool { return len(data) > 0 && data[0] == 0x30 }
 
 func readEntries(data []byte, password string) (entries, error) {
@@ -60,7 +60,8 @@ func Certificates(data []byte, password string) ([]*x509.Certificate, error) {
 	return chain, err
 }
 
-// decodeIdentity reads a key store.
+// decodeIdentity returns the private key and certificate chain of a PEM, PKCS12 or JKS key store. keyPassword defaults
+// to password.
 func decodeIdentity(data []byte, password, keyPassword string) (_ *tls.Certificate, err error) {
 	var (
 		key   any
@@ -116,7 +117,8 @@ func parseKey(pkcs8 []byte) (any, error) {
 	return key, nil
 }
 
-// identity finds the certificate of a key and its issuer chain, in the order in which TLS sends them.
+// identity builds a tls.Certificate from a private key. It finds the key's certificate and that certificate's issuers
+// among others, and orders them leaf first.
 func identity(key any, others []*x509.Certificate) (*tls.Certificate, error) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
@@ -168,8 +170,9 @@ func decodeTrusted(data []byte, password string) (trusted []*x509.Certificate, w
 	return trusted, warnings, err
 }
 
-// trustedEntries are the certificates that Java trusts: each key's own, but not the rest of its chain, and the trusted
-// certificate entries.
+// trustedEntries returns the certificates that Java trusts in a JKS or PKCS12 file: the trusted certificate entries,
+// and each key's own certificate without the rest of its chain. unmarked counts the remaining certificates of a PKCS12
+// file.
 func trustedEntries(data []byte, password string) (trusted [][]byte, unmarked int, err error) {
 	store, err := readEntries(data, password)
 	for _, key := range store.keys {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// HandshakeTimeout is how long a client may take from its connection to the end of its handshake.
+// HandshakeTimeout is the time that a client has to complete the TLS handshake after connecting.
 const HandshakeTimeout = 10 * time.Second
 
 // ErrSilent means that a client disconnected or timed out without sending a ClientHello, as load balancers do.
@@ -53,9 +53,9 @@ func (s *Store) Accept(ctx context.Context, conn net.Conn) (_ *tls.Conn, serverN
 	return nil, serverName, explain(err)
 }
 
-// ServerConfig returns a configuration for one server that performs handshakes and enforces their timeout itself. It
-// has separate handshake slots, so its clients cannot starve Accept. It reflects each Reload. CheckServer must have
-// succeeded.
+// ServerConfig returns a TLS configuration for a server that performs handshakes and enforces their timeout itself.
+// Each returned configuration has its own limit on concurrent handshakes, so its clients cannot starve Accept.
+// Handshakes use the certificates of the latest Reload. CheckServer must have succeeded.
 func (s *Store) ServerConfig() *tls.Config {
 	c, handshakes := s.policy.config(), newHandshakeSlots()
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
@@ -106,7 +106,8 @@ func explain(err error) error {
 		return fmt.Errorf("the handshake timed out: %w", err)
 	case gone(err):
 		return errors.New("the peer disconnected during the handshake: check that it uses TLS and trusts this node's CA")
-	case strings.Contains(err.Error(), "bad record MAC"): // OpenSSL does not encrypt its refusal in TLS 1.3
+	case strings.Contains(err.Error(), "bad record MAC"):
+		// In TLS 1.3, OpenSSL sends its rejection unencrypted, which Go reports as a bad MAC.
 		return fmt.Errorf("the peer aborted the handshake (%w): check that it trusts this node's CA", err)
 	case strings.Contains(err.Error(), "didn't provide a certificate"):
 		return errors.New("the client sent no certificate, but ssl.client.auth is required: it has no key store, or no " +

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// ForHost copies a client's configuration for a connection to a host, or to its ServerName if it has one. As in Java
-// and OpenSSL, the common name of a certificate without alternative DNS names may name the host. A nil config returns
-// nil.
+// ForHost returns a copy of a client configuration that verifies the server as host, or as config.ServerName if that is
+// set. As in Java and OpenSSL, a certificate without DNS subject alternative names may match by its common name.
+// ForHost returns nil if config is nil.
 func ForHost(config *tls.Config, host string) *tls.Config {
 	if config == nil {
 		return nil
@@ -47,8 +47,8 @@ func ForHost(config *tls.Config, host string) *tls.Config {
 // DialFunc opens a connection.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// DialTLS is the DialTLSContext of an HTTP transport that verifies each host as ForHost does, also after a redirect.
-// The transport does not use it for a host behind a proxy. A nil config returns nil.
+// DialTLS returns a function for http.Transport.DialTLSContext that verifies each host as ForHost does, including the
+// target of a redirect. The transport does not use it for a host behind a proxy. DialTLS returns nil if config is nil.
 func DialTLS(config *tls.Config, dial DialFunc, timeout time.Duration) DialFunc {
 	if config == nil {
 		return nil
@@ -70,7 +70,7 @@ func DialTLS(config *tls.Config, dial DialFunc, timeout time.Duration) DialFunc 
 	}
 }
 
-// CommonNameMatches reports whether a certificate without alternative DNS names has a host as its common name. An IP
+// CommonNameMatches reports whether c has no DNS subject alternative names and its common name matches host. An IP
 // address never matches.
 func CommonNameMatches(c *x509.Certificate, host string) bool {
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil || len(c.DNSNames) > 0 {

@@ -61,13 +61,13 @@ func (r *jksReader) key(alias string) keyEntry {
 	return key
 }
 
-// readJKS reads a store. Without a password its checksum is not verified, as in Java.
+// readJKS parses a JKS file. As in Java, the checksum is not verified if password is empty.
 func readJKS(data []byte, password string) (store entries, err error) {
 	r := jksReader{rest: data[4:]}
 	r.version = r.number(4)
 	for count := r.number(4); count > 0 && !r.short; count-- {
 		kind, alias := r.number(4), string(r.take(r.number(2)))
-		r.take(8) // the creation time
+		r.take(8) // skip the creation time
 		switch kind {
 		case jksPrivateKey:
 			store.keys = append(store.keys, r.key(alias))
@@ -90,7 +90,8 @@ func readJKS(data []byte, password string) (store entries, err error) {
 	return store, nil
 }
 
-// decryptJKSKey undoes Java's own protection of a key: a salt, the key XORed with a chain of hashes, and a checksum.
+// decryptJKSKey decrypts a private key that is protected with the proprietary JKS scheme. The data consists of a salt,
+// the key XORed with a chain of SHA-1 hashes, and a checksum.
 func decryptJKSKey(protected []byte, password string) ([]byte, error) {
 	var info encryptedKey
 	if _, err := asn1.Unmarshal(protected, &info); err != nil || len(info.Data) < 2*sha1.Size {

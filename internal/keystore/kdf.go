@@ -36,11 +36,11 @@ func unsupported(algorithm asn1.ObjectIdentifier) error {
 		"and a PKCS12 file with `keytool -importkeystore`", algorithm)
 }
 
-// hashOf finds a hash function by its own identifier or that of its HMAC.
+// hashOf returns the hash function for an object identifier, which may name the hash itself or its HMAC.
 func hashOf(id asn1.ObjectIdentifier) (func() hash.Hash, error) {
 	const hmac, nist = "1.2.840.113549.2.", "2.16.840.1.101.3.4.2."
 	switch id.String() {
-	case "", hmac + "7", "1.3.14.3.2.26": // the default of PBKDF2
+	case "", hmac + "7", "1.3.14.3.2.26": // an absent identifier means SHA-1, the default of PBKDF2
 		return sha1.New, nil
 	case hmac + "8", nist + "4":
 		return sha256.New224, nil
@@ -80,7 +80,8 @@ func saltedOf(algorithm pkix.AlgorithmIdentifier) (s salted, err error) {
 	return s, s.check()
 }
 
-// twoStep are the parameters of PBES2 and PBMAC1 (RFC 8018): how a key is derived, and what it is used for.
+// twoStep holds the parameters of PBES2 or PBMAC1 (RFC 8018): the key derivation function, and the cipher or MAC that
+// uses the derived key.
 type twoStep struct{ Derivation, Use pkix.AlgorithmIdentifier }
 
 // key derives a key of size bytes with PBKDF2. If size is 0, it uses the key length in the parameters.
@@ -104,8 +105,8 @@ func (t twoStep) key(password string, size int) ([]byte, error) {
 	return pbkdf2.Key(digest, password, s.Salt, s.Iterations, size)
 }
 
-// widePasswords are the forms of a password with two bytes for each character: UTF-16 as Java writes it, and, if that
-// differs, each byte of UTF-8 widened, as OpenSSL 1.0 and Go's libraries do.
+// widePasswords returns the 16-bit encodings of a password to try. The first is big-endian UTF-16, as Java uses. If it
+// differs, the second widens each UTF-8 byte to two bytes, as OpenSSL 1.0 and Go's libraries do.
 func widePasswords(password string) [][]byte {
 	var java, bytewise []byte
 	for _, unit := range utf16.Encode([]rune(password)) {
@@ -117,7 +118,8 @@ func widePasswords(password string) [][]byte {
 	return slices.CompactFunc([][]byte{java, bytewise}, bytes.Equal)
 }
 
-// pkcs12Passwords are widePasswords with a terminator, which some tools omit for an empty password.
+// pkcs12Passwords returns the encodings from widePasswords, each with a NUL terminator. For an empty password it also
+// returns an empty encoding, because some tools omit the terminator.
 func pkcs12Passwords(password string) (forms [][]byte) {
 	for _, wide := range widePasswords(password) {
 		forms = append(forms, append(wide, 0, 0))
@@ -128,11 +130,11 @@ func pkcs12Passwords(password string) (forms [][]byte) {
 	return forms
 }
 
-// pkcs12Key is the key derivation of RFC 7292, appendix B.2.
+// pkcs12Key derives size bytes of key material from a password, as specified in RFC 7292, appendix B.2.
 func (s salted) pkcs12Key(digest func() hash.Hash, password []byte, purpose byte, size int) []byte {
 	h := digest()
 	width := h.BlockSize()
-	fill := func(data []byte) []byte { // repeats data up to the end of its last block
+	fill := func(data []byte) []byte { // repeats data to fill a whole number of hash blocks
 		filled := make([]byte, (len(data)+width-1)/width*width)
 		for i := range filled {
 			filled[i] = data[i%len(data)]
@@ -155,7 +157,7 @@ func (s salted) pkcs12Key(digest func() hash.Hash, password []byte, purpose byte
 	return key[:size]
 }
 
-// iterate hashes data, which it overwrites, and then the result, count times in all.
+// iterate applies h count times, first to data and then to each previous digest. It may overwrite data.
 func iterate(h hash.Hash, data []byte, count int) []byte {
 	for range count {
 		h.Reset()

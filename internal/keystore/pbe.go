@@ -25,7 +25,7 @@ type encryptedKey struct {
 	Data   []byte
 }
 
-// decryptKey turns an encryptedKey into PKCS8.
+// decryptKey decrypts a DER-encoded EncryptedPrivateKeyInfo and returns the PKCS8 key.
 func decryptKey(der []byte, password string) ([]byte, error) {
 	var k encryptedKey
 	if _, err := asn1.Unmarshal(der, &k); err != nil {
@@ -34,7 +34,7 @@ func decryptKey(der []byte, password string) ([]byte, error) {
 	return decrypt(k.Scheme, k.Data, password)
 }
 
-// blockCipher is a cipher with one size of key.
+// blockCipher is a cipher's constructor together with its key size in bytes.
 type blockCipher struct {
 	create  func(key []byte) (cipher.Block, error)
 	keySize int
@@ -64,12 +64,12 @@ func cipherOf(id asn1.ObjectIdentifier) (blockCipher, error) {
 	return blockCipher{}, unsupported(id)
 }
 
-// newDES is Triple DES with one, two or three keys. With one it equals DES.
+// newDES returns a Triple DES cipher for a key of 8, 16 or 24 bytes. With 8 bytes, it is equivalent to single DES.
 func newDES(key []byte) (cipher.Block, error) {
 	return des.NewTripleDESCipher(slices.Repeat(key, 3)[:24]) //nolint:gosec // only to read existing key stores
 }
 
-// decrypt decrypts an ASN.1 sequence with a password-based scheme. A wrong password gives errKeyPassword.
+// decrypt decrypts an ASN.1 sequence with a password-based scheme. It returns errKeyPassword if the password is wrong.
 func decrypt(scheme pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
 	switch scheme.Algorithm.String() {
 	case oidPBES2:
@@ -122,7 +122,8 @@ func decryptPBES2(scheme pkix.AlgorithmIdentifier, data []byte, password string)
 	return c.decrypt(key, steps.Use.Parameters.Bytes, data)
 }
 
-// decrypt decrypts data in CBC mode. Only the padding and the form of the result show whether the key is right.
+// decrypt decrypts data in CBC mode. CBC is not authenticated, so invalid padding or invalid ASN.1 in the result is
+// taken to mean a wrong password (errKeyPassword).
 func (c blockCipher) decrypt(key, iv, data []byte) ([]byte, error) {
 	b, err := c.create(key)
 	if err != nil {

@@ -20,8 +20,8 @@ const (
 // block is one BEGIN/END section of a PEM text.
 type block struct{ kind, body string }
 
-// blocks splits a PEM text. Unlike encoding/pem, it needs no line breaks, which a properties file drops. It also fails
-// on a corrupt block, so that a truncated trust store is not accepted.
+// blocks splits a PEM text into blocks. Unlike encoding/pem, it does not require line breaks, which are lost in a
+// properties file. It fails on a block without an END line, so that a truncated trust store is not accepted.
 func blocks(data []byte) ([]block, error) {
 	var found []block
 	for _, part := range strings.Split(string(data), pemBegin)[1:] {
@@ -37,7 +37,8 @@ func blocks(data []byte) ([]block, error) {
 
 func isPEM(data []byte) bool { return bytes.Contains(data, []byte(pemBegin)) }
 
-// text is the body without white space. An environment variable often has a literal \n where a line break is meant.
+// text returns the body without white space. It also removes each literal backslash-n sequence, which environment
+// variables often contain in place of a line break.
 func (b block) text() string {
 	return strings.Join(strings.Fields(strings.ReplaceAll(b.body, `\n`, "")), "")
 }
@@ -95,7 +96,8 @@ func pemKey(data []byte, password string) (any, error) {
 		"ssl.keystore.key and ssl.keystore.certificate.chain")
 }
 
-// decryptedKey is the DER of a key that is unencrypted, encrypted as PKCS8, or encrypted in OpenSSL's traditional way.
+// decryptedKey returns the DER of a private key block, decrypting it if necessary. It supports PKCS8 encryption and
+// OpenSSL's traditional PEM encryption.
 func (b block) decryptedKey(password string) ([]byte, error) {
 	text, traditional := strings.CutPrefix(b.text(), "Proc-Type:4,ENCRYPTED")
 	if !traditional {
@@ -105,7 +107,7 @@ func (b block) decryptedKey(password string) ([]byte, error) {
 		}
 		return der, err
 	}
-	// Without line breaks only the cipher tells where the initialization vector ends.
+	// The line breaks are gone, so the length of the initialization vector must be inferred from the cipher's name.
 	parts := regexp.MustCompile(`^DEK-Info:(DES(?:-EDE3)?-CBC,\w{16}|AES-(?:128|192|256)-CBC,\w{32})(.*)`).
 		FindStringSubmatch(text)
 	if parts == nil {

@@ -30,7 +30,7 @@ type pfx struct {
 	MAC     macData `asn1:"optional"`
 }
 
-// octets are bytes with a type: the content of a file, or a certificate.
+// octets is an OCTET STRING with a type identifier. It represents both a PKCS12 file's outer ContentInfo and a CertBag.
 type octets struct {
 	Type asn1.ObjectIdentifier
 	Data []byte `asn1:"explicit,tag:0"`
@@ -45,7 +45,8 @@ type macData struct {
 	Iterations int `asn1:"optional,default:1"`
 }
 
-// bag is a key or a certificate. A safe, which holds bags, has the same form without attributes.
+// bag is a PKCS12 SafeBag, which holds a key or a certificate. The type is also used for a safe, the ContentInfo that
+// holds bags, which has the same ASN.1 form without attributes.
 type bag struct {
 	Type       asn1.ObjectIdentifier
 	Value      asn1.RawValue `asn1:"explicit,tag:0"`
@@ -55,7 +56,7 @@ type bag struct {
 	} `asn1:"set,optional"`
 }
 
-// attribute is the encoded value of an attribute; nil if the bag lacks it.
+// attribute returns the encoded value of the attribute with the given object identifier, or nil if the bag lacks it.
 func (b bag) attribute(id string) []byte {
 	for _, a := range b.Attributes {
 		if a.Type.String() == id {
@@ -65,7 +66,7 @@ func (b bag) attribute(id string) []byte {
 	return nil
 }
 
-// readPKCS12 reads a store. As in Java the MAC is optional, and is not verified without a password.
+// readPKCS12 parses a PKCS12 file. As in Java, the MAC is optional, and is not verified if password is empty.
 func readPKCS12(data []byte, password string) (entries, error) {
 	var (
 		file  pfx
@@ -164,7 +165,8 @@ func decryptSafe(der []byte, password string) ([]byte, error) {
 	if err := unmarshalBER(der, &safe); err != nil {
 		return nil, err
 	}
-	// The data is an octet string under an implicit tag, and may come in pieces.
+	// The data is an implicitly tagged octet string, which BER may split into pieces. Restore its universal tag, so that
+	// unmarshalBER joins them.
 	data := safe.Content.Data
 	data.Class, data.Tag, data.FullBytes = asn1.ClassUniversal, asn1.TagOctetString, nil
 	var encrypted []byte

@@ -19,7 +19,7 @@ type policy struct {
 	checksHost   bool
 	clientAuth   tls.ClientAuthType
 	rules        Rules
-	warnings     []string // about values that are ignored
+	warnings     []string // warnings about ignored setting values
 }
 
 func (s Source) policy() (policy, error) {
@@ -59,7 +59,7 @@ func (p *policy) setVersions(text string) error {
 	return nil
 }
 
-// isOldVersion reports whether Java has a version of this name that is older than TLS 1.2.
+// isOldVersion reports whether name is Java's name for a protocol version older than TLS 1.2.
 func isOldVersion(name string) bool {
 	return slices.Contains([]string{"SSL", "SSLv2", "SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.1"}, name)
 }

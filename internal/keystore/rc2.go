@@ -27,11 +27,11 @@ const rc2Table = "" +
 	"\x0d\x38\x34\x1b\xab\x33\xff\xb0\xbb\x48\x0c\x5f\xb9\xb1\xcd\x2e" +
 	"\xc5\xf3\xdb\x47\xe5\xa5\x9c\x77\x0a\xa6\x20\x68\xfe\x7f\xc1\xad"
 
-// rc2 is an expanded key of RC2 (RFC 2268), with which Java 8 and OpenSSL 1 encrypt the certificates of a PKCS12 file.
-// It only decrypts.
+// rc2 is a decrypt-only RC2 cipher (RFC 2268), represented by its expanded key. Java 8 and OpenSSL 1 encrypt the
+// certificates of a PKCS12 file with RC2.
 type rc2 [64]uint16
 
-// newRC2 expands a key whose effective length is its whole length, as in PKCS12.
+// newRC2 returns an RC2 cipher. As in PKCS12, RC2's effective key length is the full length of key.
 func newRC2(key []byte) (cipher.Block, error) {
 	var l [128]byte
 	size := copy(l[:], key)
@@ -52,7 +52,7 @@ func newRC2(key []byte) (cipher.Block, error) {
 // BlockSize implements cipher.Block.
 func (*rc2) BlockSize() int { return 8 }
 
-// Encrypt implements cipher.Block.
+// Encrypt implements cipher.Block. It always panics, because only decryption is needed.
 func (*rc2) Encrypt(_, _ []byte) { invariant.Fail("RC2 is used for decryption only") }
 
 // Decrypt implements cipher.Block.

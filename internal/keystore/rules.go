@@ -14,10 +14,11 @@ type Rules struct{ rules []rule }
 type rule struct {
 	pattern, whole *regexp.Regexp
 	replacement    string // in the syntax of regexp.Expand
-	letters        string // L for lower case, U for upper case
+	letters        string // L or U converts the result to lower or upper case; empty leaves it unchanged
 }
 
-// ParseRules reads a list of RULE:PATTERN/REPLACEMENT/[LU] and DEFAULT. An empty one is DEFAULT.
+// ParseRules parses ssl.principal.mapping.rules, a comma-separated list of RULE:PATTERN/REPLACEMENT/[LU] and DEFAULT.
+// An empty list means DEFAULT.
 func ParseRules(text string) (Rules, error) {
 	if text = strings.TrimSpace(text); text == "" || text == "DEFAULT" {
 		return Rules{[]rule{{}}}, nil
@@ -61,12 +62,12 @@ func (r *rule) compile(pattern, replacement string) (err error) {
 			}
 			return java
 		}
-		for end := len(java); end > 1; end-- { // the longest prefix that is a group number
+		for end := len(java); end > 1; end-- { // use the longest prefix of the digits that is a valid group number
 			if group, err := strconv.Atoi(java[1:end]); err == nil && group <= r.pattern.NumSubexp() {
 				return "${" + strconv.Itoa(group) + "}" + java[end:]
 			}
 		}
-		return "$" + java // a literal, as in Kafka
+		return "$" + java // no such group: keep the text as a literal, as Kafka does
 	})
 	return err
 }

@@ -8,8 +8,8 @@ import (
 const (
 	// maxHandshakes limits the concurrent handshakes of a listener. Each buffers up to 256 KiB of client data.
 	maxHandshakes = 512
-	// maxHandshakesOfHost keeps one address from taking all slots. With a 50 ms round trip, it allows 1,280 handshakes
-	// per second.
+	// maxHandshakesOfHost limits the concurrent handshakes of one client address, so that it cannot take all slots. With a
+	// 50 ms round trip, it allows 1,280 handshakes per second.
 	maxHandshakesOfHost = 64
 )
 
@@ -17,7 +17,7 @@ const (
 type handshakeSlots struct {
 	all chan struct{}
 
-	mu    sync.Mutex // guards the field below; a leaf
+	mu    sync.Mutex // guards hosts; no other lock is acquired while it is held
 	hosts map[string]*hostSlots
 }
 

@@ -38,7 +38,8 @@ type content struct {
 	password, keyPassword string
 }
 
-// fingerprint is a hash of the content. Modification times are unreliable when a symbolic link is swapped.
+// fingerprint is a hash of a store's data and passwords, by which Reload detects changes. Modification times would be
+// unreliable when a symbolic link is swapped.
 type fingerprint [sha256.Size]byte
 
 func (c content) fingerprint() fingerprint {
@@ -75,7 +76,8 @@ func (r *reading) content(store, textOrigin, text string) content {
 	return c
 }
 
-// maxStoreBytes is many times the size of all public CA certificates.
+// maxStoreBytes limits the size of a key store or trust store file. It is many times the size of all public CA
+// certificates.
 const maxStoreBytes = 8 << 20
 
 func readFile(name string) ([]byte, error) {

@@ -12,18 +12,20 @@ import (
 	"time"
 )
 
-// Store is the key, the trusted CAs and the rules of one listener.
+// Store holds the TLS state of one listener or client: its key, trusted CAs, protocol settings and principal mapping
+// rules.
 type Store struct {
 	source     Source
 	policy     policy
 	current    atomic.Pointer[loaded]
 	handshakes handshakeSlots
 
-	mu   sync.Mutex // guards the field below; a leaf
+	mu   sync.Mutex // guards open; no other lock is acquired while it is held
 	open map[*tls.Conn]watched
 }
 
-// loaded is the last valid content of the files. It is immutable.
+// loaded holds the last valid key store and trust store, and the TLS configurations built from them. It is immutable
+// once stored in Store.current.
 type loaded struct {
 	own                  *tls.Certificate
 	trusted              *trust
@@ -37,7 +39,7 @@ type watched struct {
 	cut   func(reason error)
 }
 
-// Open reads the settings and the files that they name.
+// Open returns a Store for the ssl.* settings in source, and loads the key store and trust store that they name.
 func Open(source Source) (*Store, error) {
 	p, err := source.policy()
 	if err != nil {
@@ -61,10 +63,10 @@ func ClientConfig(get func(key string) string) (*tls.Config, error) {
 	return s.Client(), nil
 }
 
-// Client is the TLS configuration for outgoing connections, without ServerName.
+// Client returns the current TLS configuration for outgoing connections. Its ServerName is not set.
 func (s *Store) Client() *tls.Config { return s.current.Load().client }
 
-// Warnings name the values of settings, and the certificates of the trust store, that are ignored.
+// Warnings returns messages about the setting values and trust store certificates that are ignored.
 func (s *Store) Warnings() []string {
 	if trusted := s.current.Load().trusted; trusted != nil {
 		return slices.Concat(s.policy.warnings, trusted.warnings)
@@ -117,8 +119,9 @@ func (s *Store) TrustsClient(state tls.ConnectionState) error {
 	return s.current.Load().trusted.stillHolds(state)
 }
 
-// Reload rereads the key store and the trust store. An invalid store keeps its previous content, and does not block the
-// other. Reload must not be called concurrently.
+// Reload rereads the key store and the trust store. If one is invalid, its previous content stays in use and the other
+// is still updated. Watched connections whose peer is no longer trusted are cut. Reload must not be called
+// concurrently.
 func (s *Store) Reload() (changed bool, err error) {
 	before := s.current.Load()
 	next := *before
@@ -195,7 +198,7 @@ func (s *Store) Watch(conn *tls.Conn, cut func(reason error)) {
 	}
 }
 
-// Forget ends Watch.
+// Forget stops watching a connection that was passed to Watch.
 func (s *Store) Forget(conn *tls.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

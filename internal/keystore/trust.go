@@ -11,7 +11,7 @@ type trust struct {
 	pool  *x509.CertPool
 	roots map[string]bool // the certificates of pool, keyed by their DER
 
-	warnings []string // about ignored certificates
+	warnings []string // warnings about ignored certificates
 }
 
 func (t *trust) certPool() *x509.CertPool {
@@ -21,7 +21,7 @@ func (t *trust) certPool() *x509.CertPool {
 	return t.pool
 }
 
-// verify checks the certificates that the other end has sent, but not the name of a host.
+// verify validates the certificate chain that a peer sent, as of the time at. It does not check the host name.
 func (t *trust) verify(sent []*x509.Certificate, usage x509.ExtKeyUsage, at time.Time) ([][]*x509.Certificate, error) {
 	options := x509.VerifyOptions{
 		Roots: t.certPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at,
@@ -36,8 +36,8 @@ func (t *trust) verify(sent []*x509.Certificate, usage x509.ExtKeyUsage, at time
 	return chains, nil
 }
 
-// stillHolds returns an error if the peer of an open connection is no longer trusted. It ignores that a certificate has
-// expired since the handshake.
+// stillHolds returns an error if the peer of an open connection is no longer trusted. A peer certificate that has
+// expired since the handshake is still accepted.
 func (t *trust) stillHolds(state tls.ConnectionState) error {
 	if t == nil || len(state.PeerCertificates) == 0 {
 		return nil
@@ -51,6 +51,7 @@ func (t *trust) stillHolds(state tls.ConnectionState) error {
 	if end := state.PeerCertificates[0].NotAfter; end.Before(at) {
 		at = end
 	}
-	_, err := t.verify(state.PeerCertificates, x509.ExtKeyUsageAny, at) // the CA may have a new certificate for its key
+	// verify again, because the CA's certificate may have been reissued with the same key.
+	_, err := t.verify(state.PeerCertificates, x509.ExtKeyUsageAny, at)
 	return err
 }

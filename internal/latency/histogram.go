@@ -21,7 +21,7 @@ func NewHistogram() *Histogram {
 	return &Histogram{counts: hdrhistogram.New(lowest.Nanoseconds(), highest.Nanoseconds(), digits)}
 }
 
-// Record counts a duration; one beyond the histogram's bounds counts as the bound.
+// Record adds a duration to the histogram, clamped to the range from a microsecond to ten minutes.
 func (h *Histogram) Record(d time.Duration) {
 	// The value lies within the bounds, so there is no error.
 	_ = h.counts.RecordValue(min(max(d, lowest), highest).Nanoseconds())
@@ -30,7 +30,7 @@ func (h *Histogram) Record(d time.Duration) {
 // Add merges another histogram into h.
 func (h *Histogram) Add(other *Histogram) { h.counts.Merge(other.counts) }
 
-// Count is how many durations were counted.
+// Count returns the number of recorded durations.
 func (h *Histogram) Count() int64 { return h.counts.TotalCount() }
 
 // Quantile returns the duration at a quantile from 0 to 1, or 0 if the histogram is empty.
@@ -38,7 +38,7 @@ func (h *Histogram) Quantile(share float64) time.Duration {
 	return time.Duration(h.counts.ValueAtQuantile(100 * share))
 }
 
-// Mean is the average.
+// Mean returns the mean of the recorded durations.
 func (h *Histogram) Mean() time.Duration { return time.Duration(h.counts.Mean()) }
 
 // Max returns the longest duration.

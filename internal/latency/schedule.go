@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Schedule is a fixed rate: operation i should begin i/rate seconds after the first.
+// Schedule assigns start times to operations at a fixed rate: operation i should begin i/rate seconds after the first.
 type Schedule struct {
 	start     time.Time
 	perSecond float64
@@ -16,7 +16,7 @@ func NewSchedule(start time.Time, perSecond float64) Schedule {
 	return Schedule{start: start, perSecond: perSecond}
 }
 
-// At is the intended start of operation i, counted from 0.
+// At returns the intended start time of operation i, counting from 0.
 func (s Schedule) At(i int64) time.Time {
 	return s.start.Add(time.Duration(float64(i) / s.perSecond * float64(time.Second)))
 }
@@ -26,7 +26,8 @@ func (s Schedule) Operations(within time.Duration) int64 {
 	return int64(within.Seconds() * s.perSecond)
 }
 
-// Wait returns at the intended start of operation i, or at once when it has passed. Its error is that of the context.
+// Wait blocks until the intended start time of operation i, or returns immediately if that time has passed. It returns
+// ctx.Err() if ctx is done first.
 func (s Schedule) Wait(ctx context.Context, i int64) error {
 	left := time.Until(s.At(i))
 	if left <= 0 {

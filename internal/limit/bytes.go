@@ -13,15 +13,15 @@ type Bytes struct {
 	turn chan struct{} // held by the first waiting caller
 
 	mu      sync.Mutex // guards the fields below
-	rate    float64    // bytes a second; 0 is no limit
-	debt    float64    // bytes spent ahead of the rate, at the time in at; negative is credit
+	rate    float64    // bytes per second; 0 means no limit
+	debt    float64    // bytes spent ahead of the rate as of b.at; negative means unused allowance
 	at      time.Time
 	changed chan struct{} // closed when the rate has changed
 }
 
 const (
-	// credit is the most idle time that is saved up. Timers fire late, so without it a caller that spends small amounts
-	// would never reach the rate.
+	// credit is the maximum idle time for which a limiter accumulates unused allowance. Timers fire late, so without any
+	// credit a caller that spends small amounts would never reach the rate.
 	credit = 5 * time.Millisecond
 	// shortest is the minimum wait, because shorter timers overshoot.
 	shortest = time.Millisecond

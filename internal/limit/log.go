@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Log limits the log lines that clients, peers or an outage can cause. Set its exported fields before the first call.
-// Its methods may be called concurrently.
+// Log is a rate limiter for log lines that clients, peers or an outage can trigger. Set its exported fields before
+// first use. Its methods may be called concurrently.
 type Log struct {
 	// Lines is the number of lines that are allowed in each Interval.
 	Lines    int
 	Interval time.Duration
-	// LinesPerHost is the share of Lines that AllowOnce gives one host. 0 is no limit.
+	// LinesPerHost is the maximum number of lines that AllowOnce allows for one host in each Interval. 0 means no limit.
 	LinesPerHost int
 
-	mu         sync.Mutex // guards the fields below; a leaf
+	mu         sync.Mutex // guards the fields below; no other lock is acquired while it is held
 	start      time.Time  // the start of the current interval
 	lines      int
 	suppressed int
@@ -52,7 +52,8 @@ func (l *Log) AllowOnce(host, text string) bool {
 	return true
 }
 
-// hasRoom starts a new interval if one is due, and reports whether it has room for a line. The caller holds mu.
+// hasRoom starts a new interval if the current one has ended, and reports whether another line is allowed in it. The
+// caller holds mu.
 func (l *Log) hasRoom() bool {
 	if now := time.Now(); now.Sub(l.start) >= l.Interval {
 		l.start, l.lines, l.logged = now, 0, nil

@@ -6,10 +6,12 @@ import (
 	"sync"
 )
 
-// Window limits the work that Ordered has started and whose result is not consumed yet.
+// Window limits the number and total size of the items that Ordered has started but whose results have not been
+// consumed yet.
 type Window[T any] struct {
 	Items int
-	// Bytes limits the sum of Size, if that is set. A larger item runs alone.
+	// Bytes limits the total size of the items, as reported by Size. An item that exceeds the limit runs alone. If Size is
+	// nil, only Items applies.
 	Bytes int64
 	Size  func(T) int64
 }
@@ -72,14 +74,14 @@ type task[R any] struct {
 	err    error
 }
 
-// pending has the started tasks, oldest first.
+// pending is the queue of tasks that have been started but whose results have not been yielded, oldest first.
 type pending[R any] struct {
 	tasks []*task[R]
 	bytes int64
 }
 
-// drain yields results until at most the given numbers of tasks and bytes remain. It reports whether the consumer
-// continues.
+// drain waits for the oldest tasks and yields their results until at most the given numbers of tasks and bytes remain.
+// It returns false if yield does.
 func (p *pending[R]) drain(tasks int, bytes int64, yield func(R, error) bool) bool {
 	for len(p.tasks) > 0 && (len(p.tasks) > tasks || p.bytes > bytes) {
 		oldest := p.tasks[0]

@@ -1,10 +1,11 @@
-// Package lowpriority runs long computations that cannot be divided into the steps of package heavy without delaying
-// requests: the log cleaner's codecs, and commands that read in bulk.
+// Package lowpriority runs long computations at low CPU priority, so that they do not delay requests. It is meant for
+// work that cannot be divided into the short steps of package heavy: the log cleaner's codecs, and commands that read
+// in bulk.
 //
 // A goroutine that computes, or blocks in a system call such as fdatasync, holds one of the Go scheduler's processors
 // (GOMAXPROCS) for up to 10 ms. With few processors, requests wait that long even though the operating system could run
-// them. So the package adds one processor for each computation, and a few for all other goroutines. The operating
-// system then decides which thread runs, and prefers a waking thread to a low-priority one.
+// them. Run therefore adds one processor for each computation, and keeps at least three for other goroutines. The
+// operating system then decides which thread runs, and prefers a waking thread to a low-priority one.
 package lowpriority
 
 import (
@@ -29,8 +30,8 @@ func Run(work func()) {
 	<-done
 }
 
-// fewest is the minimum number of Go processors besides those of computations. A flush or file deletion also occupies
-// one, and they must not take all that remain.
+// fewest is the minimum number of Go processors left for other goroutines while computations run. Each flush or file
+// deletion occupies a processor too, and some must remain for requests.
 const fewest = 3
 
 // extra counts the running computations. Each adds one to GOMAXPROCS.

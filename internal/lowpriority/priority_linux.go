@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// niceness lets requests run first without starving a thread that holds a lock. With SCHED_IDLE, requests were seen
-	// to wait for half a second.
+	// niceness is the nice value of a low-priority thread. It lets requests run first without starving the thread, which
+	// may hold a lock. With SCHED_IDLE, requests can wait for half a second.
 	niceness = 10
 	// slice is how long the thread runs before a waking thread of higher priority preempts it. Since Linux 6.12, a
 	// running thread first finishes its slice, which is 3 ms by default. Older kernels ignore the value.

@@ -10,7 +10,8 @@ import (
 const Free = 1 << 20
 
 const (
-	// minRequest and minState keep a small budget from rejecting ordinary requests and groups.
+	// minRequest and minState are lower bounds for MaxRequest and for the size from which the ledgers' limits are derived.
+	// They keep a small budget from rejecting ordinary requests and groups.
 	minRequest, minState = 128 << 20, 64 << 20
 	// maxState caps a ledger's limit so that sums cannot overflow. In practice it means no limit.
 	maxState = 1 << 60
@@ -19,9 +20,9 @@ const (
 // Budget bounds the memory that is used to process requests. The raw bytes of Kafka requests and unsent responses are
 // counted in separate pools, so that producers never wait for this budget.
 type Budget struct {
-	// The ledgers bound what stays in memory between requests.
+	// These ledgers limit the memory of state that outlives a request.
 	Groups, Transactions, FetchSessions, ShareSessions *Ledger
-	// Waiting counts the large requests that wait for records, or behind a request that does.
+	// Waiting accounts for the memory of large requests that are waiting for records, or are queued behind such a request.
 	Waiting *Ledger
 
 	work      *Pool
@@ -37,7 +38,8 @@ type share struct {
 	calls int
 }
 
-// NewBudget returns a budget of that many bytes.
+// NewBudget returns a budget in which reservations share the given number of bytes. The limits of its ledgers are
+// derived from the same number.
 func NewBudget(bytes int64) *Budget {
 	state := min(max(bytes, minState), maxState)
 	return &Budget{
@@ -50,7 +52,7 @@ func NewBudget(bytes int64) *Budget {
 // Size is the number of bytes that all reservations share.
 func (b *Budget) Size() int64 { return b.work.Limit() }
 
-// MaxRequest is the most memory that one request may need.
+// MaxRequest returns the maximum number of bytes of memory that a single request is allowed to use.
 func (b *Budget) MaxRequest() int64 {
 	if b == nil {
 		return minRequest
@@ -58,11 +60,12 @@ func (b *Budget) MaxRequest() int64 {
 	return max(b.Size(), minRequest)
 }
 
-// Reserve waits until a user may use that many bytes to read, decode or serve a request. It fails only if ctx ends.
-// release may be called more than once. A nil Budget never waits.
+// Reserve waits until user may use the given number of bytes to read, decode or serve a request. It fails only if ctx
+// ends. release may be called more than once. Reserve never waits if b is nil or bytes is at most Free.
 //
-// A user gets at most half of the pool, so one user cannot delay another. Reservations of more than that run one at a
-// time: callers must limit their size. Never call Reserve while holding a reservation; release it and reserve the sum.
+// A user's share is half of the pool, so that no single user can exhaust it. A reservation larger than the share counts
+// as the whole share, and only one such reservation is granted at a time; callers must limit its size. Never call
+// Reserve while holding a reservation; release it and reserve the sum.
 func (b *Budget) Reserve(ctx context.Context, user string, bytes int64) (release func(), err error) {
 	if b == nil || bytes <= Free {
 		return func() {}, nil

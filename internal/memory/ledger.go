@@ -5,16 +5,17 @@ import (
 	"sync"
 )
 
-// ErrFull is the error of a Ledger that has no room.
+// ErrFull is returned by Ledger.Admit if the additional bytes would exceed the total or per-user limit.
 var ErrFull = errors.New("the broker's memory limit for them is reached: retry later, or raise " +
 	"queued.max.request.bytes")
 
-// Ledger bounds state that outlives requests, such as groups and sessions. State that exists is always counted, even
-// beyond the limit, so that stored state loads. Only growth is rejected. A nil Ledger has no limit.
+// Ledger limits the memory of long-lived state, such as groups, sessions and waiting requests. Callers enforce the
+// limit by checking Admit or Exceeded before state grows. Set counts existing state even beyond the limit, so that
+// stored state can always be loaded. A nil Ledger has no limit in Admit and Set.
 type Ledger struct {
 	limit int64
 
-	mu     sync.Mutex // guards the fields below; a leaf
+	mu     sync.Mutex // guards the fields below; no other lock is taken while it is held
 	used   int64
 	byUser map[string]int64
 }
@@ -25,16 +26,18 @@ type Account struct {
 	bytes int64
 }
 
-// Bytes is the size that was last set.
+// Bytes returns the size that Ledger.Set last recorded for the account.
 func (a *Account) Bytes() int64 { return a.bytes }
 
-// NewLedger returns a ledger of that many bytes.
+// NewLedger returns an empty ledger with the given limit in bytes.
 func NewLedger(limit int64) *Ledger { return &Ledger{limit: limit, byUser: map[string]int64{}} }
 
-// Admit returns ErrFull unless a user may add that many bytes. One user may hold three quarters of the limit. For an
-// established client, the total and per-user limits are 50% higher, so that new clients cannot displace it. A user who
-// would hold at most 1/32 of the limit is admitted up to a total of twice the limit, so that other users' established
-// clients cannot lock that user out.
+// Admit returns ErrFull unless user may add the given number of bytes. It reserves nothing. One user may hold three
+// quarters of the limit.
+//
+// established means that the client already has state, such as a session or group membership. The total and per-user
+// limits are then 50% higher, so that new clients cannot displace it. A user who would hold at most 1/32 of the limit
+// is admitted up to a total of twice the limit, so that other users' established clients cannot lock that user out.
 func (l *Ledger) Admit(user string, bytes int64, established bool) error {
 	if l == nil || bytes <= 0 {
 		return nil
@@ -54,7 +57,8 @@ func (l *Ledger) Admit(user string, bytes int64, established bool) error {
 	return nil
 }
 
-// Set records the size of an account, and its user if that is known. A size of 0 closes it.
+// Set records the size of an account and charges it to user, which is "" if unknown. It does not enforce the limit. A
+// size of 0 releases the account.
 func (l *Ledger) Set(a *Account, user string, bytes int64) {
 	before := *a
 	if *a = (Account{user, bytes}); l == nil || *a == before {
@@ -73,7 +77,7 @@ func (l *Ledger) add(user string, bytes int64) {
 	}
 }
 
-// Exceeded reports whether the accounts of one user alone exceed the limit.
+// Exceeded reports whether the accounts of user alone add up to more than the ledger's total limit.
 func (l *Ledger) Exceeded(user string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,7 +21,7 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// NewPool returns a pool of that many bytes.
+// NewPool returns a pool with the given limit in bytes.
 func NewPool(limit int64) *Pool { return &Pool{limit: limit} }
 
 // Limit is the size of the pool.
@@ -30,7 +30,7 @@ func (m *Pool) Limit() int64 { return m.limit }
 // Used is the number of bytes in use, which can exceed the limit.
 func (m *Pool) Used() int64 { return m.used.Load() }
 
-// TryTake takes n bytes if that is possible without waiting.
+// TryTake takes n bytes if it can do so without waiting, and reports whether it did.
 func (m *Pool) TryTake(n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,8 +41,9 @@ func (m *Pool) TryTake(n int64) bool {
 	return true
 }
 
-// Take waits until n bytes are available or ctx ends. A request above the limit is granted when the pool is empty. A
-// receive from bypass, which may be nil, ends the wait and takes the bytes regardless of the limit.
+// Take waits until n bytes are available and takes them, or fails if ctx ends first. A request above the limit is
+// granted when no bytes are in use. A receive from bypass, which may be nil, ends the wait and takes the bytes
+// regardless of the limit.
 func (m *Pool) Take(ctx context.Context, n int64, bypass <-chan struct{}) error {
 	if m.TryTake(n) {
 		return nil
@@ -74,7 +75,7 @@ func (m *Pool) Take(ctx context.Context, n int64, bypass <-chan struct{}) error 
 	return err
 }
 
-// fits reports whether n bytes are available. Any size fits in an empty pool. The caller holds mu.
+// fits reports whether n bytes are available. If no bytes are in use, any size fits. The caller holds mu.
 func (m *Pool) fits(n int64) bool {
 	used := m.used.Load()
 	return used <= 0 || used <= m.limit-n

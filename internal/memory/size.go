@@ -15,7 +15,7 @@ func SizeOf(value any) int64 {
 
 type sizer struct{ seen map[uintptr]bool }
 
-// behind is the memory that a value refers to, without the value itself.
+// behind estimates the bytes that v refers to, excluding the size of v itself.
 func (s *sizer) behind(v reflect.Value) (size int64) {
 	switch v.Kind() {
 	case reflect.String:
@@ -56,7 +56,7 @@ func (s *sizer) elements(list reflect.Value) (size int64) {
 	return size
 }
 
-// repeated reports whether a structure was reached before.
+// repeated reports whether pointer points to a struct that was already visited, and records the visit.
 func (s *sizer) repeated(pointer reflect.Value) bool {
 	if pointer.Elem().Kind() != reflect.Struct {
 		return false

@@ -69,7 +69,7 @@ func (c *conn) Write(data []byte) (int, error) {
 	}
 }
 
-// CloseWrite tells the other end that nothing more will come; reading goes on.
+// CloseWrite shuts down the writing side of the connection, as net.TCPConn.CloseWrite does. Reading remains possible.
 func (c *conn) CloseWrite() error {
 	c.pipe.mu.Lock()
 	defer c.pipe.mu.Unlock()
@@ -85,7 +85,7 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// Close implements net.Conn. What was written before still arrives.
+// Close implements net.Conn. Data that was already written is still delivered.
 func (c *conn) Close() error {
 	last, err := c.close()
 	if last {

@@ -23,7 +23,8 @@ const (
 	longestTimeout = 2 * time.Minute
 )
 
-// takes returns the transit time of a packet, including retransmissions.
+// takes returns the transit time of one packet, including retransmissions. timeout is the initial retransmission
+// timeout.
 func (s linkState) takes(timeout time.Duration) time.Duration {
 	took := s.delay
 	for s.loss.next() {
@@ -62,7 +63,7 @@ func (m *Memory) Cut(from, to string) {
 	m.changeLinks(func(state *linkState) { state.cut = true }, link{from, to})
 }
 
-// Heal ends a partition or a cut of two hosts.
+// Heal restores traffic in both directions between two hosts after Partition or Cut.
 func (m *Memory) Heal(hostA, hostB string) {
 	m.change(hostA, hostB, func(state *linkState) { state.cut = false })
 }
@@ -72,8 +73,8 @@ func (m *Memory) Delay(hostA, hostB string, oneWay time.Duration) {
 	m.change(hostA, hostB, func(state *linkState) { state.delay = oneWay })
 }
 
-// Lose drops a fraction, below 1, of the packets between two hosts. As in TCP, no data is lost: the packet is
-// retransmitted and delays later ones. The seed selects the packets.
+// Lose drops a fraction of the packets between two hosts, chosen at random from seed. share is the fraction, and must
+// be below 1. As in TCP, no data is lost: a dropped packet is retransmitted, and delays the packets behind it.
 func (m *Memory) Lose(hostA, hostB string, share float64, seed uint64) {
 	var lost *loss
 	if share > 0 {

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// maxBacklog bounds the connections that nobody has accepted yet; it is the usual somaxconn of Linux. The next one is
-// refused.
+// maxBacklog is the maximum number of connections waiting for Accept. Further connections are refused. The value is the
+// usual somaxconn of Linux.
 const maxBacklog = 4096
 
 type listener struct {
@@ -25,7 +25,7 @@ func newListener(m *Memory, at endpoint) *listener {
 	return l
 }
 
-// offer queues a connection for Accept.
+// offer queues a connection for Accept. It returns false if the listener is closed or its backlog is full.
 func (l *listener) offer(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// machine is the state of a host that can be restarted. Programs from before a restart lose access to the network.
+// machine is the state of a simulated host. Kill and PowerOff increment life, which invalidates every Network that Host
+// has returned for that host so far.
 type machine struct {
 	life int
 	off  bool
@@ -14,7 +15,7 @@ type machine struct {
 const (
 	// keepAlive is Go's default idle time before a TCP keep-alive probe, and the interval between probes.
 	keepAlive = 15 * time.Second
-	// silence is the time after which unanswered probes close a connection.
+	// silence is how long a connection survives when its keep-alive probes go unanswered.
 	silence = 10 * keepAlive
 )
 
@@ -22,8 +23,8 @@ const (
 // holds mu.
 func (m *Memory) lives(h *host) bool { return m.machines[h.name].life == h.life }
 
-// Kill simulates kill -9 of a host's programs: its listeners disappear, and peers see its connections close. Call Host
-// again for the next program.
+// Kill simulates kill -9 of a host's programs: its listeners disappear, and peers see its connections close. A
+// restarted program needs a new Network from Host.
 func (m *Memory) Kill(host string) { m.end(host, false) }
 
 // PowerOff stops a host without closing its connections. Until PowerOn, peers receive nothing and dials block.
@@ -97,8 +98,8 @@ func (p *pipe) vanish(side int) {
 	})
 }
 
-// comeBack resets the connection after a host has restarted: at once if the peer has unacknowledged data, and otherwise
-// at its next keep-alive probe.
+// comeBack handles the power-on of host, which lost this connection when it was powered off. The peer's side is reset:
+// at once if the peer has unacknowledged data, and otherwise at its next keep-alive probe.
 func (p *pipe) comeBack(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +128,7 @@ func (p *pipe) denyForgotten() {
 	}
 }
 
-// fail ends the connection for one side. Called with mu held.
+// fail marks one side of the connection as broken with err, unless it is already broken. The caller holds mu.
 func (p *pipe) fail(side int, err syscall.Errno) {
 	if p.sides[side].broken == 0 {
 		p.sides[side].broken = err

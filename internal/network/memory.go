@@ -19,15 +19,16 @@ const (
 	lastPort           = 65535
 )
 
-// Memory is an in-process network. A host is created on the first use of its name. Host returns a host's view, and
-// Memory itself is the view of "localhost". To use it in a synctest bubble, create it in that bubble.
+// Memory is an in-process network. A host is created on the first use of its name. Host returns the Network for
+// programs on a given host, and Memory itself is the Network of "localhost". To use it in a synctest bubble, create it
+// in that bubble.
 type Memory struct {
 	mu        sync.Mutex // guards the fields below; taken before pipe.mu
 	listeners map[endpoint]*listener
 	links     map[link]linkState
 	machines  map[string]machine
 	pipes     map[*pipe]struct{}
-	names     map[string][]string // the hosts that each shared name resolves to
+	names     map[string][]string // the hosts that each name registered with Name resolves to
 	nextPort  int
 	changed   chan struct{} // closed and replaced when a link or host changes, to wake blocked dials
 }
@@ -47,9 +48,9 @@ func NewMemory() *Memory {
 	}
 }
 
-// Host is the network as one host sees it: its listeners are reached under its name, its connections come from it, and
-// the loopback and wildcard addresses mean the host itself. The view belongs to a program that starts on the host now:
-// it ends with Kill and PowerOff.
+// Host returns the Network for a program that runs on the named host. Its listeners and outgoing connections use that
+// host name, and loopback and wildcard addresses refer to that host. After Kill or PowerOff of the host, the Network
+// can no longer listen or dial.
 func (m *Memory) Host(name string) Network {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -79,7 +80,7 @@ func (m *Memory) Name(name string, hosts ...string) {
 	m.names[name] = hosts
 }
 
-// endpoint is one side of a connection, or where a listener listens.
+// endpoint is the address of a listener or of one side of a connection. It implements net.Addr.
 type endpoint struct {
 	host string
 	port int
@@ -92,10 +93,10 @@ func (e endpoint) String() string { return net.JoinHostPort(e.host, strconv.Itoa
 type host struct {
 	memory *Memory
 	name   string
-	life   int // the machine's incarnation when this view was created
+	life   int // the value of machine.life when Memory.Host returned this host
 }
 
-// resolve parses an address from this host's point of view.
+// resolve parses a host:port address. It replaces a loopback or wildcard host with the name of h.
 func (h *host) resolve(address string) (endpoint, error) {
 	name, portText, err := net.SplitHostPort(address)
 	if err != nil {
@@ -176,7 +177,8 @@ func (h *host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// reach waits until a packet has gone to a host and back.
+// reach simulates the TCP handshake by waiting for one round trip to the given host. It blocks while the link is cut or
+// that host is powered off.
 func (h *host) reach(ctx context.Context, to string) error {
 	m := h.memory
 	for {

@@ -7,7 +7,7 @@ import (
 
 // Network makes stream connections between addresses of the form host:port.
 type Network interface {
-	// Listen accepts connections on an address. Port 0 picks a free one, which the listener's Addr tells.
+	// Listen returns a listener on address. Port 0 selects a free port, which the listener's Addr method reports.
 	Listen(ctx context.Context, address string) (net.Listener, error)
 	// Dial connects to a listener. The context bounds the dialling, not the connection.
 	Dial(ctx context.Context, address string) (net.Conn, error)

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// bufferBytes is how much may be on its way in one direction before a write blocks, about what the socket buffers of
-// both ends hold on loopback.
+// bufferBytes is the number of unread or unacknowledged bytes in one direction at which writes block. It approximates
+// the combined socket buffers of both ends of a loopback connection.
 const bufferBytes = 256 << 10
 
-// pipe is one connection: two streams between two sides. Conditions rather than channels wake its readers and writers,
-// because a deadline, a close and a heal all wake the same waiters.
+// pipe is one in-memory connection, with a stream in each direction. Readers and writers wait on condition variables
+// rather than channels, because a deadline, Close and Heal must all wake the same waiters.
 type pipe struct {
 	memory *Memory
 	links  [2]link // links[i] leads to side i
@@ -25,10 +25,10 @@ type pipe struct {
 // side is the state of one end of a connection.
 type side struct {
 	closed        bool
-	finished      bool          // wrote its last byte (half close)
+	finished      bool          // CloseWrite was called
 	peerGone      bool          // the peer's close has arrived, so writes fail
 	broken        syscall.Errno // the error that ended the connection
-	vanished      bool          // ended without notifying the peer
+	vanished      bool          // the host was powered off, so the side closed without notifying the peer
 	forgetful     bool          // vanished, and its host has restarted, so data sent to it causes a reset
 	readDeadline  deadline
 	writeDeadline deadline
@@ -45,7 +45,7 @@ type stream struct {
 	unheard int  // bytes that have left the buffer but are unacknowledged
 }
 
-// packet is some bytes, or the end of a stream, on its way.
+// packet represents bytes, or the end of a stream, in transit. The bytes themselves are in stream.buffer.
 type packet struct {
 	at    time.Time // when it arrives
 	bytes int
@@ -70,7 +70,6 @@ func newPipe(m *Memory, near, far string) *pipe {
 	return p
 }
 
-// hostOf is the host of a side.
 func (p *pipe) hostOf(side int) string { return p.links[side].to }
 
 func (p *pipe) setLink(over link, state linkState) {
@@ -89,7 +88,7 @@ func (p *pipe) setLink(over link, state linkState) {
 	p.deliver()
 }
 
-// leave closes a side. Called with mu held.
+// leave closes one side of the connection, and notifies the peer unless silently is set. The caller holds mu.
 func (p *pipe) leave(side int, silently bool) {
 	me := &p.sides[side]
 	me.closed = true
@@ -103,7 +102,7 @@ func (p *pipe) leave(side int, silently bool) {
 	p.wake()
 }
 
-// reset ends the connection for both sides and drops what is on its way.
+// reset fails both sides of the connection with ECONNRESET, and discards all unread data.
 func (p *pipe) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,7 +131,7 @@ func (p *pipe) send(to int, data []byte, end ending) {
 	now := time.Now()
 	packet := packet{at: now.Add(p.states[to].takes(laterTimeout)), bytes: len(data), end: end}
 	if n := len(s.transit); n > 0 && s.transit[n-1].at.After(packet.at) {
-		packet.at = s.transit[n-1].at // nothing overtakes what was sent before
+		packet.at = s.transit[n-1].at // packets arrive in the order in which they were sent
 	}
 	s.transit = append(s.transit, packet)
 	if packet.at.After(now) {
@@ -175,7 +174,8 @@ func (s *stream) put(data []byte) {
 	s.buffer = append(s.buffer, data...)
 }
 
-// take copies out bytes that have arrived. Unless heard is set, they stay unacknowledged.
+// take reads bytes that have arrived, and returns their number. heard is true if the acknowledgement can reach the
+// sender. If it is false, the bytes still count against the sender's buffer space.
 func (s *stream) take(into []byte, heard bool) int {
 	n := copy(into, s.buffer[s.start:s.start+s.arrived])
 	s.start += n

@@ -13,12 +13,12 @@ const (
 	// maxBytes limits a pattern to the longest string that a consumer group's records can store. That is enough for a
 	// list of a thousand topic names.
 	maxBytes = 1<<15 - 1
-	// maxUnicodeBytes limits patterns with non-ASCII characters or Unicode escapes. It is lower because the parser
-	// takes kilobytes for one Unicode class, and milliseconds to fold the case of one wide range. It leaves room for a
-	// flag before the longest text of a message search.
+	// maxUnicodeBytes limits the length of patterns with non-ASCII characters or Unicode escapes. It is lower than
+	// maxBytes because the parser takes kilobytes for one Unicode class, and milliseconds to fold the case of one wide
+	// range. The value allows the longest text of a message search with a (?i) prefix.
 	maxUnicodeBytes = 1<<10 + len("(?i)")
-	// maxParts limits a pattern's compiled size, as partsOf estimates it. For a long pattern, the limit is twice its
-	// length in bytes instead.
+	// maxParts limits a pattern's compiled size, as estimated by partsOf. The limit is raised to twice the pattern's
+	// length in bytes if that is larger.
 	maxParts = 4 << 10
 )
 
@@ -73,7 +73,8 @@ func usesUnicode(text string) bool {
 		strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
-// partsOf estimates the size of the compiled pattern, which is also how many steps it may take for one byte.
+// partsOf estimates the number of instructions of the compiled pattern, which also bounds the matching steps per byte
+// of input.
 func partsOf(pattern *syntax.Regexp) int {
 	parts := 1
 	if pattern.Op == syntax.OpLiteral {

@@ -36,8 +36,8 @@ func Parse(name string, data []byte) ([]Entry, error) {
 	return entries, nil
 }
 
-// NameOfVariable converts an environment variable to a property name, as Kafka's Docker image does: _ is a dot, __ an
-// underscore, and ___ a hyphen.
+// NameOfVariable converts the name of an environment variable to a property name, as Kafka's Docker image does: letters
+// are lowercased, _ becomes a dot, __ an underscore, and ___ a hyphen.
 func NameOfVariable(variable string) string {
 	name := strings.ReplaceAll(strings.ToLower(variable), "_", ".")
 	return strings.ReplaceAll(strings.ReplaceAll(name, "...", "-"), "..", "_")

@@ -8,8 +8,9 @@ import (
 // secretName matches the end of the name of a property that holds a secret.
 const secretName = `(?:password|passphrase|secret|token|\.key|\.pem|jaas\.config|user\.info)`
 
-// checkLineBreaks rejects a secret that was appended to a file without a final line break. It would be part of another
-// property's value, such as a path or an address, which errors and statuses show.
+// checkLineBreaks returns an error if the value of a non-secret property seems to contain a secret property. This
+// happens when a line is appended to a file that lacks a final line break. The secret would then leak as part of a
+// value, such as a path or an address, that errors and statuses show.
 func checkLineBreaks(entries []Entry) error {
 	holdsSecret := regexp.MustCompile(secretName + `$`)
 	joined := regexp.MustCompile(`(?:sasl|ssl|auth|firn)\.[a-z0-9_.-]*` + secretName + `\s*[=:]`)

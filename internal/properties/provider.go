@@ -16,7 +16,8 @@ const (
 	// ProvidersSetting is the setting that lists the providers. It is also the prefix of their own settings.
 	ProvidersSetting = "config.providers"
 	classes          = "org.apache.kafka.common.config.provider."
-	// maxFileBytes has room for all public CAs as PEM, several times.
+	// maxFileBytes limits the size of a file from which a value is read. It is several times the size of a PEM bundle of
+	// all public CAs.
 	maxFileBytes = 1 << 20
 )
 
@@ -26,7 +27,8 @@ type Providers struct {
 	environ  []string
 }
 
-// NewProviders finds the providers among all settings. environ is as os.Environ returns it.
+// NewProviders returns the config providers declared in all, the complete configuration. environ has the format of
+// os.Environ.
 func NewProviders(all map[string]string, environ []string) *Providers {
 	return &Providers{all, environ}
 }
@@ -34,7 +36,8 @@ func NewProviders(all map[string]string, environ []string) *Providers {
 // reference is ${name:key} or ${name:path:key}.
 type reference struct{ name, path, key string }
 
-// replace substitutes each reference for which value returns true.
+// replace calls value for each ${…} reference in text and substitutes the result. If value returns false, the reference
+// is left unchanged.
 func replace(text string, value func(reference) (string, bool)) string {
 	if !strings.Contains(text, "${") {
 		return text

@@ -10,15 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Scan passes the records of [from, to) of one partition to visit, in order and several at a time, until visit returns
-// an error.
+// Scan reads the offsets [from, to) of one partition and passes the records to visit, in order and several at a time.
+// It stops if visit returns an error. The last call of visit may include records beyond the range.
 type Scan func(from, to int64, visit func([]*kgo.Record) error) error
 
 // errFound ends a successful scan early.
 var errFound = errors.New("found")
 
-// FindBefore1970 corrects the offsets for timestamps before 1970. Neither ListOffsets nor remote indexes support them,
-// so the lookup returned the first record from 1970 on. The records before it must be scanned.
+// FindBefore1970 corrects bounds.FromTime and bounds.ToTime if their timestamps are before 1970. Neither ListOffsets
+// nor remote indexes support negative timestamps, so on entry such a field holds the offset of the first record from
+// 1970 on. FindBefore1970 scans the records below that offset for an earlier match.
 func (r OffsetRange) FindBefore1970(bounds *PartitionBounds, scan Scan) error {
 	for _, side := range []struct {
 		Bound
@@ -53,13 +54,14 @@ type ListedBounds struct {
 	missing error // why some partitions have no result
 }
 
-// Missing is why some partitions have no offsets; nil if all have them.
+// Missing returns an error that explains why the offsets of some partitions could not be listed, or nil if all were
+// listed.
 func (l ListedBounds) Missing() error {
 	return cmp.Or(l.missing, l.End.Error(), l.LogStart.Error(), l.FromTime.Error(), l.ToTime.Error())
 }
 
-// partial tolerates a failure of only some partitions, because the caller may not need them. It returns an error if all
-// failed.
+// partial filters the error of a ListOffsets call. If only some partitions failed, it stores the cause in l.missing and
+// returns nil, because the caller may not need those partitions.
 func (l *ListedBounds) partial(err error) error {
 	var several *kadm.ShardErrors
 	if !errors.As(err, &several) || len(several.Errs) == 0 {
@@ -72,8 +74,8 @@ func (l *ListedBounds) partial(err error) error {
 	return nil
 }
 
-// timeLookUpMillis is how long a broker may search its partitions for a time, which may need the object store. It is
-// default.api.timeout.ms of Kafka's Java client.
+// timeLookUpMillis is the timeout of a ListOffsets lookup by timestamp, for which the broker may have to read from the
+// object store. It equals default.api.timeout.ms of Kafka's Java client.
 const timeLookUpMillis = 60_000
 
 // ListBounds lists the offsets that are needed to resolve a range. With read_committed, a partition ends at its last
@@ -145,7 +147,7 @@ func (l ListedBounds) Of(ctx context.Context, topic string, partition int32) (Pa
 	return bounds, nil
 }
 
-// scan reads a partition from its leader.
+// scan returns a Scan that fetches from the partition's leader with read_uncommitted.
 func (l ListedBounds) scan(ctx context.Context, topic string, partition int32) Scan {
 	return func(from, to int64, visit func([]*kgo.Record) error) error {
 		for from < to {

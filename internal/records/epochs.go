@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// EpochEnds looks up, for each partition in asked, where the given leader epoch ends. It omits a partition whose leader
-// does not know that epoch.
+// EpochEnds looks up the end offsets of leader epochs. asked maps each partition to an epoch. The result omits a
+// partition whose leader does not know the epoch.
 type EpochEnds func(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error)
 
 // ListEpochEnds implements EpochEnds with OffsetForLeaderEpoch requests to a topic's leaders (KIP-320).
@@ -39,9 +39,9 @@ func ListEpochEnds(ctx context.Context, client *kgo.Client, topic string, asked 
 	return ends, nil
 }
 
-// Trace returns the recent leader epoch history of each partition in newest. It walks back from the partition's newest
-// epoch until it reaches the log start or enough returns true. If the start offset of the newest epoch is unknown, it
-// is math.MaxInt64.
+// Trace returns the recent leader epoch history of each partition in newest, which maps partitions to their newest
+// epochs. It walks back from the newest epoch until it reaches the log start or enough returns true. If the start
+// offset of the newest epoch is unknown, it is reported as math.MaxInt64.
 func (ends EpochEnds) Trace(ctx context.Context, newest map[int32]int32,
 	enough func(partition int32, traced epochs.History) bool,
 ) (map[int32]epochs.History, error) {
@@ -63,7 +63,7 @@ func (ends EpochEnds) Trace(ctx context.Context, newest map[int32]int32,
 				end.EndOffset = math.MaxInt64
 			}
 			later := traced[partition]
-			if len(later) > 0 && end.EndOffset >= later[0].StartOffset { // the log starts in the later epoch
+			if len(later) > 0 && end.EndOffset >= later[0].StartOffset { // the log starts in the oldest epoch traced so far
 				delete(pending, partition)
 				continue
 			}

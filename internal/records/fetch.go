@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// fetchBytes is the most that FetchOnce asks for; a larger batch comes whole.
+	// fetchBytes is the size limit of a fetch. The broker still returns a first batch that is larger.
 	fetchBytes = 1 << 20
 	// firstScanBytes is the size of the first fetch of ScanLeader, whose caller often needs only a few records.
 	firstScanBytes = 32 << 10
@@ -24,7 +24,8 @@ const (
 // ErrIncompleteResponse means that a response lacks a requested item.
 var ErrIncompleteResponse = errors.New("the broker's response does not include it")
 
-// FetchOnce sends one Fetch request. It returns the records and the next offset, which also advances over gaps.
+// FetchOnce sends one Fetch request to the partition's leader. It returns the records and the offset to fetch next,
+// which can advance even if no records are returned.
 func FetchOnce(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64,
 	isolation kgo.IsolationLevel,
 ) (fetched kgo.FetchPartition, next int64, err error) {
@@ -36,7 +37,8 @@ func FetchOnce(ctx context.Context, client *kgo.Client, topic string, partition 
 		kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: topic, Partition: partition, IsolationLevel: isolation})
 }
 
-// ScanLeader reads the partition that options name from its leader. It calls visit once for each fetch that advances.
+// ScanLeader returns a Scan that fetches the partition given in options from its leader. The Scan calls visit once for
+// each fetch that advances the offset.
 func ScanLeader(ctx context.Context, client *kgo.Client, topic kadm.TopicDetail, options kgo.ProcessFetchPartitionOpts,
 ) Scan {
 	return func(from, to int64, visit func([]*kgo.Record) error) error {
@@ -46,7 +48,7 @@ func ScanLeader(ctx context.Context, client *kgo.Client, topic kadm.TopicDetail,
 			switch {
 			case err != nil:
 				return err
-			case next <= from && fetched.HighWatermark <= from: // the log has become shorter
+			case next <= from && fetched.HighWatermark <= from: // the partition now ends before the range does
 				return nil
 			case next <= from: // the broker is waiting for the object store
 				continue
@@ -99,13 +101,13 @@ func fetchRequest(topic kadm.TopicDetail, partition kadm.PartitionDetail, offset
 	return request
 }
 
-// findTopic looks up one topic.
 func findTopic(ctx context.Context, admin *kadm.Client, name string) (kadm.TopicDetail, error) {
 	topics, err := FindTopics(ctx, admin, []string{name})
 	return topics[name], err
 }
 
-// FindTopics looks up topics by name. Its error names the first that does not exist.
+// FindTopics returns the metadata of the named topics. It fails with the name of the first topic that does not exist or
+// cannot be described.
 func FindTopics(ctx context.Context, admin *kadm.Client, names []string) (kadm.TopicDetails, error) {
 	topics, err := admin.ListTopics(ctx, names...)
 	if err != nil {

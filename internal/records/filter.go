@@ -11,16 +11,16 @@ import (
 
 // Filter selects records: all of its conditions must hold.
 type Filter struct {
-	Key, Value *regexp.Regexp // nil: any
+	Key, Value *regexp.Regexp // nil matches every record
 	Headers    []HeaderFilter
-	ExactKey   []byte // nil: any. An empty key differs from a null key
+	ExactKey   []byte // nil matches every record; an empty ExactKey does not match a null key
 	Window     Window
 }
 
-// HeaderFilter asks for a header with this key, and a value that matches if there is a pattern.
+// HeaderFilter selects records that have a header with the given Key and a value that matches Value.
 type HeaderFilter struct {
 	Key   string
-	Value *regexp.Regexp // nil: any
+	Value *regexp.Regexp // nil matches any value, including null
 }
 
 // ParseHeaderFilter reads KEY or KEY=REGEX.

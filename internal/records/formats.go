@@ -16,7 +16,7 @@ const (
 	FormatRaw       = "raw"   // input only: the whole input is one value
 )
 
-// TextForm is how FormatText writes records.
+// TextForm holds the separators with which records are read and written in FormatText.
 type TextForm struct {
 	Separator []byte // between key and value; nil: there are no keys
 	Delimiter []byte // follows each record; for input, nil means LF or CRLF
@@ -37,7 +37,8 @@ func Unescape(text string) ([]byte, error) {
 	return []byte(plain), nil
 }
 
-// ParseHeader reads KEY=VALUE or KEY:VALUE, whichever sign comes first; without one the value is null.
+// ParseHeader parses KEY=VALUE or KEY:VALUE, splitting at the first = or :. Text with neither is a key with a null
+// value.
 func ParseHeader(text string) (kgo.RecordHeader, error) {
 	at := strings.IndexAny(text, "=:")
 	if at < 0 {

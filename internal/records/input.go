@@ -12,20 +12,21 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// maxInputLine bounds one line of input, and so the memory that input without line ends may take. It is larger than any
-// record that a cluster with usual settings accepts.
+// maxInputLine limits the length of one line of input, which bounds the memory used for input without line breaks. It
+// is larger than any record that a cluster with usual settings accepts.
 const (
 	maxInputLine  = 128 << 20
-	inputLineSize = "128 MiB" // maxInputLine for messages
+	inputLineSize = "128 MiB" // maxInputLine as shown in error messages
 )
 
-// Input yields the records of an input, in order; io.EOF after the last.
+// Input is a source of records. Next returns them in order, and io.EOF after the last record.
 type Input interface {
 	Next() (*kgo.Record, error)
 }
 
-// NewInput reads records in a format: text lines, JSON, the whole input, or a percent layout. Suspicious input is
-// passed on unchanged, and note is called with a warning.
+// NewInput returns an Input that parses records from in. format is one of the Format constants or a kgo percent layout.
+// Input that seems to have the wrong encoding or line endings is passed on unchanged, and note is called with a
+// warning.
 func NewInput(in io.Reader, format string, form TextForm, note func(text string)) (Input, error) {
 	switch format {
 	case FormatText:
@@ -45,7 +46,7 @@ func newLines(in io.Reader, split bufio.SplitFunc) *bufio.Scanner {
 	return lines
 }
 
-// splitAt splits at delimiters only: every other byte belongs to a record.
+// splitAt returns a function that splits at delimiter. Unlike bufio.ScanLines, it preserves all other bytes.
 func splitAt(delimiter []byte) bufio.SplitFunc {
 	return func(data []byte, atEOF bool) (int, []byte, error) {
 		if end := bytes.Index(data, delimiter); end >= 0 {
@@ -70,11 +71,11 @@ func endOf(lines *bufio.Scanner, read int64) error {
 	return io.EOF
 }
 
-// lineInput takes each line as a value, or as key and value around a separator.
+// lineInput reads one record per line. The line is the value or, if separator is set, is split into key and value.
 type lineInput struct {
 	lines     *bufio.Scanner
 	separator []byte // nil: the whole line is the value
-	exact     bool   // the input may be binary, and is not decoded
+	exact     bool   // a delimiter was given, so the input may be binary and is not converted to UTF-8
 	read      int64
 	note      func(text string) // reports a warning; set to nil after the first one
 }
@@ -121,7 +122,8 @@ func (l *lineInput) Next() (*kgo.Record, error) {
 	}
 	l.read++
 	record := &kgo.Record{Partition: AnyPartition}
-	// The scanner uses its buffer again, and an empty line must not become a null.
+	// Copy the line, because the scanner reuses its buffer. The copy is never nil, so that an empty line does not become a
+	// null value.
 	line := append([]byte{}, l.lines.Bytes()...)
 	if l.note != nil {
 		if doubt := l.doubtAbout(line); doubt != "" {

@@ -37,7 +37,8 @@ type headerJSON struct {
 
 const base64Encoding = "base64"
 
-// textOf converts bytes to a string for JSON, and returns the encoding's name if they are not UTF-8. Nil stays nil.
+// textOf converts data to a string for JSON. Valid UTF-8 is kept and encoding is ""; anything else is encoded and
+// encoding is "base64". If data is nil, so is text.
 func textOf(data []byte) (text *string, encoding string) {
 	if data == nil {
 		return nil, ""

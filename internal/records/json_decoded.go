@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Schema names the registry's schema of a key or value that is given as JSON.
+// Schema identifies the schema, in the schema registry, of a key or value that is represented as JSON.
 type Schema struct {
 	ID      int32  `json:"id,omitempty"`
 	GUID    string `json:"guid,omitempty"`    // in place of the id, if a record header names the schema
@@ -22,7 +22,7 @@ type Schemas struct {
 
 type schemasKey struct{}
 
-// Attach marks a record as decoded.
+// Attach stores s in the record's Context, from which SchemasOf retrieves it. It does nothing if s is empty.
 func (s Schemas) Attach(record *kgo.Record) {
 	if s != (Schemas{}) {
 		record.Context = context.WithValue(context.Background(), schemasKey{}, s)
@@ -37,7 +37,8 @@ func SchemasOf(record *kgo.Record) (s Schemas) {
 	return s
 }
 
-// decodedJSON is a line in which a decoded key or value is JSON instead of a string.
+// decodedJSON is a variant of JSON in which a key or value that was decoded with a schema is embedded as a JSON value
+// instead of as a string.
 type decodedJSON struct {
 	JSON
 	Key   any `json:"key"`
@@ -56,7 +57,8 @@ func newDecodedJSON(record *kgo.Record, schemas Schemas) decodedJSON {
 	return line
 }
 
-// contentOf is bytesOf, except that content with a schema stays JSON even if it is a string or null.
+// contentOf returns the bytes of a key or value in JSON input. With a schema and no encoding, it returns raw unchanged,
+// even if raw is a string or null. Otherwise it behaves like bytesOf.
 func contentOf(raw json.RawMessage, encoding string, schema *Schema) ([]byte, error) {
 	if schema != nil && encoding == "" {
 		return raw, nil

@@ -18,7 +18,8 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// jsonInput reads one record per JSON object, from a stream of objects as consume prints it, or from one array.
+// jsonInput reads one record per JSON object. The input is a sequence of objects, as `firn consume` prints them, or a
+// single array of objects.
 type jsonInput struct {
 	text    *numberedText
 	decoder *json.Decoder
@@ -128,9 +129,9 @@ func withArticle(name string) string {
 type numberedText struct {
 	in      io.Reader
 	read    int64   // bytes read from in
-	reached int64   // the current byte offset
-	line    int64   // the line number at reached, from 1
-	ends    []int64 // the starts of the lines after reached
+	reached int64   // the byte offset last passed to reach
+	line    int64   // the 1-based number of the line that contains the offset reached
+	ends    []int64 // the byte offset after each line break that has been read but not yet reached
 }
 
 func (t *numberedText) Read(p []byte) (int, error) {
@@ -156,8 +157,8 @@ func (t *numberedText) reach(offset int64) {
 	}
 }
 
-// inputJSON is a record as produce reads it. Fields that the broker assigns (offset, epoch, timestamp type) are allowed
-// and ignored, because consume writes them. Topic applies if the command line names no topic.
+// inputJSON is a record in the JSON input of `firn produce`. Fields that the broker assigns (offset, epoch, timestamp
+// type) are allowed and ignored, because `firn consume` writes them. Topic applies if the command line names no topic.
 type inputJSON struct {
 	Topic         string            `json:"topic"`
 	Partition     *int32            `json:"partition"`
@@ -168,10 +169,10 @@ type inputJSON struct {
 	Control       bool              `json:"control"`
 	Key           json.RawMessage   `json:"key"`
 	KeyEncoding   string            `json:"key_encoding"`
-	Value         json.RawMessage   `json:"value"` // missing and null differ
+	Value         json.RawMessage   `json:"value"` // required, but may be null
 	ValueEncoding string            `json:"value_encoding"`
 	Headers       []inputHeaderJSON `json:"headers"`
-	Reason        json.RawMessage   `json:"reason"` // ignored; dead letters of `firn export` have it
+	Reason        json.RawMessage   `json:"reason"` // ignored; present in the dead letters of `firn export`
 	KeySchema     *Schema           `json:"key_schema"`
 	ValueSchema   *Schema           `json:"value_schema"`
 }
@@ -231,7 +232,8 @@ func (i *inputJSON) record() (*kgo.Record, error) {
 // isNull reports whether a field is missing or null.
 func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
 
-// timestampOf reads Unix milliseconds as a number, or a time as text; zero where there is none.
+// timestampOf parses a JSON timestamp: a number of Unix milliseconds, or a string that ParseMoment accepts. It returns
+// the zero time if raw is missing or null.
 func timestampOf(raw json.RawMessage) (time.Time, error) {
 	if isNull(raw) {
 		return time.Time{}, nil

@@ -15,8 +15,8 @@ import (
 // layoutInput reads records with a kgo percent layout.
 type layoutInput struct {
 	reader *kgo.RecordReader
-	verbs  string // the layout without its percent signs
-	exact  bool   // the input is not decoded: the layout has sizes, or a delimiter was given
+	verbs  string // the layout with escaped percent signs (%%) removed, so that it can be searched for verbs
+	exact  bool   // the input is not converted to UTF-8, because the layout has length verbs or a delimiter was given
 	read   int64
 	note   func(text string)
 }
@@ -70,8 +70,8 @@ func (l *layoutInput) Next() (*kgo.Record, error) {
 	return record, nil
 }
 
-// NewLayoutOutput formats records with a kgo percent layout. The length of a null is that of its placeholder, or 0, so
-// that length-prefixed output stays parseable.
+// NewLayoutOutput returns an Output that formats records with a kgo percent layout. A null key or value is printed as
+// the placeholder null. Length verbs then print len(null), so that length-prefixed output stays parseable.
 func NewLayoutOutput(layout string, null []byte) (Output, error) {
 	formatter, err := kgo.NewRecordFormatter(layout)
 	if err != nil {

@@ -13,14 +13,16 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// LeaderIndex is the TimeIndex of a partition in any Kafka cluster. It does not follow a change of leader.
+// LeaderIndex implements TimeIndex with requests to a partition's leader, and works with any Kafka cluster. It uses the
+// leader recorded in Topic, and does not follow leader changes.
 type LeaderIndex struct {
 	Client    *kgo.Client
 	Topic     kadm.TopicDetail
 	Partition int32
 }
 
-// ListOffset implements TimeIndex. It addresses the leader itself, because the client would drop tagged fields.
+// ListOffset implements TimeIndex. It sends the request directly to the leader, because kgo drops tagged fields when it
+// routes the request.
 func (l LeaderIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error) {
 	detail, known := l.Topic.Partitions[l.Partition]
 	if !known || detail.Leader < 0 {

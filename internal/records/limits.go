@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// defaultBatchBytes is Kafka's default max.message.bytes without the overhead of a batch.
+	// defaultBatchBytes is the batch size limit for a topic whose max.message.bytes is unknown. It is slightly below
+	// Kafka's default for that setting.
 	defaultBatchBytes = 1_000_012
-	// MinBatchBytes is the lowest batch size limit that kgo accepts: the batch overhead must fit.
+	// MinBatchBytes is the lowest batch size limit that kgo accepts.
 	MinBatchBytes = 512
-	// MaxBatchBytes is the highest batch size limit that kgo accepts: a batch must fit in a request.
+	// MaxBatchBytes is the highest batch size limit that is passed to kgo. A batch of this size still fits in a request.
 	MaxBatchBytes = 96 << 20
 	// BatchOverhead is the minimum overhead of a batch with one record.
 	BatchOverhead = 61 + 6
 )
 
-// TopicLimits caches the limits that topics impose on a producer. It looks up a topic at its first record.
+// TopicLimits caches the limits that topics impose on a producer. Of fetches a topic's limits on first use.
 type TopicLimits struct {
 	batchBytes int32 // the producer's own batch size limit; 0 means that each topic's limit applies
 
@@ -42,7 +43,8 @@ func NewTopicLimits(batchBytes int32) *TopicLimits {
 	return &TopicLimits{batchBytes: batchBytes, known: make(map[string]TopicLimit)}
 }
 
-// Of returns a topic's limits. Only one goroutine may call it, but the other methods may run concurrently.
+// Of returns a topic's limits, fetching them from the cluster unless they are cached. Only one goroutine may call it,
+// but the other methods may run concurrently.
 func (l *TopicLimits) Of(ctx context.Context, admin *kadm.Client, topic string) (TopicLimit, error) {
 	if limit, ok := l.Known(topic); ok {
 		return limit, nil
@@ -56,9 +58,9 @@ func (l *TopicLimits) Of(ctx context.Context, admin *kadm.Client, topic string) 
 	if ctxErr := context.Cause(ctx); ctxErr != nil {
 		return limit, ctxErr
 	}
-	resource, _ := configs.On(topic, nil) // no rule applies without the settings
+	resource, _ := configs.On(topic, nil) // on error there are no configs, so no rule applies
 	limit.Rules = RulesOf(resource.Configs)
-	if err == nil { // the user may lack DescribeConfigs permission; the default is safe
+	if err == nil { // otherwise keep the default: the user may lack DescribeConfigs permission
 		limit.MaxBytes = maxMessageBytes(configs, topic)
 	}
 	l.mu.Lock()
@@ -67,7 +69,7 @@ func (l *TopicLimits) Of(ctx context.Context, admin *kadm.Client, topic string) 
 	return limit, nil
 }
 
-// Known returns a topic's limit if Of has asked for it before.
+// Known returns a topic's cached limits. ok is false if Of has not fetched them yet.
 func (l *TopicLimits) Known(topic string) (limit TopicLimit, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,7 +77,7 @@ func (l *TopicLimits) Known(topic string) (limit TopicLimit, ok bool) {
 	return limit, ok
 }
 
-// ForBatch is the largest batch that kgo may make for a topic.
+// ForBatch returns the maximum size in bytes of a batch that kgo may build for topic.
 func (l *TopicLimits) ForBatch(topic string) int32 {
 	if l.batchBytes != 0 {
 		return l.batchBytes
@@ -86,14 +88,15 @@ func (l *TopicLimits) ForBatch(topic string) int32 {
 	return defaultBatchBytes
 }
 
-// Topics returns the names of the topics that Of was asked for, in order.
+// Topics returns the sorted names of the topics whose limits are cached.
 func (l *TopicLimits) Topics() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]string{}, slices.Sorted(maps.Keys(l.known))...)
 }
 
-// maxMessageBytes finds the topic's largest batch in its settings.
+// maxMessageBytes returns the topic's max.message.bytes, clamped to [MinBatchBytes, MaxBatchBytes], or
+// defaultBatchBytes if configs lacks the setting.
 func maxMessageBytes(configs kadm.ResourceConfigs, topic string) int32 {
 	resource, err := configs.On(topic, nil)
 	if err != nil || resource.Err != nil {
@@ -109,7 +112,7 @@ func maxMessageBytes(configs kadm.ResourceConfigs, topic string) int32 {
 	return defaultBatchBytes
 }
 
-// StoredSize is the least that a record adds to an uncompressed batch.
+// StoredSize returns a lower bound on the number of bytes that record occupies in an uncompressed batch.
 func StoredSize(record *kgo.Record) int64 {
 	const recordFields, headerFields = 7, 2
 	return Size(record) + int64(recordFields+headerFields*len(record.Headers))

@@ -7,18 +7,20 @@ import (
 )
 
 const (
-	// windowGrowth is the factor by which findNewest widens its offset window. It crosses a gap of a billion offsets in
-	// ten reads.
+	// windowGrowth is the factor by which findNewest widens its offset window. At this rate, about ten reads cross a gap
+	// of a billion offsets.
 	windowGrowth = 8
-	// probeReads limits the fetches for a widened window, which may contain far more records than are wanted.
+	// probeReads limits the number of fetches for an offset window that findNewest has widened. Such a window may contain
+	// far more records than are wanted.
 	probeReads = 4
 )
 
 // errCrowded stops the scan of an offset window after probeReads fetches.
 var errCrowded = errors.New("the window has too many records")
 
-// CountRecords adjusts the -N bounds of the range for one partition, so that they count the records that scan delivers
-// instead of offsets. With an error, the bound reaches back as far as the partition could be read.
+// CountRecords returns r with its BeforeEnd (-N) bounds adjusted for one partition, so that they cover the last N
+// records that scan delivers instead of the last N offsets. If scan fails, the bound is extended only over the offsets
+// that could be read, and is returned along with the error.
 func (r OffsetRange) CountRecords(bounds PartitionBounds, scan Scan) (OffsetRange, error) {
 	for _, side := range []*Bound{&r.From, &r.To} {
 		if side.Kind != BeforeEnd {
@@ -32,11 +34,11 @@ func (r OffsetRange) CountRecords(bounds PartitionBounds, scan Scan) (OffsetRang
 	return r, nil
 }
 
-// findNewest returns the offset from which [start, end) has count records, or start if it has fewer. With an error, it
-// returns the offset from which it has read everything.
+// findNewest returns the offset at which the last count records of [start, end) begin, or start if there are fewer. On
+// error, it returns the lowest offset down to which it has counted all records.
 //
-// A log can only be read forwards, so this reads windows of offsets, each ending where the previous one starts. The
-// window grows while it finds too few records, and is halved if it has too many.
+// A log can only be read forwards, so findNewest reads windows of offsets, each ending where the previous one starts.
+// The window grows while it contains too few records, and is halved if it contains too many.
 func findNewest(start, end, count int64, scan Scan) (int64, error) {
 	width, crowded := count, end // if below end, crowded is the start of a window with too many records
 	for count > 0 && count < end-start {

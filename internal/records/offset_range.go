@@ -8,40 +8,41 @@ import (
 	"time"
 )
 
-// OffsetRange says where to begin reading in each partition, and where to stop.
+// OffsetRange specifies where to start and stop reading in each partition.
 type OffsetRange struct {
 	From    Bound
 	To      Bound
 	Bounded bool // true if the user specified an end
 }
 
-// Bound is one side of a range, before the partition's offsets are known.
+// Bound is the start or end of an OffsetRange, in a form that is not yet resolved to an offset of a particular
+// partition.
 type Bound struct {
 	Kind  BoundKind
 	Value int64 // an offset, a number of records, or Unix milliseconds
 }
 
-// BoundKind says what a bound's value counts.
+// BoundKind determines how the Value of a Bound is interpreted.
 type BoundKind int
 
 // The kinds of bounds.
 const (
 	AtStart     BoundKind = iota // the log start offset
-	AtEnd                        // the end at the time of the request
-	AtOffset                     // value is an offset
-	AfterStart                   // value records after the log start offset
-	BeforeEnd                    // value records before the end
-	AfterFrom                    // value records after where the range begins: only as the range's end
-	AtTimestamp                  // the first record at or after the Unix milliseconds in value
+	AtEnd                        // the partition's end offset when the offsets are listed
+	AtOffset                     // the offset in Value
+	AfterStart                   // the log start offset plus Value
+	BeforeEnd                    // the end offset minus Value; see OffsetRange.CountRecords
+	AfterFrom                    // the start of the range plus Value; valid only in OffsetRange.To
+	AtTimestamp                  // the first record at or after Value, in Unix milliseconds
 )
 
-// OffsetRangeHelp describes to a user what ParseOffsetRange reads.
+// OffsetRangeHelp is the help text for the syntax that ParseOffsetRange accepts.
 const OffsetRangeHelp = `range to read: FROM or FROM:TO, with TO excluded. Each is start, end, an offset,
 +N (N after the start; as TO, N records) or -N (N before the end). After a leading @ both are times: Unix ms,
 2013-01-31, RFC 3339, -2h (2 hours ago), and as TO also 2h (after FROM). FROM defaults to start, and TO to end.
 Examples: 47, -10, 5:10, :end, @-1h, @2013-01-15:24h, @:-1h`
 
-// ParseOffsetRange reads what OffsetRangeHelp describes. Relative times count from now.
+// ParseOffsetRange parses a range in the syntax described by OffsetRangeHelp. Times such as -2h are relative to now.
 func ParseOffsetRange(text string, now time.Time) (OffsetRange, error) {
 	var parsed OffsetRange
 	var err error
@@ -79,7 +80,7 @@ func parseNumberRange(text string) (OffsetRange, error) {
 	return parsed, nil
 }
 
-// parseNumberBound parses one bound. plus is the meaning of +N.
+// parseNumberBound parses a bound that is not a time. plus is the kind to return for the form +N.
 func parseNumberBound(text string, plus BoundKind) (Bound, error) {
 	switch text {
 	case "start", "oldest", "earliest", "beginning":
@@ -101,19 +102,20 @@ func parseNumberBound(text string, plus BoundKind) (Bound, error) {
 	return Bound{Kind: kind, Value: int64(n)}, nil
 }
 
-// Span is the offsets of one partition that a range means: [Start, End).
+// Span is an OffsetRange resolved to the offsets [Start, End) of one partition.
 type Span struct {
 	Start, End int64
 	Note       string // a warning if the range is partly outside the log, or is probably a mistake
 }
 
-// PartitionBounds are the offsets that a partition has, and the offsets of the range's times in it.
+// PartitionBounds holds the offsets that are needed to resolve an OffsetRange for one partition.
 type PartitionBounds struct {
 	LogStart, End    int64
 	FromTime, ToTime int64 // first offsets at or after the range's timestamps, if any
 }
 
-// Resolve turns the range into offsets of one partition. It cuts off the part outside the log, and notes that.
+// Resolve converts the range to offsets of one partition, clamped to the log. It sets Note if requested offsets have
+// been deleted, the start offset does not exist yet, or a timestamp looks like a mistake.
 func (r OffsetRange) Resolve(b PartitionBounds) Span {
 	start := r.From.resolve(b, b.LogStart, b.FromTime)
 	end := r.To.resolve(b, start, b.ToTime)
@@ -159,8 +161,8 @@ func (r OffsetRange) Beyond(bounds PartitionBounds, start, logEnd int64) (from, 
 	return from, to
 }
 
-// resolve returns the offset of a bound. from is the start of the range, and timed is the offset of the bound's
-// timestamp.
+// resolve returns the offset of b in a partition. from is the start offset of the range, used for AfterFrom. timed is
+// the offset that was looked up for b's timestamp, used for AtTimestamp.
 func (b Bound) resolve(p PartitionBounds, from, timed int64) int64 {
 	switch b.Kind {
 	case AtStart:
@@ -187,7 +189,7 @@ func addSaturating(offset, count int64) int64 {
 	return int64(^uint64(0) >> 1)
 }
 
-// Shifted returns the range from offset+by to the end. The sum is clamped to valid offsets.
+// Shifted returns the range from offset+by to the end of the partition. The sum is clamped to [0, math.MaxInt64].
 func Shifted(offset, by int64) OffsetRange {
 	from := max(offset+by, 0)
 	if by > 0 {

@@ -4,10 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Output appends a record, as it is to be printed, to dst.
+// Output formats a record for printing, appends it to dst, and returns the extended buffer.
 type Output func(dst []byte, partition *kgo.FetchPartition, record *kgo.Record) ([]byte, error)
 
-// OutputForm is how records are printed in formats that are not JSON.
+// OutputForm holds the options for printing records in formats other than JSON.
 type OutputForm struct {
 	TextForm
 	Null []byte // printed for a null key or value; nil prints nothing
@@ -15,7 +15,7 @@ type OutputForm struct {
 	BeforeKey, AfterKey string
 }
 
-// NewOutput prints in a format: text lines, JSON lines, or a percent layout.
+// NewOutput returns the Output for format, which is FormatText, FormatJSON, FormatJSONLines or a kgo percent layout.
 func NewOutput(format string, form OutputForm) (Output, error) {
 	switch format {
 	case FormatText:

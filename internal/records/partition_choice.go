@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// PartitionChoice is arguments of the form TOPIC or TOPIC:PARTITION,…; no partitions means all.
+// PartitionChoice maps each selected topic to its selected partitions. A nil slice selects all partitions of the topic.
 type PartitionChoice map[string][]int32
 
-// Has reports whether a partition was chosen. An empty choice is everything.
+// Has reports whether c selects a partition. An empty PartitionChoice selects all partitions of all topics.
 func (c PartitionChoice) Has(topic string, partition int32) bool {
 	partitions, ok := c[topic]
 	return len(c) == 0 || ok && (partitions == nil || slices.Contains(partitions, partition))
@@ -54,7 +54,7 @@ func ParsePartitionChoice(args []string) (PartitionChoice, error) {
 	return choice, nil
 }
 
-// NoPartition is the error of a partition that a topic does not have.
+// NoPartition returns the error for a partition that does not exist. count is the topic's number of partitions.
 func NoPartition(topic string, partition int32, count int) error {
 	return fmt.Errorf("topic %s has no partition %d: it has %d, numbered from 0", topic, partition, count)
 }

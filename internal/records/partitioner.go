@@ -10,7 +10,8 @@ import (
 // AnyPartition marks a record whose partition the partitioner chooses.
 const AnyPartition = -1
 
-// DefaultStickiness is the number of bytes sent to one partition before switching, if no batch size is set.
+// DefaultStickiness is the number of bytes that a sticky partitioner sends to one partition before switching, if no
+// batch size is set.
 const DefaultStickiness = 64 << 10
 
 // The partitioner names.
@@ -55,8 +56,8 @@ func (n namedPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
 
 type namedTopicPartitioner struct{ kgo.TopicPartitioner }
 
-// RequiresConsistency implements kgo.TopicPartitioner. A record keeps its explicit partition even if that has no
-// leader.
+// RequiresConsistency implements kgo.TopicPartitioner. A record with an explicit partition keeps it even while the
+// partition has no leader.
 func (n *namedTopicPartitioner) RequiresConsistency(record *kgo.Record) bool {
 	return record.Partition != AnyPartition || n.TopicPartitioner.RequiresConsistency(record)
 }

@@ -13,7 +13,7 @@ import (
 // Unlimited is the value of a limit in TopicRules that does not apply.
 const Unlimited = math.MaxInt64
 
-// TopicRules are the settings by which a topic rejects, changes or deletes the records that it gets.
+// TopicRules holds the settings that can make a topic reject, change or delete produced records.
 type TopicRules struct {
 	Compacted  bool
 	AppendTime bool // the topic replaces the timestamps of records (LogAppendTime)
@@ -21,7 +21,8 @@ type TopicRules struct {
 	RetentionMs, RetentionBytes, BeforeMaxMs, AfterMaxMs int64
 }
 
-// RulesOf reads the settings of a topic. A missing setting is no limit.
+// RulesOf extracts the rules from a topic's configs. A limit that is missing, negative or not applicable to the topic
+// is set to Unlimited.
 func RulesOf(configs []kadm.Config) (r TopicRules) {
 	settings := map[string]string{}
 	for _, config := range configs {
@@ -42,12 +43,14 @@ func RulesOf(configs []kadm.Config) (r TopicRules) {
 	return r
 }
 
-// HasTimestamp is false for the zero time, which a producer replaces, and for Kafka's "no timestamp".
+// HasTimestamp reports whether timestamp is neither the zero time, which the producer replaces, nor Kafka's "no
+// timestamp" value of -1.
 func HasTimestamp(timestamp time.Time) bool {
 	return !timestamp.IsZero() && timestamp.UnixMilli() != noTimestamp
 }
 
-// CheckAge fails if a record is already older than the topic's retention time.
+// CheckAge returns an error if a record with the given timestamp is already older than the topic's retention.ms. It
+// returns nil for a topic with LogAppendTime.
 func (r *TopicRules) CheckAge(topic string, timestamp, now time.Time) error {
 	if r.AppendTime || !HasTimestamp(timestamp) || now.UnixMilli()-timestamp.UnixMilli() <= r.RetentionMs {
 		return nil
@@ -56,7 +59,8 @@ func (r *TopicRules) CheckAge(topic string, timestamp, now time.Time) error {
 		"run `firn topic alter %[1]s -c retention.ms=-1`", topic, timestamp.UTC().Format(time.RFC3339), r.RetentionMs)
 }
 
-// CheckTimestamp fails if the topic would not keep a record with its timestamp.
+// CheckTimestamp returns an error if the topic would overwrite the timestamp, reject it as out of range, or treat the
+// record as already expired.
 func (r *TopicRules) CheckTimestamp(topic string, timestamp, now time.Time) error {
 	var setting string
 	switch age := now.UnixMilli() - timestamp.UnixMilli(); {
@@ -76,8 +80,8 @@ func (r *TopicRules) CheckTimestamp(topic string, timestamp, now time.Time) erro
 		timestamp.UTC().Format(time.RFC3339), setting, int64(Unlimited))
 }
 
-// CheckSize fails if the topic would not retain that many bytes, even if they are spread evenly over the given number
-// of partitions.
+// CheckSize returns an error if bytes, spread evenly over the given number of partitions, exceeds the topic's
+// retention.bytes.
 func (r *TopicRules) CheckSize(topic string, bytes int64, partitions int) error {
 	if bytes/int64(max(partitions, 1)) <= r.RetentionBytes {
 		return nil

@@ -9,29 +9,32 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// The timestamps of ListOffsets that stand for the ends of a log.
+// The special ListOffsets timestamps that request a partition's end and start offsets.
 const (
 	latest   = -1
 	earliest = -2
 )
 
-// TimeIndex is a partition in which times can be looked up.
+// TimeIndex looks up offsets and timestamps in one partition.
 type TimeIndex interface {
-	// ListOffset is Kafka's ListOffsets. With a query, it also returns the ranges after the offset that have no record
-	// in the query's time window, or nil if the broker does not report them.
+	// ListOffset returns the offset for timestamp, as Kafka's ListOffsets does. If query is not nil, it also returns the
+	// offset ranges after that offset that contain no record in the query's time window, or nil if the broker does not
+	// report them.
 	ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error)
-	// Timestamps visits the records of [from, to), without transaction markers, until visit returns an error.
+	// Timestamps calls visit with the timestamp of each record in the offsets [from, to), excluding transaction markers.
+	// It stops if visit returns an error.
 	Timestamps(ctx context.Context, from, to int64, visit func(timestampMs int64) error) error
 }
 
-// Skips is the result of looking up a window in a partition.
+// Skips lists the offset ranges of a partition that a reader of a time window can skip.
 type Skips struct {
 	skip.List
-	Note string // warns if the window starts before the oldest record that is left
+	Note string // a warning if records in the window may already have been deleted
 }
 
-// Skips returns offsets of a partition that have no record in the window, apart from transaction markers. They lie
-// within the current log, so a reader still notices deleted offsets, and reads new ones.
+// Skips returns offset ranges of a partition that contain no record in the window, apart from transaction markers. The
+// ranges lie between the current start and end of the log, so a reader that skips them still detects deleted offsets
+// and reads newly appended records.
 func (w Window) Skips(ctx context.Context, log TimeIndex) (Skips, error) {
 	if w.IsZero() {
 		return Skips{}, nil
@@ -73,7 +76,7 @@ func (w Window) Skips(ctx context.Context, log TimeIndex) (Skips, error) {
 	for _, r := range later {
 		skips.List = skips.Add(max(r.From, start), min(r.To, end))
 	}
-	// Allow for a few out-of-order records at the start of the log.
+	// Warn if the window's first record is at or near the log start. The margin allows for a few out-of-order records.
 	if !w.Since.IsZero() && start > 0 && first < start+latenessSample {
 		skips.Note = fmt.Sprintf("the time window may be incomplete: the records before offset %d have been deleted", start)
 	}
@@ -84,8 +87,9 @@ func (w Window) Skips(ctx context.Context, log TimeIndex) (Skips, error) {
 const latenessSample = 100
 
 // lateOffset returns the offset from which no record can be in the window, given the maximum lateness, or math.MaxInt64
-// if there is none. The timestamp lookup may hit a transaction marker of a backfill, or one record from a fast clock,
-// so lateOffset also checks the timestamps of the records at that offset.
+// if there is no such offset. It looks up the first offset at or after Until plus MaxLatenessMs. That lookup can be
+// misled by a recent transaction marker among backfilled records, or by a producer with a fast clock, so lateOffset
+// also checks that none of the next latenessSample records is older than Until.
 func (w Window) lateOffset(ctx context.Context, log TimeIndex, end int64) (int64, error) {
 	if !w.LatenessLimited {
 		return math.MaxInt64, nil

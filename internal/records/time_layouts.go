@@ -17,8 +17,8 @@ func FindTimeLayout(text string) (layout string, ok bool) {
 	})
 }
 
-// findLayout extends a layout that matches a prefix of text with one element from each list in parts, until it matches
-// all of text.
+// findLayout searches for a layout that matches all of text. It extends start, a layout that matches a prefix of text,
+// with one element from each successive list in parts.
 func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
 	if len(parts) == 0 {
 		return "", false
@@ -30,7 +30,7 @@ func findLayout(text, start string, parts [][]string) (layout string, ok bool) {
 			return start + part, true
 		}
 		var fault *time.ParseError
-		if errors.As(err, &fault) && fault.LayoutElem == "" { // text is left over
+		if errors.As(err, &fault) && fault.LayoutElem == "" { // the layout matches a prefix of text
 			if layout, ok := findLayout(text, start+part, rest); ok {
 				return layout, true
 			}

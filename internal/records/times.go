@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TimeHelp describes to a user what ParseTime reads.
+// TimeHelp is the help text for the formats that ParseTime accepts.
 const TimeHelp = "2013-01-31, 2013-01-31T10:00 (UTC unless it has a zone), Unix ms, now, today, yesterday or -2h"
 
 // dateTime matches an RFC 3339 time at the start of a range. Only the colon of FROM:TO may follow it.
@@ -21,7 +21,7 @@ var (
 	timeOfDay = regexp.MustCompile(`^\d\d?:\d\d`)
 	dayOfYear = regexp.MustCompile(`^(\d\d? [a-z]{3,}|[a-z]{3,} \d\d?)\b`)
 	hasYear   = regexp.MustCompile(`^,? \d{4}`)
-	// durationPart is a number with its unit, which may be spelled out.
+	// durationPart matches a number and its unit, such as "2h" or "2 hours".
 	durationPart = regexp.MustCompile(`^ ?(\d+(?:\.\d+)?) ?` +
 		`(ms|s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:ours?)?|d(?:ays?)?|w(?:eeks?)?|y(?:ears?)?) ?`)
 	wholeYears = regexp.MustCompile(`^ ?(\d+) ?y`)
@@ -78,7 +78,8 @@ func parseTimeRange(text string, now time.Time) (OffsetRange, error) {
 	return parsed, nil
 }
 
-// parseTimeBound reads one side of a range of times; from is set when it is the range's end.
+// parseTimeBound parses the start or end of a time range. For the start, from is nil. For the end, from is the parsed
+// start, to which a duration or a time of day is relative.
 func parseTimeBound(text string, now time.Time, from *Bound) (Bound, error) {
 	switch text {
 	case "start":
@@ -86,7 +87,8 @@ func parseTimeBound(text string, now time.Time, from *Bound) (Bound, error) {
 	case "end":
 		return Bound{Kind: AtEnd}, nil
 	}
-	if from != nil && from.Kind == AtTimestamp && timeOfDay.MatchString(text) { // the next such time after the start
+	// A time of day means its next occurrence from the range's start.
+	if from != nil && from.Kind == AtTimestamp && timeOfDay.MatchString(text) {
 		now = time.UnixMilli(from.Value - 1).Add(day)
 	}
 	if moment, err := ParseTime(text, now); err == nil || strings.HasPrefix(text, "-") {
@@ -108,8 +110,8 @@ func parseTimeBound(text string, now time.Time, from *Bound) (Bound, error) {
 
 func notATime(text string) error { return fmt.Errorf("%q is not a time: try %s", text, TimeHelp) }
 
-// ParseTime reads a time that a user types: a fixed one, as ParseMoment does, or one relative to now. Days begin at
-// midnight UTC. A time of day without a date, or a date without a year, means its most recent occurrence.
+// ParseTime parses a time entered by a user: an absolute time as in ParseMoment, or a time relative to now. Days begin
+// at midnight UTC. A time of day without a date, or a date without a year, means its most recent occurrence.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	words := strings.ToLower(strings.Join(strings.Fields(text), " "))
 	if words == "now" {
@@ -143,13 +145,14 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	case err != nil:
 		return moment, notATime(text)
 	case clockOnly:
-		return now.Add(-(now.Sub(moment) + 2*day) % day), nil // with a zone, it may be a day off in either direction
+		// Shift moment into the last 24 hours. With a time zone, it may be a day off in either direction.
+		return now.Add(-(now.Sub(moment) + 2*day) % day), nil
 	}
 	return moment, nil
 }
 
-// ParseMoment reads a fixed time: Unix milliseconds, or a form of FindTimeLayout, such as RFC 3339. The zone defaults
-// to UTC.
+// ParseMoment parses an absolute time: Unix milliseconds, or a format that FindTimeLayout recognizes, such as RFC 3339.
+// The zone defaults to UTC.
 func ParseMoment(text string) (time.Time, error) {
 	if ms, err := strconv.ParseUint(text, 10, 63); err == nil {
 		return time.UnixMilli(int64(ms)), nil
@@ -165,11 +168,11 @@ func ParseMoment(text string) (time.Time, error) {
 		"2013-01-31T10:00:00Z", text)
 }
 
-// LooksLikeSeconds reports whether a count of Unix milliseconds is in early 1970, but as seconds would be from 2001
-// to 2286, as the output of date +%s is.
+// LooksLikeSeconds reports whether ms is probably in Unix seconds, like the output of date +%s. Such a value falls in
+// early 1970 as milliseconds, but between 2001 and 2286 as seconds.
 func LooksLikeSeconds(ms int64) bool { return ms >= 1e9 && ms < 1e10 }
 
-// SecondsNote explains a timestamp that LooksLikeSeconds.
+// SecondsNote returns the warning for a timestamp for which LooksLikeSeconds is true.
 func SecondsNote(ms int64) string {
 	return fmt.Sprintf("timestamps are in milliseconds, so %d is %s; for %s use %d", ms,
 		time.UnixMilli(ms).UTC().Format(time.DateOnly), time.Unix(ms, 0).UTC().Format(time.RFC3339), ms*1000)

@@ -15,8 +15,8 @@ const noTimestamp = -1
 type Window struct {
 	Since time.Time `json:"since,omitzero"` // inclusive; zero if there is no start
 	Until time.Time `json:"until,omitzero"` // exclusive; zero if there is no end
-	// MaxLatenessMs is the user's promise that no record is older than an earlier record of its partition by more than
-	// this. It applies only with LatenessLimited.
+	// MaxLatenessMs bounds how far records are out of order: the user asserts that no record's timestamp is more than this
+	// far behind that of an earlier record in its partition. It applies only if LatenessLimited is true.
 	MaxLatenessMs   int64 `json:"maxLatenessMs,omitzero"`
 	LatenessLimited bool  `json:"latenessLimited,omitzero"`
 }
@@ -24,12 +24,13 @@ type Window struct {
 // IsZero reports whether the window selects everything.
 func (w Window) IsZero() bool { return w.Since.IsZero() && w.Until.IsZero() }
 
-// Contains reports whether the window selects a record. Only the zero window selects one without a timestamp.
+// Contains reports whether the window selects a record with the given timestamp. A record without a timestamp (-1) is
+// selected only by the zero Window.
 func (w Window) Contains(timestampMs int64) bool {
 	return w.IsZero() || timestampMs != noTimestamp && w.Overlaps(timestampMs, timestampMs)
 }
 
-// Overlaps reports whether the window has a time from minMs to maxMs, both inclusive.
+// Overlaps reports whether the window intersects the closed interval [minMs, maxMs].
 func (w Window) Overlaps(minMs, maxMs int64) bool {
 	return (w.Since.IsZero() || maxMs >= w.Since.UnixMilli()) && (w.Until.IsZero() || minMs < w.Until.UnixMilli())
 }
@@ -59,8 +60,8 @@ func (w Window) Notes() (notes []string) {
 	return notes
 }
 
-// ParseWindow reads the times of ParseTime and a duration, each of which may be empty. Until may also be a duration
-// after since.
+// ParseWindow parses a time window. since and until have the formats of ParseTime, and until may also be a duration
+// relative to since. maxLateness is a duration, and requires until. An empty string leaves the value unset.
 func ParseWindow(since, until, maxLateness string, now time.Time) (w Window, err error) {
 	from := Bound{Kind: AtStart}
 	if since != "" {

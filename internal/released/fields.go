@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// JSONFields adds the path, under name, and the JSON type of each field of t.
+// JSONFields adds an entry to into for each JSON-tagged leaf field of t. The key is the field's JSON path, prefixed
+// with name, and the value is its Go kind.
 func JSONFields(name string, t reflect.Type, into map[string]string) {
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -24,8 +25,9 @@ func JSONFields(name string, t reflect.Type, into map[string]string) {
 	}
 }
 
-// GoFields adds the exported fields and methods of t under name, as another module sees them. firn's own types are
-// described by their structure, not their name.
+// GoFields adds an entry to into for each exported field and method of t, as another module sees them. The key is the
+// member's path, prefixed with name, and the value is its type. firn's own types are described without their package,
+// so that they can move.
 func GoFields(name string, t reflect.Type, into map[string]string) {
 	for method := range methods(t) {
 		into[name+"."+method.Name] = signature(method.Type, 1)
@@ -61,7 +63,7 @@ func methods(t reflect.Type) func(yield func(reflect.Method) bool) {
 	}
 }
 
-// Signature is a function's parameters and results.
+// Signature describes a function's parameter and result types in the form "(in, …) (out, …)".
 func Signature(function any) string { return signature(reflect.TypeOf(function), 0) }
 
 func signature(t reflect.Type, first int) string {
@@ -75,7 +77,8 @@ func signature(t reflect.Type, first int) string {
 	return "(" + strings.Join(in, ", ") + ") (" + strings.Join(out, ", ") + ")"
 }
 
-// shape describes a type. firn's own types are described by their structure, because they may move between packages.
+// shape describes a type. firn's own types may move between packages, so its structs and interfaces are described by
+// their unqualified names, and its other types by their underlying types.
 func shape(t reflect.Type) string {
 	if t.PkgPath() != "" && !strings.HasPrefix(t.PkgPath(), modulePath) {
 		return t.String()

@@ -26,8 +26,9 @@ type promise struct {
 	reason      string // why the value was changed after the release; "" if it is unchanged
 }
 
-// Check fails the test for each listed item that is missing from offered or has another value. Unlisted items may
-// change until the next release.
+// Check compares offered, the names and values of this build, with lists/LIST.txt. It fails the test for each listed
+// item that is missing from offered or has a different value. Unlisted items may change until the next release; the
+// flag -add-released appends them to the list.
 func Check(t testing.TB, list string, offered map[string]string) {
 	t.Helper()
 	checkPart(t, list, "", offered)
@@ -110,7 +111,8 @@ func parse(text string) ([]promise, error) {
 	return promises, nil
 }
 
-// compare returns a message with advice for each broken promise.
+// compare returns an error message, with advice, for each released item that is missing from offered or has a different
+// value.
 func compare(promises []promise, offered map[string]string) []string {
 	var broken []string
 	for _, p := range promises {

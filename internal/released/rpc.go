@@ -16,8 +16,8 @@ import (
 
 const rpcList = "rpc-fields"
 
-// CheckRPC fails the test if a released field of a method's request or response is gone or has another type. Both
-// encodings match fields by name, so a node of an earlier release would silently ignore a renamed field.
+// CheckRPC fails the test if a released field of a method's request or response has been removed or has changed its
+// type. JSON and gob match fields by name, so a node of an earlier release would silently ignore a renamed field.
 func CheckRPC[Request, Response any](t testing.TB, method rpc.Method[Request, Response]) {
 	t.Helper()
 	table := rpc.Table()
@@ -30,7 +30,7 @@ func CheckRPC[Request, Response any](t testing.TB, method rpc.Method[Request, Re
 	checkPart(t, rpcList, spec.Name+" ", w.fields)
 }
 
-// wireFields collects the fields of a type under the names that an encoding sends.
+// wireFields collects the fields of a type, keyed by the names that they have on the wire in the given encoding.
 type wireFields struct {
 	encoding rpc.Encoding
 	fields   map[string]string
@@ -47,7 +47,7 @@ func (w wireFields) add(name string, t reflect.Type) {
 			w.fields[name] = t.String()
 			return
 		}
-		// firn's own GobEncode methods write JSON, which keeps pointers to zero values.
+		// firn's own GobEncode methods write JSON, because gob drops pointers to zero values.
 		name, w.encoding = name+"(custom)", rpc.JSON
 	}
 	switch t.Kind() {

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Policy says when Do repeats an attempt. Backoff and Retriable are required.
+// Policy controls when Do retries a failed attempt. Backoff and Retriable are required.
 type Policy struct {
 	Backoff   Backoff
 	Retriable func(error) bool
 	// Limit decides when to give up. If it is nil, Do retries until the context ends.
 	Limit Limit
-	// MinDelay returns the wait that an error demands, like HTTP's Retry-After.
+	// MinDelay, if not nil, returns the minimum delay before a retry after the given error, such as HTTP's Retry-After.
 	MinDelay func(error) time.Duration
-	// Interrupted returns the error for a context that has ended during a wait. If it is nil, Do returns the last
-	// attempt's error.
+	// Interrupted supplies the error that Do returns if the context ends during a backoff delay. If Interrupted is nil, Do
+	// returns the last attempt's error.
 	Interrupted func(context.Context) error
 }
 
@@ -31,12 +31,14 @@ func SinceStart(d time.Duration) Limit {
 	return func(_ int, started, _ time.Time) bool { return time.Since(started) > d }
 }
 
-// SinceFailure gives up once d has passed since the first attempt failed, so that even a slow one is repeated.
+// SinceFailure returns a Limit that gives up once d has passed since the first attempt failed. Unlike SinceStart, it
+// allows a retry even if the first attempt took longer than d.
 func SinceFailure(d time.Duration) Limit {
 	return func(_ int, _, firstFailed time.Time) bool { return time.Since(firstFailed) >= d }
 }
 
-// Do calls attempt until it succeeds or the policy gives up, and returns its last error. It calls it at least once.
+// Do calls attempt, at least once, until it succeeds, fails with a non-retriable error, reaches the policy's limit, or
+// ctx ends. It returns the last attempt's error, except as described at Policy.Interrupted.
 func Do(ctx context.Context, policy Policy, attempt func() error) error {
 	started := time.Now()
 	err := attempt()

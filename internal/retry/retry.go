@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d. It returns the error of ctx if that ends first.
+// Sleep waits for d. If ctx ends first, it returns ctx.Err().
 func Sleep(ctx context.Context, d time.Duration) error { return SleepUntil(ctx, d, nil) }
 
 // SleepUntil is like Sleep, but returns nil early when it receives from wake, which may be nil.
@@ -23,7 +23,7 @@ func SleepUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) erro
 	return nil
 }
 
-// Wake signals a channel of capacity 1 without blocking. Signals that have not been received yet count as one.
+// Wake signals a channel of capacity 1 without blocking. It does nothing if a signal is already pending.
 func Wake(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:

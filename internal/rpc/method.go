@@ -35,7 +35,7 @@ func (m Method[Request, Response]) Serve(server Server, handle func(context.Cont
 	})
 }
 
-// Call is Brokers.Call with types.
+// Call is like Brokers.Call, but encodes the request and decodes the response.
 func (m Method[Request, Response]) Call(ctx context.Context, brokers Brokers, broker kafka.BrokerID, request Request) (
 	Response, error,
 ) {
@@ -44,7 +44,7 @@ func (m Method[Request, Response]) Call(ctx context.Context, brokers Brokers, br
 	return result.Response, result.Err
 }
 
-// CallEach is Brokers.CallEach with types.
+// CallEach is like Brokers.CallEach, but encodes the requests and decodes the responses.
 func (m Method[Request, Response]) CallEach(ctx context.Context, brokers Brokers, requests map[kafka.BrokerID]Request,
 ) []Result[Response] {
 	encoded := make(map[kafka.BrokerID][]byte, len(requests))
@@ -58,7 +58,7 @@ func (m Method[Request, Response]) CallEach(ctx context.Context, brokers Brokers
 	return results
 }
 
-// Encode returns the bytes of a request. A request of type struct{} has none.
+// Encode returns the encoded request, or nil if its type is struct{}.
 func (m Method[Request, Response]) Encode(request Request) []byte {
 	if _, empty := any(request).(struct{}); empty {
 		return nil

@@ -14,9 +14,10 @@ const (
 	// MaxRequestBytes limits an RPC request. It fits within the smallest size limit that a broker applies to Kafka
 	// requests with lists of topics or partitions.
 	MaxRequestBytes = 4 << 20
-	// MaxResponseBytes is about 300 bytes for each of 100,000 partitions.
+	// MaxResponseBytes limits an RPC response. It allows about 300 bytes for each of 100,000 partitions.
 	MaxResponseBytes = 32 << 20
-	// DefaultTimeout applies if the context has no deadline. It is how long a person waits for an unresponsive broker.
+	// DefaultTimeout is the timeout of a call whose context has no deadline. It is short, because a user may be waiting
+	// for the result.
 	DefaultTimeout = 3 * time.Second
 	// MaxTimeout caps every deadline. A broker responds to every request within this time.
 	MaxTimeout = 30 * time.Second
@@ -33,11 +34,12 @@ var (
 	ErrTooLarge = fmt.Errorf("it is too large to go between brokers: %w", kafka.MessageTooLarge)
 )
 
-// Handler serves the requests of one kind. Its context ends at the caller's deadline, or when the node stops. A request
-// may arrive twice, unless it was sent with CallOnce. The caller receives the text and the Kafka code of an error.
+// Handler serves the requests of one RPC kind. Its context ends at the caller's deadline, or when the node stops. A
+// request may arrive twice, unless it was sent with CallOnce. If the handler fails, the caller receives the error's
+// text and Kafka error code.
 type Handler = func(ctx context.Context, from kafka.BrokerID, request []byte) (response []byte, err error)
 
-// Result is the response of one of several brokers, or its error.
+// Result is one broker's response or error in a call to several brokers.
 type Result[Response any] struct {
 	Broker   kafka.BrokerID
 	Response Response
@@ -46,19 +48,20 @@ type Result[Response any] struct {
 
 // Server is the receiving side of a transport.
 type Server interface {
-	// Serve registers this node's handler for a kind. It stops the program if the kind has one already.
+	// Serve registers this node's handler for a kind. Registering a second handler for the same kind is a fatal error.
 	Serve(kind Kind, handler Handler)
 }
 
-// Brokers is the transport between brokers (peers.Questions).
+// Brokers is the transport for RPCs between brokers. peers.Questions implements it.
 type Brokers interface {
 	Server
 	// Call calls one broker, which may be this node.
 	Call(ctx context.Context, broker kafka.BrokerID, kind Kind, request []byte) ([]byte, error)
 	// CallOnce is Call without a retry, for a request that is not idempotent. A failed call may have taken effect.
 	CallOnce(ctx context.Context, broker kafka.BrokerID, kind Kind, request []byte) ([]byte, error)
-	// CallAll is CallEach for all registered brokers and this node.
+	// CallAll is like CallEach, but sends the same request to all registered brokers and this node.
 	CallAll(ctx context.Context, kind Kind, request []byte) []Result[[]byte]
-	// CallEach calls brokers concurrently, except those that are fenced. It returns a result for each, ordered by id.
+	// CallEach sends each broker its request concurrently, and returns the results ordered by broker id. A fenced broker
+	// other than this node is not called, and its result is ErrFenced.
 	CallEach(ctx context.Context, kind Kind, requests map[kafka.BrokerID][]byte) []Result[[]byte]
 }

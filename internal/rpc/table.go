@@ -6,67 +6,68 @@ type Kind = byte
 // The RPC kinds. Each has a row in Table. A new kind must take a letter that neither transport uses. Heartbeat and
 // LogSizes share a letter only because they were released that way.
 const (
-	RegisterBroker   Kind = 'R' // a broker joins the cluster
-	Heartbeat        Kind = 'B' // a broker keeps its session
-	BrokerStatus     Kind = 'S' // a broker's own health and its unreachable peers; needs feature level 2
-	AlterISR         Kind = 'I' // a leader requests ISR changes
-	ReportLogEnds    Kind = 'T' // a restarted replica reports its log ends for an election
-	OfflineLogs      Kind = 'Z' // the replicas that an unclean election must avoid; needs feature level 9
-	DescribeQuorum   Kind = 'Q' // the state of the metadata quorum
-	Forward          Kind = 'F' // a client's request that the controller must serve
-	Checkpoint       Kind = 'C' // a broker's part of the next checkpoint
-	BucketMarker     Kind = 'M' // the marker that proves that two nodes use the same bucket
-	Garbage          Kind = 'G' // the objects that await deletion from the bucket
-	Attachments      Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
-	Links            Kind = 'N' // creates, changes or describes cluster links; needs feature level 8
-	LinkReports      Kind = 'n' // the progress of the linked partitions that a broker leads; needs feature level 8
-	LinkGroups       Kind = 'o' // copies or describes a link's groups on a coordinator; needs feature level 8
-	LinkProbe        Kind = 'O' // whether a broker reaches a link's source, and its free space; needs feature level 8
-	Verification     Kind = 'V' // returns or stops a node's verification of the bucket
-	Health           Kind = 'H' // a node's health report
-	Compaction       Kind = 'K' // returns or starts the compaction of a broker's replicas
-	Scrub            Kind = 's' // returns or starts the check of a broker's sealed segments
-	RetainedFrom     Kind = 'U' // the log start offsets that retention would leave; needs feature level 3
-	Pack             Kind = 'P' // starts, stops or returns the packing of a topic; needs feature level 3
-	DropRemote       Kind = 'Y' // gives up records so that disabling tiered storage finishes; needs feature level 9
-	ErasureLogs      Kind = 'E' // high watermarks, local batches or a roll, for an erasure; needs feature level 6
-	DamagedObjects   Kind = 'D' // tells a replica of missing or corrupt objects
+	RegisterBroker Kind = 'R' // a broker joins the cluster
+	Heartbeat      Kind = 'B' // a broker renews its session
+	BrokerStatus   Kind = 'S' // a broker's own health and its unreachable peers; needs feature level 2
+	AlterISR       Kind = 'I' // a leader requests ISR changes
+	ReportLogEnds  Kind = 'T' // a restarted replica reports its log ends for an election
+	OfflineLogs    Kind = 'Z' // the replicas that an unclean election must avoid; needs feature level 9
+	DescribeQuorum Kind = 'Q' // the state of the metadata quorum
+	Forward        Kind = 'F' // a client's request that the controller must serve
+	Checkpoint     Kind = 'C' // a broker requests a bucket checkpoint or its check, or reports state for it
+	BucketMarker   Kind = 'M' // the marker that proves that two nodes use the same bucket
+	Garbage        Kind = 'G' // the objects that await deletion from the bucket
+	Attachments    Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
+	Links          Kind = 'N' // creates, changes or describes cluster links; needs feature level 8
+	LinkReports    Kind = 'n' // the progress of the linked partitions that a broker leads; needs feature level 8
+	LinkGroups     Kind = 'o' // copies or describes a link's groups on a coordinator; needs feature level 8
+	LinkProbe      Kind = 'O' // whether a broker reaches a link's source, and its free space; needs feature level 8
+	Verification   Kind = 'V' // reports on or stops a node's verification of the bucket
+	Health         Kind = 'H' // a node's health report
+	Compaction     Kind = 'K' // reports on or starts the compaction of a broker's replicas
+	Scrub          Kind = 's' // reports on or starts the check of a broker's sealed segments
+	RetainedFrom   Kind = 'U' // the offsets below which retention would delete records; needs feature level 3
+	Pack           Kind = 'P' // starts, stops or reports on the packing of a topic; needs feature level 3
+	DropRemote     Kind = 'Y' // drops remote records to finish disabling tiered storage; needs feature level 9
+	// Reads high watermarks or batches, or rolls segments, for an erasure; needs feature level 6.
+	ErasureLogs      Kind = 'E'
+	DamagedObjects   Kind = 'D' // notifies a replica of missing or corrupt objects
 	ReplicaRecords   Kind = 'p' // the state and batches of a local log, to repair an object
 	TableStatus      Kind = 'X' // the state of a table that a broker exports; needs feature level 4
 	TableRead        Kind = 'x' // a Kafka request that a table export sends; needs feature level 4
 	DeadLetters      Kind = 'q' // appends the dead letters of a share group; needs feature level 7
 	LeaderLogs       Kind = 'L' // offsets and sizes of some partitions that a broker leads
 	LogSizes         Kind = 'B' // offsets and sizes of all replicas of a broker
-	OnBehalf         Kind = 'k' // a Kafka request of a caller of the HTTP API
+	OnBehalf         Kind = 'k' // a Kafka request made on behalf of an HTTP API user
 	SurveyLogs       Kind = 'a' // offsets, sizes, uploads and timestamps of the logs that a broker leads
 	SurveyGroups     Kind = 'h' // the groups that a broker coordinates
-	SurveyShares     Kind = 'j' // the records that a share group holds on a broker; needs feature level 7
+	SurveyShares     Kind = 'j' // a share group's in-flight records on a broker; needs feature level 7
 	SurveyTimestamps Kind = 'c' // the timestamps at some offsets
 	SurveyNode       Kind = 'd' // a broker's disks and traffic
 	SurveyQuotas     Kind = 'e' // the use of client quotas
 	SurveyDenials    Kind = 'f' // the latest authorization failures
-	SurveyRisk       Kind = 'u' // what a restore would lose of the partitions that a broker leads
+	SurveyRisk       Kind = 'u' // the data that a restore would lose, for the partitions that a broker leads
 	SealSegments     Kind = 'g' // rolls the active segments of a topic
-	HurryUploads     Kind = 'y' // a replica needs some partitions uploaded, so that it can evict them
+	HurryUploads     Kind = 'y' // a replica requests urgent uploads, so that it can evict local segments
 	ReadSchemas      Kind = 'r' // committed records of _schemas, from its leader
 	ChangeSchemas    Kind = 'w' // a write to the schema registry; needs feature level 5
-	Backup           Kind = 'b' // a broker waits for its next step towards a restore point; needs feature level 10
+	Backup           Kind = 'b' // a broker polls for its next step in creating a restore point; needs feature level 10
 	BackupProtection Kind = 'v' // how far the newest restore point covers partitions; needs feature level 10
 )
 
-// Transport is a set of the ways in which a request reaches its handler.
+// Transport is a bit set of the transports over which an RPC can be sent.
 type Transport uint8
 
 // The transports.
 const (
-	ToBroker     Transport = 1 << iota // Brokers, over the inter-broker listener
-	ToController                       // metastore.Store.Ask, over the controller listener
+	ToBroker     Transport = 1 << iota // sent with the Brokers interface, over the inter-broker listener
+	ToController                       // sent with metastore.Store.Ask, over the controller listener
 )
 
 // Encoding is the format of a request and its response.
 type Encoding uint8
 
-// The encodings. With JSON and Gob, releases may differ by fields, and the names of fields are part of the protocol.
+// The encodings. JSON and Gob match fields by name, so a release may add fields, but must not rename them.
 const (
 	Binary Encoding = iota // defined by the package that serves the kind
 	JSON

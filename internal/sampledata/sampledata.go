@@ -11,7 +11,7 @@ import (
 // leastEvents is the minimum number of lines for realistic data.
 const leastEvents = 1000
 
-// Events are lines of text.
+// Events holds sample events, each a line of text, from which record values are generated.
 type Events [][]byte
 
 // Read reads events from gzip-compressed text.

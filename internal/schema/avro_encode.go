@@ -61,7 +61,7 @@ func expected(wanted string, value any) *mismatchError {
 type avroEncoding struct {
 	*avroTypes
 	out   []byte
-	steps int64 // remaining budget: nested unions could take exponential time
+	steps int64 // the remaining work budget; without one, nested unions could take exponential time
 	depth int
 }
 
@@ -198,7 +198,8 @@ func (e *avroEncoding) entries(values *avro.SchemaNode, namespace string, value 
 	return nil
 }
 
-// union writes the first branch that fits, in the order of branchRank, or else the one that {"TYPE": value} names.
+// union encodes value as the first branch that accepts it, trying the branches in branchRank order. If none does and
+// value has the tagged form {"TYPE": v}, it encodes v as the branch named TYPE.
 func (e *avroEncoding) union(branches []avro.SchemaNode, namespace string, value any) *mismatchError {
 	nodes, order, names := make([]*avro.SchemaNode, len(branches)), make([]int, len(branches)), []string(nil)
 	for i := range branches {

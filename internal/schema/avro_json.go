@@ -24,7 +24,7 @@ const (
 	maxSortedFactor = 16
 	// maxAvroDepth limits the nesting of a value. It allows about a thousand levels of a recursive type.
 	maxAvroDepth = 4000
-	// maxDecimalBytes bounds the conversion to digits, which takes more than linear time.
+	// maxDecimalBytes limits the encoded size of a decimal, because converting it to digits takes superlinear time.
 	maxDecimalBytes = 32 << 10
 )
 
@@ -82,7 +82,8 @@ func shapeOf(record *avro.SchemaNode) unique.Handle[string] {
 	return unique.Make(strings.Join(names, ","))
 }
 
-// tagTwins tags the records of a union that have the same field names: their JSON would not tell them apart.
+// tagTwins adds to t.tags the branches of a union that are records with identical field names. Without a type tag,
+// their JSON would be indistinguishable.
 func (t *avroTypes) tagTwins(branches []avro.SchemaNode, namespace string) {
 	counts := map[unique.Handle[string]]int{}
 	for i := range branches {
@@ -108,7 +109,8 @@ func fullName(node *avro.SchemaNode) string {
 	return node.Namespace + "." + node.Name
 }
 
-// resolve follows a reference to a named type from within a namespace.
+// resolve returns the named type that node refers to, looking up an unqualified name in namespace first. If node is not
+// a reference, it returns node.
 func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.SchemaNode {
 	if t.primitives[node.Type] != nil || node.Items != nil || node.Values != nil || node.Branches != nil || isNamed(node) {
 		return node
@@ -246,14 +248,14 @@ func (c *avroConversion) record(node *avro.SchemaNode, depth int) {
 	c.json = append(c.json, '}')
 }
 
-// items calls each for the items in the blocks of an array or a map, with commas between them.
+// items reads the blocks of an Avro array or map. It calls each once per item, and writes commas between the items.
 func (c *avroConversion) items(each func()) {
 	written := 0
 	for count := c.long(); count != 0 && c.err == nil; count = c.long() {
 		step := int64(1)
 		if count < 0 {
 			step = -1
-			c.long() // the size of the block
+			c.long() // skip the block's size in bytes, which follows a negative count
 		}
 		for ; count != 0 && c.err == nil; count, written = count-step, written+1 {
 			c.json = separate(c.json, written)
@@ -292,7 +294,8 @@ func (c *avroConversion) entries(values *avro.SchemaNode, namespace string, dept
 	c.json = append(c.json, '}')
 }
 
-// bytes writes the content of a bytes or fixed type. Parsing has left only valid logical types.
+// bytes appends the JSON for a value of type bytes or fixed, formatted according to its logical type. The schema parser
+// has already removed invalid logical types.
 func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 	switch logical := node.LogicalType; {
 	case c.err != nil:
@@ -317,7 +320,7 @@ func (c *avroConversion) bytes(node *avro.SchemaNode, data []byte) {
 	}
 }
 
-// decimal writes a big-endian number in two's complement, divided by ten to the power of scale.
+// decimal appends unscaled / 10^scale as a JSON number. unscaled is a big-endian two's-complement integer.
 func (c *avroConversion) decimal(unscaled []byte, scale int64) {
 	if len(unscaled) > maxDecimalBytes || scale > maxPrecision || scale < -maxPrecision {
 		c.fail(errTooLarge)

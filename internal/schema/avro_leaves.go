@@ -14,7 +14,8 @@ import (
 	"github.com/twmb/avro"
 )
 
-// appendAvroLeaf encodes a JSON value, or a field's default, as a type that contains no others.
+// appendAvroLeaf appends the Avro encoding of a primitive, enum or fixed value, given as a JSON value or a field's
+// default. fits is false if the value does not match the type.
 func appendAvroLeaf(dst []byte, node *avro.SchemaNode, value any) (_ []byte, fits bool) {
 	text, isText := value.(string)
 	switch node.Type {
@@ -110,7 +111,8 @@ func avroInteger(logical string, value any) (n int64, fits bool) {
 	return 0, false
 }
 
-// avroBytes returns the content of a bytes or fixed type.
+// avroBytes converts a JSON value to the content of an Avro bytes or fixed value, according to the logical type. fits
+// is false if it cannot be converted.
 func avroBytes(node *avro.SchemaNode, value any) (data []byte, fits bool) {
 	if data, isDefault := value.([]byte); isDefault {
 		return data, true
@@ -168,7 +170,7 @@ func parseDecimal(text string) (unscaled *big.Int, scale int, ok bool) {
 	return unscaled, len(fraction) - int(shift), ok
 }
 
-// twosComplement returns a number in as few big-endian bytes as possible, but at least size.
+// twosComplement returns the shortest big-endian two's-complement encoding of n that is at least size bytes long.
 func twosComplement(n *big.Int, size int) []byte {
 	if n.Sign() >= 0 {
 		return n.FillBytes(make([]byte, max(n.BitLen()/8+1, size)))

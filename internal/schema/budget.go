@@ -9,11 +9,12 @@ import (
 const (
 	// memoryPerJSONByte is the memory that is charged per byte of JSON output. It allows for buffer growth and copies.
 	memoryPerJSONByte = 4
-	// maxValueMemory bounds the decoding of one value under a Budget.
+	// maxValueMemory is the maximum number of bytes reserved from a Budget to decode one value.
 	maxValueMemory = 96 << 20
 )
 
-// ErrBusy means that a Budget had no room. It says nothing about the value or its schema.
+// ErrBusy means that memory could not be reserved from the Budget. It does not imply a problem with the value or its
+// schema.
 var ErrBusy = errors.New("not enough memory to decode")
 
 // Budget limits the memory that one request on a node may use to decode values.
@@ -36,7 +37,8 @@ func budgetOf(ctx context.Context) Budget {
 	return budget
 }
 
-// within runs work under a reservation, if the context has a Budget.
+// within runs work. If ctx carries a Budget, it reserves bytes for the duration of the call, and returns ErrBusy if the
+// reservation fails.
 func within[T any](ctx context.Context, bytes int64, work func() (T, error)) (result T, _ error) {
 	if budget := budgetOf(ctx); budget != nil {
 		release, err := budget.Reserve(ctx, bytes)
@@ -48,8 +50,8 @@ func within[T any](ctx context.Context, bytes int64, work func() (T, error)) (re
 	return work()
 }
 
-// charged decodes a value within the Budget of the context. Few values expand much, so it starts with a small
-// reservation, and starts again with a larger one if that is used up.
+// charged decodes frame with memory reserved from the context's Budget, if any. Few values expand much, so it starts
+// with a small reservation, and retries with larger ones as needed, up to maxValueMemory.
 func (decode decoder) charged(ctx context.Context, frame Frame) (Decoded, error) {
 	const base, perByte, growth = 512 << 10, 8, 4
 	if budgetOf(ctx) == nil {

@@ -25,11 +25,13 @@ import (
 )
 
 const (
-	// requestTimeout leaves a registry time to elect a leader for a write.
+	// requestTimeout limits one HTTP request. It is long enough for a registry to elect a leader before a write.
 	requestTimeout = 30 * time.Second
-	// dialTimeout leaves time for another URL within lookupTimeout.
+	// dialTimeout limits a connection attempt. It is shorter than lookupTimeout, so that there is time to try the next
+	// URL.
 	dialTimeout = 4 * time.Second
-	// maxResponseBytes has room for the largest schema, and for the names of 100,000 subjects.
+	// maxResponseBytes limits the size of a response body. It is enough for the largest schema, or the names of 100,000
+	// subjects.
 	maxResponseBytes = 16 << 20
 
 	// ambiguousCode is the error code for ErrAmbiguous.
@@ -38,29 +40,32 @@ const (
 	mediaType = "application/vnd.schemaregistry.v1+json"
 )
 
-// TopicHeader names the topic whose records a client decodes. A read replica then responds with the schemas of that
-// topic's source, and the topic selects among contexts. Other registries ignore it.
+// TopicHeader is the HTTP header in which a client names the topic whose records it decodes. firn's registry uses the
+// topic to choose a schema context and, on a read replica, to serve the schemas of the topic's source cluster. Other
+// registries ignore the header.
 const TopicHeader = "Firn-Topic"
 
-// ErrNoRoute is an ErrUnavailable for a wrong URL, or a registry that lacks a part of the API.
+// ErrNoRoute means that the URL is wrong, or that the registry does not implement the endpoint. It is returned together
+// with ErrUnavailable.
 var ErrNoRoute = errors.New("it responded with status 404 but no error code of a registry; check the URL")
 
-// Config says where a registry is.
+// Config holds the addresses and credentials of a schema registry.
 type Config struct {
 	URLs     []string // addresses of one registry, without credentials, tried in turn; empty without a registry
-	UserInfo string   // NAME:PASSWORD; empty: no login
+	UserInfo string   // NAME:PASSWORD for HTTP basic authentication, or empty
 }
 
-// Access has the optional parts of a connection to a registry.
+// Access holds the optional settings for connecting to a registry.
 type Access struct {
 	TLS *tls.Config // nil: the system's CAs
 	// Authorization returns the value of the Authorization header. If set, it replaces Config.UserInfo.
 	Authorization func(ctx context.Context) (string, error)
-	// Cluster is the id of the cluster that advertised the URLs. They are then reached without a proxy, like its brokers.
+	// Cluster is the id of the cluster that advertised the registry's URLs, if any. If it is set, the client bypasses HTTP
+	// proxies, as connections to brokers do.
 	Cluster string
-	// LoginAdvice says what to do if authentication fails.
+	// LoginAdvice is the advice appended to the error if authentication fails.
 	LoginAdvice string
-	// Advise returns what to do about a failed connection, or "".
+	// Advise returns advice to append to a connection error, or "".
 	Advise func(error) string
 }
 
@@ -70,7 +75,7 @@ type Client struct {
 	config Config
 	access Access
 	topic  string
-	first  *atomic.Int32 // the index of the URL that responded last
+	first  *atomic.Int32 // the index of the URL to try first: the last one that responded without a server error
 }
 
 // NewClient returns a client without connecting.
@@ -78,7 +83,7 @@ func NewClient(via network.Network, config Config, access Access) *Client {
 	return &Client{via: via, config: config, access: access, first: new(atomic.Int32)}
 }
 
-// ForTopic returns a client for the schemas of a topic's records.
+// ForTopic returns a copy of c that sends topic in the TopicHeader of each request.
 func (c *Client) ForTopic(topic string) *Client {
 	return &Client{via: c.via, config: c.config, access: c.access, topic: topic, first: c.first}
 }
@@ -92,7 +97,7 @@ type ResponseError struct {
 
 func (e *ResponseError) Error() string { return e.Message }
 
-// Is maps the status to the errors of a Source.
+// Is reports whether the response corresponds to target: ErrNotFound, ErrForbidden, ErrAmbiguous or ErrUnavailable.
 func (e *ResponseError) Is(target error) bool {
 	switch e.Status {
 	case http.StatusNotFound:
@@ -105,8 +110,9 @@ func (e *ResponseError) Is(target error) bool {
 	return target == ErrUnavailable
 }
 
-// Do sends a request to path, which may include a query, with document as its JSON body unless that is nil. It decodes
-// the JSON response into the last argument.
+// Do sends a request to path, which may include a query, and decodes the JSON response into the value that into points
+// to. A non-nil document is sent as the JSON body. After a network or server error Do tries the next URL, unless the
+// request is a DELETE that may have reached the registry.
 func (c *Client) Do(ctx context.Context, method, path string, document, into any) (err error) {
 	var body []byte
 	if document != nil {
@@ -200,8 +206,8 @@ func (c *Client) transport(host string) *http.Transport {
 	return transport
 }
 
-// rejection converts an error response. A 404 counts as ErrNotFound only with one of the registry's own codes, which
-// have five digits: a wrong URL must not make every schema look unknown.
+// rejection converts an error response to an error. A 404 counts as ErrNotFound only if its body contains one of the
+// registry's five-digit error codes, so that a wrong URL does not make every schema look unknown.
 func (c *Client) rejection(host string, status int, body []byte) error {
 	said := &ResponseError{Status: status}
 	understood := json.Unmarshal(body, said) == nil && said.Code != 0 && said.Message != ""
@@ -226,7 +232,7 @@ func (c *Client) rejection(host string, status int, body []byte) error {
 	return fmt.Errorf("%w at %s: %s", ErrUnavailable, host, problem)
 }
 
-// SubjectPath returns the path of a subject.
+// SubjectPath returns the escaped REST API path of a subject.
 func SubjectPath(subject string) string {
 	if strings.Trim(subject, ".") == "" {
 		return "/subjects/" + strings.Repeat("%2E", len(subject))
@@ -234,7 +240,7 @@ func SubjectPath(subject string) string {
 	return "/subjects/" + url.PathEscape(subject)
 }
 
-// VersionPath returns the path of a subject's version, or of the Latest.
+// VersionPath returns the REST API path of a subject's version. version may be Latest.
 func VersionPath(subject string, version int) string {
 	if version == Latest {
 		return SubjectPath(subject) + "/versions/latest"
@@ -242,7 +248,7 @@ func VersionPath(subject string, version int) string {
 	return SubjectPath(subject) + "/versions/" + strconv.Itoa(version)
 }
 
-// Get decodes the document at a path.
+// Get sends a GET request to path, and decodes the JSON response as Do does.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return c.Do(ctx, http.MethodGet, path, nil, into)
 }

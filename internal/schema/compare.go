@@ -13,13 +13,15 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
-// maxUnknownIDs bounds the look-ups for binary keys or values, such as numbers, that only look as if they had a schema.
+// maxUnknownIDs is the number of unknown schema ids after which a Comparison stops checking keys, or values. It limits
+// the lookups for binary data, such as numbers, that only appears to start with a schema id.
 const maxUnknownIDs = 1000
 
-// Comparison checks that the schema ids of records name the same schemas in the source and target registries of a copy.
-// It looks up each id once, and is not for concurrent use.
+// Comparison checks, for records that are copied between clusters, that each schema id refers to the same schema in the
+// source and target registries. It remembers the ids that passed, and is not safe for concurrent use.
 type Comparison struct {
-	// Open returns the registries when the first record needs them. Either is nil if there is none.
+	// Open returns the two registries, with nil for a side that has no registry. It is called at the first record with a
+	// schema id.
 	Open func() (source, target *Registry, err error)
 	// Note is called with a warning when ids are left unchecked.
 	Note func(text string)
@@ -29,7 +31,8 @@ type Comparison struct {
 	unknown        [2]int      // the number of unknown ids in keys, and in values
 }
 
-// Check fails if a reader of the copy would decode a record with another schema, or with none.
+// Check returns an error if the schema id of the record's key or value refers to different schemas in the two
+// registries, or is known to only one of them.
 func (c *Comparison) Check(ctx context.Context, record *kgo.Record) error {
 	if err := c.check(ctx, "keys", record.Key, Header(record, KeyHeader), &c.unknown[0]); err != nil {
 		return err
@@ -80,7 +83,8 @@ func (c *Comparison) compare(ctx context.Context, id ID) (known bool, err error)
 	return false, fmt.Errorf("schema id %s stands for another schema at the target", id)
 }
 
-// definition returns the stored text of a schema with all that it references, or "" if there is none. r may be nil.
+// definition returns a string for comparing schemas: the schema's type and text, followed by the schemas that it
+// references. It returns "" if r is nil or the id is unknown.
 func (r *Registry) definition(ctx context.Context, id ID) (string, error) {
 	if r == nil {
 		return "", nil

@@ -22,7 +22,7 @@ func (f Frame) jsonLimit() int64 {
 	return limit
 }
 
-// decoder converts the data of one schema.
+// decoder converts keys or values of one schema to JSON.
 type decoder func(Frame) (Decoded, error)
 
 func (r *Registry) lookUp(ctx context.Context, id ID) (known knownSchema, _ error) {

@@ -20,7 +20,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/protoschema"
 )
 
-// ErrNotUTF8 is the error for text that JSON cannot hold.
+// ErrNotUTF8 is returned by an Encoder for input that is not valid UTF-8.
 var ErrNotUTF8 = errors.New("it is not UTF-8, which JSON requires")
 
 // Encoder converts JSON, in the form that Registry.Decode returns, to the wire format of one schema.
@@ -59,7 +59,8 @@ func NewEncoder(id ID, parsed *format.Schema, message string) (*Encoder, error) 
 // Header returns the value for the record's KeyHeader or ValueHeader, or nil if the id is a prefix.
 func (e *Encoder) Header() []byte { return e.header }
 
-// Encode returns the key or value for a JSON text. If the schema expects a string, the quotes may be omitted.
+// Encode converts JSON text to a record key or value in the schema's wire format. If the schema expects a string, the
+// quotes may be omitted.
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if id, framed := leadingNumber(text); framed {
 		return nil, fmt.Errorf("it is not JSON, and appears to be encoded with schema %s already", id)
@@ -77,7 +78,8 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	return data, err
 }
 
-// EncodeJSON is Encode for a text that is known to be JSON, so that null or a number never becomes a string.
+// EncodeJSON is like Encode, but requires valid JSON. It never treats unquoted text, such as null or a number, as a
+// string.
 func (e *Encoder) EncodeJSON(text []byte) ([]byte, error) {
 	if !utf8.Valid(text) {
 		return nil, ErrNotUTF8

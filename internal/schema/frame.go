@@ -15,7 +15,8 @@ const (
 	ValueHeader = "__value_schema_id"
 )
 
-// A schema is named by a magic byte, followed by its number or its GUID.
+// The magic byte and total length of an encoded schema id. The magic byte is followed by a 4-byte number or a 16-byte
+// GUID.
 const (
 	numberMagic, numberBytes = 0, 5
 	guidMagic, guidBytes     = 1, 17
@@ -61,15 +62,16 @@ func parseUUID(text string) ([]byte, bool) {
 // Frame is a key or value with the id of its schema.
 type Frame struct {
 	ID      ID
-	Payload []byte // for Protobuf, use Message
+	Payload []byte // the data without the id; for Protobuf it may start with message indexes, which Message removes
 
 	inHeader bool
 	indexes  []byte // the Protobuf message indexes that follow the id in a record header
 	memory   int64  // bytes reserved for decoding the frame; 0 without a Budget
 }
 
-// Unframe finds the schema id of a key or value: in the value of the record's Header, which may be nil, or else in a
-// prefix. Other binary data may start like a prefix. A null key or value has no schema.
+// Unframe extracts the schema id of a key or value, and reports whether it found one. It looks first in header, the
+// possibly nil result of Header, and then at the start of data. Arbitrary binary data may be mistaken for an id prefix.
+// A null key or value has no schema.
 func Unframe(data, header []byte) (Frame, bool) {
 	if data == nil {
 		return Frame{}, false
@@ -98,7 +100,8 @@ func leadingNumber(data []byte) (ID, bool) {
 	return ID{Number: number}, number > 0
 }
 
-// Message appends the indexes that select a message type of a Protobuf schema to dst, and returns the encoded message.
+// Message splits a Protobuf frame into its message indexes, which select a message type in the schema, and the encoded
+// message. The indexes are appended to dst.
 func (f Frame) Message(dst []int) (indexes []int, message []byte, err error) {
 	switch {
 	case !f.inHeader:

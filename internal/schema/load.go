@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// Load parses a stored schema with all that it references. It tolerates errors that a registry may have accepted.
+// Load fetches the schemas that stored references from source, and parses stored. It tolerates defects in the schema
+// that a registry may have accepted.
 func Load(ctx context.Context, source Source, stored Stored) (*format.Schema, error) {
 	references, err := referencesOf(ctx, source, stored)
 	if err != nil {
@@ -30,12 +31,14 @@ func parseStored(stored Stored, references []format.Reference) (*format.Schema, 
 	return parsed, nil
 }
 
-// appendReferences appends all that a schema references, each after its own references. As in the registry, the
-// first use of a name wins.
+// appendReferences appends to dst the schemas that from references, directly or indirectly, with dependencies first. As
+// in the registry, the first reference with a given name wins; for Avro, the first with a given name and subject.
 func appendReferences(ctx context.Context, dst []format.Reference, source Source, from Stored, seen map[Reference]bool,
 ) ([]format.Reference, error) {
 	_, name := subjectname.Split(from.Subject)
-	in := strings.TrimSuffix(from.Subject, name) // an explicit default context overrides that of the registry's URL
+	// Keep the subject's context prefix as written: an explicit default context overrides the context in the registry's
+	// URL.
+	in := strings.TrimSuffix(from.Subject, name)
 	for _, reference := range from.References {
 		reference.Subject = subjectname.Qualify(in, reference.Subject)
 		key := Reference{Name: reference.Name}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxNesting bounds messages in messages, as Protobuf's Java library does.
+	// maxNesting limits the nesting depth of Protobuf messages, as Protobuf's Java library does.
 	maxNesting = 100
 	// maxAnys limits the nesting of google.protobuf.Any, because each level copies its whole content.
 	maxAnys = 8
@@ -60,8 +60,9 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 	}
 }
 
-// MessageIn returns the type and the bytes of a Protobuf message. The serializer of KafkaJS writes no message indexes,
-// so data that starts with a field's tag instead of valid indexes is the file's first message.
+// MessageIn returns the frame's message type in file, and the encoded message. The KafkaJS serializer writes no message
+// indexes, so a payload that starts with a field tag instead of valid indexes is taken to have the file's first message
+// type.
 func (f Frame) MessageIn(file *protoschema.Schema) (named protoreflect.MessageDescriptor, data []byte, err error) {
 	const smallestTag = 1 << 3
 	if f.ID.Global {
@@ -117,7 +118,8 @@ func enumNameSize(field protoreflect.FieldDescriptor, number protoreflect.EnumNu
 	return 0
 }
 
-// check rejects a part of a message that must not be converted to JSON.
+// check returns an error if the last value on the path consists of unknown fields, or is nested in more than maxAnys
+// google.protobuf.Any values.
 func check(at protopath.Values) error {
 	kind := at.Index(-1).Step.Kind()
 	if kind == protopath.UnknownAccessStep { // JSON would silently omit unknown fields

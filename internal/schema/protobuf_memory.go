@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// The measured bytes that decoding takes, including the JSON: per message, per field, per list element and per byte of
-// a value.
+// The measured memory cost in bytes of decoding Protobuf, including the JSON output: per message, per field, per list
+// element and per byte of a value.
 const messageMemory, fieldMemory, elementMemory, valueByteMemory = 500, 150, 100, 12
 
 // protobufMeter estimates from encoded messages how much memory decoding them will take, and subtracts it from left.
@@ -22,7 +22,7 @@ type protobufMeter struct {
 // fits charges the memory for decoding a message, and reports whether the budget covers it. It stops at malformed data,
 // where the decoder stops too.
 func (m *protobufMeter) fits(message protoreflect.MessageDescriptor, data []byte, depth int) bool {
-	// The depth limit is doubled, because a map entry counts as a level here.
+	// The depth limit is twice the decoder's, because fits also counts each map entry as a nesting level.
 	for m.left -= messageMemory; len(data) > 0 && m.left >= 0 && depth <= 2*maxNesting; {
 		number, encoding, tagSize := protowire.ConsumeTag(data)
 		if tagSize < 0 {
@@ -72,7 +72,8 @@ func (m *protobufMeter) field(of protoreflect.MessageDescriptor, number protowir
 	return nil
 }
 
-// listElements counts the numbers that a value adds to a repeated field.
+// listElements returns the number of elements in the encoded, possibly packed, value of a repeated numeric field. It
+// returns 0 for strings, bytes and fields that are not repeated.
 func listElements(field protoreflect.FieldDescriptor, value []byte) (count int64) {
 	if field == nil || !field.IsList() {
 		return 0

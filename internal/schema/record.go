@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Header returns the value of a record's last KeyHeader or ValueHeader, or else of its ApicurioHeader, for Unframe.
+// Header returns the header value to pass to Unframe. name is KeyHeader or ValueHeader. The result is the value of the
+// record's last header with that name, or else of its last valid ApicurioHeader(name), or nil.
 func Header(record *kgo.Record, name string) (value []byte) {
 	for _, header := range slices.Backward(record.Headers) {
 		if header.Key == name {

@@ -10,28 +10,30 @@ import (
 )
 
 const (
-	// MaxBytes limits the values that are decoded, because decoding takes many times their size in memory.
+	// MaxBytes is the payload size at which Registry.Decode rejects a key or value. Decoding takes many times the
+	// payload's size in memory.
 	MaxBytes = 4 << 20
-	// maxSchemas limits the cache. It exceeds the number of schemas that users browse in a day.
+	// maxSchemas limits the number of cached schemas. It exceeds the number that users browse in a day.
 	maxSchemas = 1000
-	// maxCacheBytes bounds the parsed schemas that a node keeps. It has room for two with 5,000 fields.
+	// maxCacheBytes limits the memory of cached schemas when a Budget is in use. It is enough for two schemas of 5,000
+	// fields each.
 	maxCacheBytes = 64 << 20
 	// maxSubjectBytes limits the total size of the cached subject names.
 	maxSubjectBytes = 4 << 20
-	// lookupTimeout is how long a search waits for an unresponsive registry.
+	// lookupTimeout limits the registry lookup of one schema with its references, or of its subjects.
 	lookupTimeout = 5 * time.Second
-	// cacheTTL is how long a registry's response is cached. It expires because a schema can be deleted, and another one
-	// imported with the same id.
+	// cacheTTL is how long a registry's response is cached. Entries must expire because a schema can be deleted, and a
+	// different one imported with the same id.
 	cacheTTL = 30 * time.Second
-	// maxMisses limits the failed lookups per rest period. Binary data that starts with a zero byte may look like a
-	// million different ids.
+	// maxMisses is the number of failed lookups within one cacheTTL period after which lookups pause until the period
+	// ends. Without it, binary data that starts with a zero byte could cause lookups of a million different ids.
 	maxMisses = 100
 )
 
 // Kind is a schema format.
 type Kind string
 
-// The kinds.
+// The schema formats.
 const (
 	Avro       Kind = "avro"
 	Protobuf   Kind = "protobuf"
@@ -43,7 +45,7 @@ type Decoded struct {
 	Kind    Kind
 	JSON    []byte
 	Message string // the full name of a Protobuf message
-	// Replaced is set if the JSON has U+FFFD for bytes of a string that are not UTF-8.
+	// Replaced is true if invalid UTF-8 in a string was replaced with U+FFFD in JSON.
 	Replaced bool
 }
 
@@ -51,13 +53,13 @@ type Decoded struct {
 type Registry struct {
 	source     Source
 	reversible bool
-	turn       chan struct{} // held during a lookup, so that concurrent readers cause only one
+	turn       chan struct{} // a lock held during a schema lookup, so that concurrent callers do not repeat it
 	charged    int64         // the cache's peak size in bytes, as charged to the Budget; guarded by turn
 
-	mu           sync.Mutex // guards the fields below; a leaf
+	mu           sync.Mutex // guards the fields below; no other lock is taken while it is held
 	known        map[ID]knownSchema
 	missed       map[ID]error // failed lookups, cached until restEnds
-	away         error        // if set, suppresses all lookups until restEnds
+	away         error        // if not nil, the reason why schema lookups are paused until restEnds
 	restEnds     time.Time
 	subjects     map[ID]knownSubjects
 	subjectBytes int
@@ -65,28 +67,31 @@ type Registry struct {
 	ofTopic      *Registry
 }
 
-// knownSchema is a cached schema. Once expired, it is used only while the registry is unavailable.
+// knownSchema is a cached schema. Once expired, it is used only while the registry is unavailable or lookups are
+// paused.
 type knownSchema struct {
 	decode  decoder
 	size    int64 // estimated memory
 	expires time.Time
 }
 
-// New returns a decoder that caches the schemas of a source.
+// New returns a Registry that reads schemas from source and caches them.
 func New(source Source) *Registry {
 	return &Registry{source: source, turn: make(chan struct{}, 1), known: map[ID]knownSchema{}, missed: map[ID]error{}}
 }
 
-// NewReversible is like New, but its JSON can be encoded again: it tags the branch of an Avro union whose records have
-// the same field names. New omits these tags, because the HTTP API was released without them.
+// NewReversible is like New, but the decoded JSON can be encoded again without ambiguity: if records in an Avro union
+// have the same field names, the value is tagged with its type. New omits these tags to keep the output of the HTTP API
+// compatible.
 func NewReversible(source Source) *Registry {
 	r := New(source)
 	r.reversible = true
 	return r
 }
 
-// ForTopic returns the decoder for a topic's records, because a remote registry selects the context by the topic. Only
-// the decoder of the most recent topic is kept, to stay within maxCacheBytes.
+// ForTopic returns the Registry to use for a topic's records. If the source is a Client, each topic needs its own
+// cache, because the remote registry may choose the schema context by topic. Only the most recent topic's Registry is
+// kept, to stay within maxCacheBytes. For any other source, or a nil r, it returns r.
 func (r *Registry) ForTopic(topic string) *Registry {
 	if r == nil {
 		return nil
@@ -139,7 +144,7 @@ func (r *Registry) decoder(ctx context.Context, id ID) (decoder, error) {
 	}
 	found, err := r.lookUp(ctx, id)
 	if ctx.Err() != nil || errors.Is(err, ErrBusy) {
-		return nil, cmp.Or(ctx.Err(), err) // not a failure of the registry
+		return nil, cmp.Or(ctx.Err(), err) // not a failure of the registry, so do not cache it
 	}
 	if decode := r.remember(id, found, err); decode != nil {
 		return decode, nil
@@ -196,7 +201,8 @@ func (r *Registry) recall(id ID) (decoder, error) {
 	return nil, r.away
 }
 
-// remember stores the result of a look-up, and returns the decoder to use, or nil.
+// remember caches the result of a schema lookup, and pauses lookups after an outage or maxMisses failures. It returns
+// the new decoder, the expired one if the registry is unavailable, or nil.
 func (r *Registry) remember(id ID, found knownSchema, err error) decoder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,12 +230,13 @@ func (r *Registry) remember(id ID, found knownSchema, err error) decoder {
 	return r.known[id].decode
 }
 
-// isOutage reports whether the lookup of any other id would fail, too.
+// isOutage reports whether err affects the whole registry, so that looking up any other id would fail too.
 func isOutage(err error) bool {
 	return errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrForbidden) && !errors.Is(err, ErrNoRoute)
 }
 
-// explain replaces a registry's own message, which may name subjects that the reader of a record must not see.
+// explain replaces a ResponseError with a generic error, because the registry's message may name subjects that the
+// reader of a record must not see. It returns other errors unchanged.
 func explain(err error) error {
 	response, responded := errors.AsType[*ResponseError](err)
 	switch {

@@ -14,16 +14,18 @@ var (
 	ErrNotFound = errors.New("it was not found in the registry")
 	// ErrUnavailable means that the registry is down or rejects the caller. The schema may well exist.
 	ErrUnavailable = errors.New("the registry is unavailable")
-	// ErrForbidden is an ErrUnavailable that need not apply to other schemas.
+	// ErrForbidden means that the registry denies access to this schema, though possibly not to others. Such an error also
+	// matches ErrUnavailable.
 	ErrForbidden = errors.New("the registry denies access")
-	// ErrAmbiguous means that firn's registry has several schemas that a record's id may stand for.
+	// ErrAmbiguous means that a record's schema id matches several different schemas in firn's registry.
 	ErrAmbiguous = errors.New("the registry has different schemas with this id; if they are in different contexts, " +
 		"append /contexts/NAME to its URL")
-	// ErrLogin is an ErrUnavailable for missing or wrong credentials.
+	// ErrLogin means that the credentials are missing or wrong. It is returned together with ErrUnavailable.
 	ErrLogin = errors.New("authentication failed")
 )
 
-// Source reads schemas. Its results include soft-deleted versions, because records outlive them.
+// Source reads schemas from a registry. Its results include soft-deleted versions, because existing records may still
+// use them.
 type Source interface {
 	// Schema returns at least the type, text and references of a schema.
 	Schema(ctx context.Context, id ID) (Stored, error)
@@ -31,7 +33,7 @@ type Source interface {
 	Subjects(ctx context.Context, id ID) ([]string, error)
 	// Versions returns the versions of a subject in ascending order.
 	Versions(ctx context.Context, subject string) ([]int, error)
-	// Version returns one version of a subject, or the Latest.
+	// Version returns one version of a subject. version may be Latest.
 	Version(ctx context.Context, subject string, version int) (Stored, error)
 }
 
@@ -41,7 +43,7 @@ type Stored struct {
 	Version    int         `json:"version,omitempty"`
 	ID         int32       `json:"id,omitempty"`
 	GUID       string      `json:"guid,omitempty"`
-	Type       string      `json:"schemaType,omitempty"` // AVRO or empty, PROTOBUF, JSON
+	Type       string      `json:"schemaType,omitempty"` // AVRO, PROTOBUF or JSON; empty means AVRO
 	Text       string      `json:"schema"`
 	References []Reference `json:"references,omitempty"`
 
@@ -52,7 +54,8 @@ type Stored struct {
 	OtherSubjects []string `json:"otherSubjects,omitempty"`
 }
 
-// Reference is a version that a schema uses under a name: an Avro type, a Protobuf import or the URL in a $ref.
+// Reference identifies another schema that a schema depends on, by subject and version. Name is the name used in the
+// referring schema: an Avro type, a Protobuf import or the URL in a $ref.
 type Reference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`

@@ -21,8 +21,8 @@ func (k knownSubjects) size() (bytes int) {
 	return bytes
 }
 
-// Subjects returns the subjects under which a schema is registered, and none for a schema that cannot be used. Its
-// errors reveal nothing about the schema.
+// Subjects returns the subjects under which a schema is registered. For a schema that is unknown, forbidden or cannot
+// be parsed, it returns no subjects and no error. Its errors reveal nothing about the schema.
 func (r *Registry) Subjects(ctx context.Context, id ID) ([]string, error) {
 	if _, err := r.decoder(ctx, id); err != nil { // decoder limits the lookups of unknown ids
 		if isOutage(err) || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrBusy) {

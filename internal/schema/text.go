@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// ParseVersion reads SUBJECT or SUBJECT:VERSION. A subject that itself ends like a version is written SUBJECT:latest.
+// ParseVersion parses SUBJECT or SUBJECT:VERSION. The version defaults to Latest. A subject whose name itself ends in a
+// colon and a version must be written as SUBJECT:latest.
 func ParseVersion(text string) (subject string, version int, err error) {
 	subject, version = text, Latest
 	if at := strings.LastIndexByte(text, ':'); at >= 0 {
@@ -25,7 +26,8 @@ func ParseVersion(text string) (subject string, version int, err error) {
 	return subject, version, nil
 }
 
-// Indent lays out the text of a schema for reading. Protobuf, and JSON that would grow too much, keep their layout.
+// Indent pretty-prints the text of a schema. Protobuf schemas, and JSON that would exceed MaxBytes when indented, keep
+// their layout.
 func Indent(text string) string {
 	if data := []byte(text); jsonscan.Valid(data) {
 		if indented := jsonscan.Indent(data, MaxBytes); len(indented) <= MaxBytes {

@@ -13,14 +13,15 @@ const (
 	RemoteRollMs           = Prefix + "remote.roll.ms"
 )
 
-// isReplicaOwned reports whether a read replica may set a setting on an attached topic. Reassignment tools set the
-// throttles on every topic that they move. The state machine depends on this rule, so it must never change.
+// isReplicaOwned reports whether a read replica sets the named setting on an attached topic itself, instead of copying
+// it from the source. That is true of export settings, and of replication throttles, which reassignment tools set on
+// every topic that they move. The metadata state machine depends on this rule, so it must never change.
 func isReplicaOwned(name string) bool {
 	return strings.HasPrefix(name, Prefix+"export.") || strings.HasSuffix(name, ".replication.throttled.replicas")
 }
 
-// WithReplicaOwned merges the overrides of an attached topic. The settings that a read replica may set come from own,
-// and all other settings from copied.
+// WithReplicaOwned merges the overrides of a topic on a read replica. Export settings and replication throttles come
+// from own, the read replica's overrides. All other settings come from copied, the source cluster's overrides.
 func WithReplicaOwned(copied, own map[string]string) map[string]string {
 	all := map[string]string{}
 	for name, value := range copied {
@@ -39,8 +40,8 @@ func WithReplicaOwned(copied, own map[string]string) map[string]string {
 	return all
 }
 
-// CopiedFromSource returns the overrides that an attached topic takes from its source. It leaves out those about
-// replication, those that this release does not know, and firn's own except the highest schema id.
+// CopiedFromSource returns the topic overrides that a read replica copies from the source cluster. It omits replication
+// settings, settings unknown to this release, and all firn.* settings except RegistryLastID.
 func CopiedFromSource(source map[string]string) map[string]string {
 	copied := maps.Clone(source)
 	maps.DeleteFunc(copied, func(name, _ string) bool {

@@ -15,8 +15,8 @@ func authorizerClass(value string) error {
 	return nil
 }
 
-// authorizerIndex has the settings of Kafka's authorizer, which are not among those of its broker. DescribeConfigs
-// shows them where they are set. It is made once and never changed.
+// authorizerIndex holds the settings of Kafka's authorizer, which Kafka defines separately from its broker settings.
+// DescribeConfigs shows them only if they are set. The index is immutable.
 var authorizerIndex = newIndex(authorizerSettings())
 
 // Authorizer lists the settings of the authorizer, sorted by name.

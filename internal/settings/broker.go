@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Broker lists every broker setting that may be set: Kafka's and firn's own, sorted by name. Removed ones are not in
-// it, though LookupBroker knows them.
+// Broker returns Kafka's and firn's broker settings, sorted by name. It omits the authorizer's settings, removed
+// settings and those with user-defined names, all of which LookupBroker finds.
 func Broker() []Setting { return slices.Clone(brokerIndex.rows) }
 
-// LookupBroker finds a broker setting by name. It also knows settings that Kafka has removed, and those with
-// user-defined names (listener.name.NAME.*, rsm.config.*, rlmm.config.*).
+// LookupBroker finds a broker setting by name. It also finds the authorizer's settings, settings that Kafka has
+// removed, and settings with user-defined names, such as listener.name.NAME.*, rsm.config.* and rlmm.config.*.
 func LookupBroker(name string) (Setting, bool) {
 	if setting, ok := brokerIndex.lookup(name); ok {
 		return setting, true
@@ -31,8 +31,8 @@ func LookupBroker(name string) (Setting, bool) {
 	return familySetting(name)
 }
 
-// Nearest returns the broker setting that was probably meant, or "". That is a topic setting's broker synonym, or else
-// the most similar name, with or without Prefix.
+// Nearest suggests a broker setting for an unknown name, or returns "". For the name of a topic setting, it returns the
+// broker synonym. Otherwise it returns the most similar broker setting, also trying name without Prefix.
 func Nearest(name string) string {
 	if setting, ok := topicIndex.lookup(name); ok && len(setting.Synonyms) > 0 {
 		return setting.Synonyms[0]
@@ -88,7 +88,7 @@ func readAtStart(name string) bool {
 	return false
 }
 
-// sameAs returns the synonyms of a broker setting, in order of precedence.
+// sameAs returns the synonyms of a broker setting, including name itself, in order of precedence.
 func sameAs(name string) []string {
 	for _, group := range [][]string{
 		{"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
@@ -103,7 +103,7 @@ func sameAs(name string) []string {
 	return []string{name}
 }
 
-// departure is a default that is not Kafka's.
+// departure is a default value that differs from Kafka's, with the reason for the difference.
 type departure struct{ value, reason string }
 
 // Departures lists the settings whose default differs from Kafka's, each with its Reason.
@@ -134,7 +134,8 @@ func departures() map[string]departure {
 	}
 }
 
-// familySetting returns the setting for a name that is partly user-defined.
+// familySetting returns the Setting for a name that is recognized by its prefix, such as rsm.config.* or
+// listener.name.*. It returns false for other names.
 func familySetting(name string) (Setting, bool) {
 	s := Setting{Name: name, Type: String, ReadOnly: true, Effect: NoEffect, Synonyms: []string{name}}
 	s.Sensitive = soundsSecret(name)
@@ -159,8 +160,8 @@ func familySetting(name string) (Setting, bool) {
 	return s, true
 }
 
-// MetadataTopicDoc documents the settings of Kafka's remote log metadata topic. Many files set them without the prefix
-// that Kafka requires.
+// MetadataTopicDoc is the documentation of the settings for Kafka's remote log metadata topic. Many configuration files
+// set them without the rlmm.config. prefix that Kafka requires.
 const MetadataTopicDoc = "Kafka reads it only with the prefix rlmm.config. (and storage settings with rsm.config.). " +
 	"firn needs neither form: remote segments are recorded in the cluster's metadata."
 
@@ -191,9 +192,9 @@ func internalBrokerSettings() []string {
 	}
 }
 
-// CheckBrokerChange validates a dynamic change of a broker setting. A nil value deletes the override, which is always
-// allowed. Settings without effect in firn may be changed too, just as a file may set them. everywhere means the
-// cluster-wide default. As in Kafka, the error carries INVALID_REQUEST.
+// CheckBrokerChange validates a dynamic change of a broker setting. everywhere is true if the change is to the
+// cluster-wide default instead of one broker. A nil value deletes the override, which is always allowed. A dynamic
+// setting may be changed even if it has no effect in firn. As in Kafka, the error carries INVALID_REQUEST.
 func CheckBrokerChange(name string, value *string, everywhere bool) error {
 	if value == nil {
 		return nil
@@ -238,7 +239,7 @@ func CheckBrokerDefaults(broker BrokerLookup) error {
 	return nil
 }
 
-// ValidateBroker is Validate with Kafka's additional limits for broker settings.
+// ValidateBroker is like Validate, but also enforces the stricter limits that apply to some broker settings.
 func (s Setting) ValidateBroker(value string) error {
 	if err := s.Validate(value); err != nil {
 		return err

@@ -1,6 +1,6 @@
 package settings
 
-// brokerRemoteRows are the settings of the remote tier.
+// brokerRemoteRows returns Kafka's tiered storage settings.
 func brokerRemoteRows() []row {
 	return []row{
 		{"follower.fetch.last.tiered.offset.enable", Boolean, "false", ClusterWide, nil, NoEffect, ""},

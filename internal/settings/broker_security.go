@@ -1,7 +1,7 @@
 package settings
 
-// brokerSecurityRows are the authentication and authorization settings. The login refresh settings are accepted because
-// tools may set them. As in Kafka, they do nothing without a login.
+// brokerSecurityRows returns the authentication and authorization settings. The sasl.login.refresh.* settings have no
+// effect, but are accepted because admin clients may set them.
 func brokerSecurityRows() []row {
 	return []row{
 		{"authorizer.class.name", String, "", ReadOnly, authorizerClass, Acts,

@@ -1,6 +1,6 @@
 package settings
 
-// brokerTopicRows are the settings of topics in general.
+// brokerTopicRows returns the broker settings for creating, altering and deleting topics.
 func brokerTopicRows() []row {
 	return []row{
 		{"alter.config.policy.class.name", Class, null, ReadOnly, nil, NoEffect,

@@ -25,7 +25,8 @@ func (s Setting) Validate(value string) error {
 	return fmt.Errorf("invalid value %s for %s: %w%s", shown, s.Name, err, WithoutQuotes(value))
 }
 
-// InQuotes reports whether a value is enclosed in quotes. A shell removes them, but other sources do not.
+// InQuotes reports whether a value is enclosed in single or double quotes. That is usually a mistake: a shell removes
+// quotes, but in other configuration sources they are part of the value.
 func InQuotes(value string) bool {
 	value = strings.TrimSpace(value)
 	return len(value) > 1 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0]
@@ -69,7 +70,8 @@ func parseInt(value string, bits int, kind string) (int64, error) {
 	return n, nil
 }
 
-// ParseBool reads true or false in any case, as Kafka does; nothing else is a Boolean.
+// ParseBool parses "true" or "false", ignoring case and surrounding white space, as Kafka does. It rejects all other
+// values.
 func ParseBool(value string) (bool, error) {
 	switch strings.ToLower(strings.TrimSpace(value)) {
 	case "true":
@@ -80,16 +82,16 @@ func ParseBool(value string) (bool, error) {
 	return false, fmt.Errorf("must be true or false")
 }
 
-// ParseInt reads an INT.
+// ParseInt parses a value of Kafka's config type INT.
 func ParseInt(value string) (int32, error) {
 	n, err := parseInt(value, 32, "INT")
 	return int32(n), err
 }
 
-// ParseLong reads a LONG.
+// ParseLong parses a value of Kafka's config type LONG.
 func ParseLong(value string) (int64, error) { return parseInt(value, 64, "LONG") }
 
-// ParseDouble reads a DOUBLE.
+// ParseDouble parses a value of Kafka's config type DOUBLE. It rejects NaN.
 func ParseDouble(value string) (float64, error) {
 	n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 	if err != nil || math.IsNaN(n) {
@@ -98,8 +100,8 @@ func ParseDouble(value string) (float64, error) {
 	return n, nil
 }
 
-// ParseList splits at commas, drops the blanks around each entry and every repetition, as Kafka does; the empty string
-// is the empty list.
+// ParseList parses a comma-separated list as Kafka does, trimming white space around entries and dropping duplicates.
+// The empty string yields an empty list.
 func ParseList(value string) []string {
 	value = strings.TrimSpace(value)
 	if value == "" {
@@ -114,7 +116,7 @@ func ParseList(value string) []string {
 	return entries
 }
 
-// atLeast allows numbers from low on.
+// atLeast returns a validator that accepts integers greater than or equal to low.
 func atLeast(low int64) func(string) error {
 	return func(value string) error {
 		if n, err := ParseLong(value); err != nil || n < low {
@@ -124,7 +126,7 @@ func atLeast(low int64) func(string) error {
 	}
 }
 
-// between allows whole numbers from low to high, both included.
+// between returns a validator that accepts integers in [low, high].
 func between(low, high int64) func(string) error {
 	return func(value string) error {
 		if n, err := ParseLong(value); err != nil || n < low || n > high {
@@ -134,7 +136,7 @@ func between(low, high int64) func(string) error {
 	}
 }
 
-// fraction allows numbers from 0 to high.
+// fraction returns a validator that accepts real numbers in [0, high].
 func fraction(high float64) func(string) error {
 	return func(value string) error {
 		if n, err := ParseDouble(value); err != nil || !(n >= 0 && n <= high) {
@@ -144,7 +146,7 @@ func fraction(high float64) func(string) error {
 	}
 }
 
-// part allows a fraction from LeastPart to 1.
+// part validates a load factor, which must be in [LeastPart, 1].
 func part(value string) error {
 	if n, err := ParseDouble(value); err != nil || n < LeastPart || n > 1 {
 		return fmt.Errorf("must be between %g and 1", LeastPart)
@@ -152,11 +154,11 @@ func part(value string) error {
 	return nil
 }
 
-// LeastPart is the lowest load factor of the log cleaner's offset map. With less, a pass would rewrite a log for a few
-// keys.
+// LeastPart is the minimum load factor of the log cleaner's offset map. With a lower one, the map would be so small
+// that each cleaning pass rewrote a log to deduplicate only a few keys.
 const LeastPart = 0.01
 
-// oneOf allows exactly the given words.
+// oneOf returns a validator that accepts any one of the given words, matching case.
 func oneOf(words ...string) func(string) error {
 	return func(value string) error {
 		if !slices.Contains(words, value) {
@@ -166,7 +168,7 @@ func oneOf(words ...string) func(string) error {
 	}
 }
 
-// oneOfAnyCase allows the given words, ignoring case.
+// oneOfAnyCase is like oneOf, but ignores case.
 func oneOfAnyCase(words ...string) func(string) error {
 	return func(value string) error {
 		if !slices.ContainsFunc(words, func(word string) bool { return strings.EqualFold(word, value) }) {
@@ -176,7 +178,7 @@ func oneOfAnyCase(words ...string) func(string) error {
 	}
 }
 
-// listOf allows lists of the given words.
+// listOf returns a validator that accepts a possibly empty list whose entries are among the given words.
 func listOf(words ...string) func(string) error {
 	return func(value string) error {
 		for _, entry := range ParseList(value) {
@@ -188,7 +190,7 @@ func listOf(words ...string) func(string) error {
 	}
 }
 
-// someOf allows lists of the given words that are not empty.
+// someOf is like listOf, but rejects an empty list.
 func someOf(words ...string) func(string) error {
 	return func(value string) error {
 		if len(ParseList(value)) == 0 {
@@ -198,7 +200,6 @@ func someOf(words ...string) func(string) error {
 	}
 }
 
-// notEmpty allows every text but the empty one.
 func notEmpty(value string) error {
 	if value == "" {
 		return fmt.Errorf("must not be empty")
@@ -206,7 +207,7 @@ func notEmpty(value string) error {
 	return nil
 }
 
-// hostNames allows names of hosts, with a port or without.
+// hostNames validates a list of host names with optional ports. It rejects URLs, wildcards and spaces.
 func hostNames(value string) error {
 	if strings.ContainsAny(value, "/* ") {
 		return fmt.Errorf("must be host names, without http:// and without *")
@@ -214,7 +215,8 @@ func hostNames(value string) error {
 	return nil
 }
 
-// rollMs allows at least one second, or −1 for never. Less would create single-record segments.
+// rollMs validates a segment roll interval: at least one second, or -1 for never. A shorter interval could create
+// single-record segments.
 func rollMs(value string) error {
 	if n, err := ParseLong(value); err != nil || n != -1 && n < 1000 {
 		return fmt.Errorf("must be at least 1000, or -1")
@@ -230,7 +232,7 @@ func gzipLevel(value string) error {
 	return nil
 }
 
-// throttledReplicas allows "*", nothing, or a list of partition:broker.
+// throttledReplicas accepts "*" or a possibly empty list of PARTITION:BROKER pairs.
 func throttledReplicas(value string) error {
 	entries := ParseList(value)
 	if len(entries) == 1 && entries[0] == "*" {
@@ -253,7 +255,7 @@ func connectionOverrides(value string) error {
 	return err
 }
 
-// ParseConnectionOverrides reads max.connections.per.ip.overrides: how many connections each address may have.
+// ParseConnectionOverrides parses max.connections.per.ip.overrides into a map from address to connection limit.
 func ParseConnectionOverrides(value string) (map[string]int, error) {
 	limits := map[string]int{}
 	for _, entry := range ParseList(value) {

@@ -6,30 +6,32 @@ import (
 	"strings"
 )
 
-// Cluster holds the cluster-wide settings of every node. Each node reads them from its own file, so they can differ.
+// Cluster holds every node's values for the settings that should be the same across the cluster. The values can differ,
+// because each node reads its own configuration file.
 type Cluster struct {
 	Nodes          []Node // sorted by id
 	DynamicDefault map[string]string
 }
 
-// Node holds the cluster-wide settings of one node.
+// Node holds one node's values for the settings that should be the same across the cluster.
 type Node struct {
 	ID int32
-	// Static is what Publish returned on the node. It is nil until the node has stored it; older releases never do.
+	// Static is the node's startup configuration, as returned by Publish. It is nil until the node has stored it in the
+	// metadata, which older releases never do.
 	Static  map[string]string
 	Dynamic map[string]string
 }
 
 // The keys of Node.Static that are not settings.
 const (
-	// roleKey is "broker", or "controller" on a dedicated controller.
+	// roleKey is the key of the node's role: "broker", or "controller" on a dedicated controller.
 	roleKey = "role"
-	// derivedPrefix precedes the name of a setting whose default depends on other settings of the node.
+	// derivedPrefix plus a setting's name is the key of a default value that the node derived from its other settings.
 	derivedPrefix = "default:"
 )
 
-// agreed lists the settings that have one value in a cluster, even if the nodes' files differ. Each comes with a
-// function that reports whether value a is safer than value b.
+// agreed returns the settings for which all nodes use one value, even if their configuration files differ. It maps each
+// name to a function that reports whether value a is safer than value b. The safest candidate value is used.
 func agreed() map[string]func(a, b string) bool {
 	higher := func(a, b string) bool {
 		x, _ := ParseLong(a) // validated on the node that published it
@@ -82,7 +84,8 @@ func clusterWide() []Setting {
 	})
 }
 
-// Publish returns the cluster-wide settings that a node was started with, in the form in which other nodes read them.
+// Publish returns the map that a node shares with the other nodes as Node.Static: its role, and its startup values of
+// the settings that should be the same across the cluster. broker is true if the node has the broker role.
 func Publish(static BrokerLookup, broker bool) map[string]string {
 	published := map[string]string{roleKey: "controller"}
 	if broker {
@@ -100,7 +103,7 @@ func Publish(static BrokerLookup, broker bool) map[string]string {
 
 func (n Node) isBroker() bool { return n.Static[roleKey] == "broker" }
 
-// static is the BrokerLookup of the node's file.
+// static looks up a setting in the node's published startup configuration. It is a BrokerLookup.
 func (n Node) static(name string) (value string, explicit bool) {
 	if value, explicit = n.Static[name]; explicit {
 		return value, true
@@ -123,9 +126,10 @@ func canonicalValue(layers BrokerLayers, name string) (value string, explicit bo
 }
 
 // candidates returns the values from which the cluster's value of a setting is chosen. These are the brokers' values if
-// no dedicated controller sets the setting, the controllers' values if only controllers set it, and otherwise both.
-// Operators often set it on one kind of node and mean the whole cluster. For the settings of internal topics, the
-// brokers' values always count: Kafka ignores them on a controller, and its sample controller file sets them to 1.
+// no dedicated controller sets the setting, the controllers' values if only controllers set it, and otherwise both,
+// because operators often set it on one kind of node and mean the whole cluster. For the settings of internal topics,
+// the brokers' values always count: Kafka ignores those settings on a controller, and its sample controller file sets
+// them to 1.
 func (c Cluster) candidates(name string) []string {
 	values, set := map[bool][]string{}, map[bool]bool{}
 	for _, n := range c.Nodes {
@@ -152,11 +156,12 @@ func safest(values []string, safer func(a, b string) bool) string {
 	return best
 }
 
-// Apply returns a node's layers with the values that the cluster agrees on. While the settings of some node are not
-// known, no value becomes less safe than the node's own.
+// Apply returns own, a node's configuration layers, with the Agreed layer filled in: where the cluster needs one value
+// but the nodes' values differ, the safest is used. Until all nodes have published their settings, no value becomes
+// less safe than the node's own.
 //
-// A dedicated controller validates and describes topics that only brokers serve, so it takes the brokers' settings from
-// the first broker.
+// broker is false on a dedicated controller. Such a node validates and describes topics that only brokers serve, so for
+// the settings that take effect on brokers it uses the startup values of the first broker.
 func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 	incomplete := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Static == nil })
 	rules, layers := agreed(), own
@@ -186,11 +191,11 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 type Disagreement struct {
 	Setting Setting
 	Values  []NodeValue
-	// Agreed is the value that all nodes use nevertheless. It is empty if each node uses its own.
+	// Agreed is the value that all nodes use despite the disagreement. It is empty if each node uses its own value.
 	Agreed string
 }
 
-// NodeValue is a value and the nodes that have it.
+// NodeValue is one value of a setting, with the ids of the nodes that are configured with it.
 type NodeValue struct {
 	Value string
 	Nodes []int32
@@ -225,7 +230,8 @@ func (c Cluster) Disagreements() []Disagreement {
 	return found
 }
 
-// AgreedOr returns the value that the cluster agrees on for a setting, or own if this node already has that value.
+// AgreedOr returns the cluster's value of a setting from layers.Agreed. If there is no entry, it returns own, the
+// node's configured value.
 func AgreedOr[T bool | int16 | int32](layers BrokerLayers, name string, own T) T {
 	text, found := layers.Agreed[name]
 	if !found {

@@ -9,7 +9,7 @@ import (
 // DeadLetters is the topic setting that lets share groups write dead letters to a topic.
 const DeadLetters = "errors.deadletterqueue.group.enable"
 
-// Delivery holds the settings by which a partition leader serves one share group.
+// Delivery holds the settings that control how a partition leader delivers records to one share group.
 type Delivery struct {
 	LockDuration  time.Duration
 	CountLimit    int16
@@ -17,12 +17,14 @@ type Delivery struct {
 	OffsetReset   string
 	ReadCommitted bool
 	ForbidRenew   bool
-	// DeadLetterTopic is empty if the group has none. CopyRecord adds keys and values to its records.
+	// DeadLetterTopic is the group's dead-letter topic, or "" if it has none. If CopyRecord is true, a dead letter
+	// includes the original record's key and value.
 	DeadLetterTopic string
 	CopyRecord      bool
 }
 
-// ResetAge returns the duration in an OffsetReset of the form by_duration:PT1H, at most a century.
+// ResetAge returns the duration in an OffsetReset such as by_duration:PT1H, capped at a century. ok is false if
+// OffsetReset does not have that form.
 func (d *Delivery) ResetAge() (age time.Duration, ok bool) {
 	text, timed := strings.CutPrefix(d.OffsetReset, "by_duration:")
 	parts := isoDuration.FindStringSubmatch(text)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Source tells where a value comes from, with the numbers of the DescribeConfigs response.
+// Source identifies where a setting's value comes from. Its values are the config source codes of DescribeConfigs.
 type Source int8
 
 // The config sources. Topic and group settings take precedence over broker settings.
@@ -37,16 +37,18 @@ type Entry struct {
 
 // BrokerLayers holds the sources of a broker's settings, in order of precedence.
 type BrokerLayers struct {
-	// Agreed has the cluster's value of each setting for which the layers below would give another: see Cluster.Apply.
+	// Agreed holds the value that the whole cluster uses, for each setting whose value on this node would otherwise
+	// differ. See Cluster.Apply.
 	Agreed map[string]string
-	// Dynamic has the dynamic settings of this broker.
+	// Dynamic holds the dynamic settings of this broker.
 	Dynamic map[string]string
-	// DynamicDefault has the dynamic cluster-wide defaults.
+	// DynamicDefault holds the dynamic cluster-wide defaults.
 	DynamicDefault map[string]string
-	// Static looks up the startup configuration. A non-empty value that is not explicit replaces the table's default,
-	// for defaults that depend on other settings. Nil means that nothing is set.
+	// Static looks up the startup configuration, and may be nil. If it returns a non-empty value with explicit set to
+	// false, that value is a default derived from other settings, and replaces the built-in default.
 	Static BrokerLookup
-	// Hidden reports whether a value of Static came from a config provider, and is not shown. Nil hides none.
+	// Hidden reports whether a setting's startup value came from a config provider, and so must not be shown. It may be
+	// nil.
 	Hidden func(name string) bool
 }
 
@@ -87,12 +89,13 @@ func (l BrokerLayers) builtIn(name string) (value string, ok bool) {
 	return setting.Default, ok && setting.HasDefault
 }
 
-// DescribeTopic returns all settings of a topic, sorted by name.
+// DescribeTopic returns the DescribeConfigs entries of a topic, sorted by name. Internal settings appear only if
+// overridden, and the settings that hold the schema registry's state never appear.
 func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 	var entries []Entry
 	for _, setting := range topicIndex.rows {
 		override, overridden := overrides[setting.Name]
-		// A tool that mirrors topics must not copy the registry's state.
+		// Hide the schema registry's state, so that tools that mirror topic configs do not copy it.
 		if setting.Internal && !overridden || IsRegistryState(setting.Name) {
 			continue
 		}
@@ -133,8 +136,8 @@ func DescribeBroker(layers BrokerLayers) []Entry {
 	return entries
 }
 
-// isThrottle reports whether a setting is one of the rates that Kafka describes only while they are set. Tools wait for
-// them to vanish.
+// isThrottle reports whether a setting is one of the throttle rates that Kafka lists in DescribeConfigs only while they
+// are set. Clients that remove a throttle wait for its entry to disappear.
 func isThrottle(name string) bool {
 	return strings.HasSuffix(name, ".replication.throttled.rate") ||
 		name == "replica.alter.log.dirs.io.max.bytes.per.second"
@@ -154,9 +157,9 @@ func DescribeBrokerDefaults(dynamicDefault map[string]string) []Entry {
 	return entries
 }
 
-// synonyms lists the values of the named settings, layer by layer. As in Kafka, entries before the first one called
-// name are omitted. So if only a lower-precedence synonym is set, the setting shows no synonyms and appears as a
-// default.
+// synonyms returns the DescribeConfigs synonyms of the setting name: the values of names in each layer, in order of
+// precedence. As in Kafka, the list starts at the first value of name itself. If name has no value in any layer, the
+// list is empty and the setting appears as a default, even if one of its synonyms is set.
 func (l BrokerLayers) synonyms(name string, names []string) []Synonym {
 	var found []Synonym
 	add := func(source Source, value func(name string) (string, bool)) {
@@ -184,7 +187,7 @@ func (l BrokerLayers) synonyms(name string, names []string) []Synonym {
 	return found
 }
 
-// shown is a value as Kafka prints it: nil where it is sensitive, without stray blanks elsewhere.
+// shown returns value as DescribeConfigs reports it: nil if the setting is sensitive, and otherwise in canonical form.
 func (s Setting) shown(value string) *string {
 	if s.Sensitive {
 		return nil
@@ -193,7 +196,8 @@ func (s Setting) shown(value string) *string {
 	return &value
 }
 
-// Canonical is a valid value in the one form in which Kafka prints it.
+// Canonical normalizes a valid value as Kafka prints it: white space is trimmed, booleans are lowercased, and duplicate
+// list entries are removed.
 func Canonical(kind Type, value string) string {
 	switch kind {
 	case List:

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// CordonedLogDirs names the log directories of a broker that get no new replicas (KIP-1066).
+// CordonedLogDirs is the setting that lists the log directories in which a broker places no new replicas (KIP-1066).
 const CordonedLogDirs = "cordoned.log.dirs"
 
 // IsCordoned reports whether the entries of CordonedLogDirs include a directory.
@@ -14,7 +14,8 @@ func IsCordoned(entries []string, dir string) bool {
 	return slices.ContainsFunc(entries, func(entry string) bool { return entry == "*" || SameDirectory(entry, dir) })
 }
 
-// CheckCordoned reports an entry of CordonedLogDirs that names none of the log directories.
+// CheckCordoned returns an error if an entry of CordonedLogDirs is not one of logDirs. "*" is valid only as the sole
+// entry.
 func CheckCordoned(entries, logDirs []string) error {
 	for _, entry := range entries {
 		if entry == "*" && len(entries) == 1 {
@@ -27,7 +28,7 @@ func CheckCordoned(entries, logDirs []string) error {
 	return nil
 }
 
-// SameDirectory reports whether two settings name the same directory. It does not follow links.
+// SameDirectory reports whether a and b are the same path once made absolute. It does not follow symbolic links.
 func SameDirectory(a, b string) bool {
 	x, errA := filepath.Abs(a)
 	y, errB := filepath.Abs(b)

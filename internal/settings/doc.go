@@ -2,6 +2,6 @@
 // default, valid values, effect in firn and documentation. It resolves the values of a topic, and describes settings as
 // DescribeConfigs returns them. docs/reference/settings.md is generated from it.
 //
-// Every package may import it. It has only values and pure functions, and reads no file, environment or flag. Package
-// node/config does that.
+// The package contains only values and pure functions. Reading files, environment variables and flags is left to
+// package node/config.
 package settings

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/tableoption"
 )
 
-// The topic settings of a table that the cluster maintains. They require feature level 4.
+// The topic settings that make the cluster export a topic to an Iceberg table. They require at least feature level 4.
 const (
 	ExportTable       = Prefix + "export.table"
 	ExportSchema      = Prefix + "export.schema"
@@ -21,13 +21,14 @@ const (
 	ExportIntervalMs  = Prefix + "export.interval.ms"
 )
 
-// The broker settings that locate the tables that the cluster maintains.
+// The broker settings that specify the warehouse and the catalog of exported tables.
 const (
 	ExportWarehouse = Prefix + "export.warehouse"
 	ExportCatalog   = Prefix + "export.catalog"
 )
 
-// maxTableName is the longest name of a directory.
+// maxTableName limits the length of a namespace or table name. Each becomes a directory name, which file systems limit
+// to 255 bytes.
 const maxTableName = 255
 
 func topicExportRows() []leveledRow {
@@ -65,8 +66,8 @@ func optionRow(option tableoption.Option) row {
 	return r
 }
 
-// LevelIn is like LevelOf, but also considers the setting's value in overrides. Some values of ExportPartitionBy and
-// ExportMode need a higher feature level.
+// LevelIn returns the feature level that the named topic setting requires. Unlike LevelOf, it considers the values in
+// overrides, because some combinations of ExportPartitionBy and ExportMode need a higher level.
 func LevelIn(overrides map[string]string, name string) int16 {
 	if name != ExportPartitionBy && name != ExportMode {
 		return LevelOf(name)
@@ -88,7 +89,8 @@ func exportRows() []row {
 	}
 }
 
-// IsTableName reports whether a text can be the name of a namespace or of a table in it.
+// IsTableName reports whether name is a valid namespace or table name: 1 to 255 lower-case letters, digits and
+// underscores.
 func IsTableName(name string) bool {
 	return name != "" && len(name) <= maxTableName && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 }
@@ -100,7 +102,7 @@ func tableName(value string) error {
 	return fmt.Errorf("it must be NAMESPACE.TABLE, each of 1 to %d lower-case letters, digits and _", maxTableName)
 }
 
-// ParseWarehouse validates firn.export.warehouse. Its errors do not repeat the value, which may have a password.
+// ParseWarehouse validates firn.export.warehouse. Its errors do not quote the value, which may contain a password.
 func ParseWarehouse(value string) (string, error) {
 	if value == "" {
 		return "", nil
@@ -121,11 +123,13 @@ func ParseCatalog(value string) (string, error) {
 	return value, nil
 }
 
-// Export describes the table of a topic. It is zero for a topic without one.
+// Export holds the settings for exporting a topic to an Iceberg table. It is the zero value if the topic is not
+// exported.
 type Export struct {
 	Table        string // NAMESPACE.TABLE
 	Schema, Mode string
-	// Encoded has the options that are set, as a URL's query so that an Export is comparable.
+	// Encoded holds the table options that are set, other than Schema and Mode. It is a URL query string instead of a map,
+	// so that Export is comparable.
 	Encoded  string
 	Interval time.Duration
 }
@@ -134,14 +138,14 @@ type Export struct {
 // unset options, for which the table keeps its current values.
 func (e Export) Options() map[string]string {
 	options := map[string]string{tableoption.Schema: e.Schema, tableoption.Mode: e.Mode}
-	query, _ := url.ParseQuery(e.Encoded) // ExportOf has encoded it
+	query, _ := url.ParseQuery(e.Encoded) // cannot fail: ExportOf encoded the query
 	for name := range query {
 		options[name] = query.Get(name)
 	}
 	return options
 }
 
-// ExportOf returns the table of a topic with these overrides.
+// ExportOf returns the export settings of a topic with the given overrides.
 func ExportOf(overrides map[string]string) Export {
 	table := strings.TrimSpace(overrides[ExportTable])
 	if table == "" {
@@ -162,13 +166,14 @@ func ExportOf(overrides map[string]string) Export {
 	}
 }
 
-// DecodesKeys reports whether the table may store keys in another form than the topic.
+// DecodesKeys reports whether the export may decode record keys, so that the table's keys differ from the bytes in the
+// topic.
 func (e Export) DecodesKeys() bool {
 	return e.Schema == "registry" || e.Schema == "connect" || e.Mode == "debezium"
 }
 
-// Check rejects a table whose settings contradict each other. With more than one node, it also requires a location for
-// tables that all nodes share.
+// Check returns an error if the export settings contradict each other, or if the cluster has more than one node but no
+// shared location for tables is configured.
 func (e Export) Check(broker BrokerLookup, nodes int) error {
 	isSet := func(name string) bool {
 		value, explicit := broker(name)

@@ -16,10 +16,10 @@ func groupSettings() []Setting {
 	return settings
 }
 
-// Group lists every setting that a group may have of its own, sorted by name.
+// Group returns all settings that can be overridden per group, sorted by name.
 func Group() []Setting { return slices.Clone(groupIndex.rows) }
 
-// LookupGroup finds a setting of groups by name.
+// LookupGroup finds a group setting by name.
 func LookupGroup(name string) (Setting, bool) { return groupIndex.lookup(name) }
 
 func groupRowOf(name string) groupRow {
@@ -56,7 +56,7 @@ func CheckGroup(overrides map[string]string, broker BrokerLookup) error {
 		session, heartbeat := groupRowOf(kind+".session.timeout.ms"), groupRowOf(kind+".heartbeat.interval.ms")
 		_, ownSession := overrides[session.name]
 		_, ownHeartbeat := overrides[heartbeat.name]
-		if !ownSession && !ownHeartbeat { // do not reject a group for the broker's own values
+		if !ownSession && !ownHeartbeat { // the group overrides neither setting, so a conflict is not its fault
 			continue
 		}
 		timeout, interval := groupNumber(session, overrides, broker), groupNumber(heartbeat, overrides, broker)
@@ -94,7 +94,8 @@ func checkGroupBounds(row groupRow, value string, broker BrokerLookup) error {
 	return nil
 }
 
-// CheckBrokerGroups checks the broker's group defaults against its limits for group settings. Its error carries
+// CheckBrokerGroups checks that the broker's default heartbeat intervals, session timeouts and assignment intervals are
+// within their configured limits, and that each heartbeat interval is below its session timeout. Its error carries
 // INVALID_REQUEST.
 func CheckBrokerGroups(broker BrokerLookup) error {
 	for _, kind := range []string{"consumer", "share", "streams"} {
@@ -142,7 +143,7 @@ func DescribeGroup(overrides map[string]string, layers BrokerLayers) []Entry {
 			if setting.Internal && !explicit && !overridden {
 				continue
 			}
-			if synonym == "group.streams.assignors" { // a group uses only one assignor of the list
+			if synonym == "group.streams.assignors" { // a group defaults to the first assignor in the list
 				value = append(ParseList(value), "")[0]
 			}
 			entry.Value, entry.Synonyms = setting.shown(value), layers.synonyms(synonym, setting.Synonyms)

@@ -129,7 +129,7 @@ func noRepetition(value string) error {
 	return nil
 }
 
-// deadLetterTopic allows the names that are not those of internal topics.
+// deadLetterTopic validates the name of a dead-letter topic. It rejects the "__" prefix of internal topics.
 func deadLetterTopic(value string) error {
 	if strings.HasPrefix(value, "__") {
 		return fmt.Errorf("must not start with __")

@@ -31,7 +31,8 @@ func linkRows() []row {
 	}
 }
 
-// TopicDefault returns the value that a topic without an override has. found is false for an unknown setting.
+// TopicDefault returns the value of a topic setting for a topic that does not override it. found is false for an
+// unknown setting.
 func TopicDefault(name string, broker BrokerLookup) (value string, found bool) {
 	if _, found := topicIndex.lookup(name); !found {
 		return "", false

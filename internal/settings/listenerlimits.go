@@ -2,8 +2,8 @@ package settings
 
 import "strings"
 
-// ListenerLimit splits the name of a connection limit of one listener into the listener's name in upper case and the
-// setting for all listeners. For any other name it returns "" and the name itself.
+// ListenerLimit parses the name of a per-listener connection limit. For listener.name.internal.max.connections, it
+// returns "INTERNAL" and "max.connections". If name is not such a limit, it returns "" and name.
 func ListenerLimit(name string) (listener, setting string) {
 	rest, prefixed := strings.CutPrefix(name, ListenerPrefix)
 	for _, limit := range []string{"max.connections", "max.connection.creation.rate"} {
@@ -14,7 +14,7 @@ func ListenerLimit(name string) (listener, setting string) {
 	return "", name
 }
 
-// listenerLimitSetting describes a connection limit of one listener.
+// listenerLimitSetting returns the Setting for a per-listener connection limit, or false if name is not one.
 func listenerLimitSetting(name string) (Setting, bool) {
 	listener, limit := ListenerLimit(name)
 	if listener == "" {

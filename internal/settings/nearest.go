@@ -14,17 +14,18 @@ func suggestion(nearest string) string {
 	return fmt.Sprintf("; did you mean %s?", nearest)
 }
 
-// NearestTopic is the topic setting whose name is most like the given one, or "".
+// NearestTopic returns the topic setting that name is most likely a misspelling of, or "" if none is similar enough.
 func NearestTopic(name string) string { return nearest(name, topicIndex) }
 
-// maxTypoEdits is how far a name may be from a setting to count as a typo of it.
+// maxTypoEdits is the largest edit distance at which UnsafeTypo treats a name as a misspelled setting.
 const maxTypoEdits = 3
 
-// UnsafeTypo returns the broker setting that an unknown name was meant to be, if ignoring the name could open the
-// broker or lose records. Otherwise it returns "".
+// UnsafeTypo returns the broker setting that an unknown name probably misspells, if ignoring that setting could leave
+// the broker unsecured or lose records. All firn.* settings are treated as such. Otherwise it returns "".
 func UnsafeTypo(name string) string {
 	name = strings.ToLower(name)
-	if variable, ok := strings.CutPrefix(name, "kafka_"); ok { // a variable of Kafka's images in a properties file
+	// An environment variable of Kafka's Docker images was written in a properties file.
+	if variable, ok := strings.CutPrefix(name, "kafka_"); ok {
 		name = strings.ReplaceAll(strings.TrimPrefix(variable, "cfg_"), "_", ".")
 	}
 	if meant := withListenerPrefix(name); meant != "" {
@@ -45,8 +46,8 @@ func UnsafeTypo(name string) string {
 	return best
 }
 
-// withListenerPrefix returns the per-listener security setting that name would be without a typo in ListenerPrefix, or
-// "".
+// withListenerPrefix corrects a misspelled ListenerPrefix in name. It returns the corrected name if that is a
+// per-listener security setting, and otherwise "".
 func withListenerPrefix(name string) string {
 	first, rest, _ := strings.Cut(name, ".")
 	if editDistance(first, "listener") > maxTypoEdits {
@@ -61,7 +62,8 @@ func withListenerPrefix(name string) string {
 	return ListenerPrefix + rest
 }
 
-// protects reports whether a setting is one of firn's own, or concerns security, retention, flushes or replication.
+// protects reports whether a misspelling of the setting is unsafe to ignore: the setting is one of firn's own, or
+// concerns listeners, security, retention, flushes or replication.
 func protects(name string) bool {
 	return strings.HasPrefix(name, Prefix) || name == "listeners" || slices.ContainsFunc([]string{
 		"ssl.", "sasl.", "security.", "authorizer.", "super.users", ".acl.", "principal.", ".reauth.",
@@ -77,8 +79,8 @@ func nearest(name string, known *index) string {
 		if row.Internal || row.Effect == Removed {
 			continue
 		}
-		// Startup runs this for every unknown FIRN_ variable. The length difference is a cheap lower bound of the
-		// distance.
+		// The length difference is a cheap lower bound on the edit distance. Speed matters, because startup calls nearest for
+		// every unknown FIRN_ variable.
 		if max(len(name)-len(row.Name), len(row.Name)-len(name)) >= bestEdits {
 			continue
 		}
@@ -89,7 +91,8 @@ func nearest(name string, known *index) string {
 	return best
 }
 
-// editDistance counts the insertions, deletions, replacements and swaps of neighbours that make a into b.
+// editDistance returns the number of insertions, deletions, substitutions and adjacent transpositions needed to turn a
+// into b.
 func editDistance(a, b string) int {
 	before, above, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {

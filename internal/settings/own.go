@@ -2,11 +2,11 @@ package settings
 
 import "github.com/firnlog/firn/internal/feature"
 
-// Prefix starts the name of every setting that Kafka has no name for.
+// Prefix is the name prefix of firn's own settings, which do not exist in Kafka.
 const Prefix = "firn."
 
-// ownRows are firn's own settings. None may be Prefix plus a Kafka setting, because both would have the same
-// environment variable.
+// ownRows returns firn's own general settings. No name may consist of Prefix plus the name of a Kafka setting, because
+// the two settings would map to the same environment variable.
 func ownRows() []row {
 	return []row{
 		{"firn.data.dir", String, "./firn-data", ReadOnly, notEmpty, Acts,
@@ -59,8 +59,8 @@ func ownTierRows() []row {
 		{"firn.tier.reservation.ms", Long, "900000", ReadOnly, atLeast(2000), Acts,
 			"Milliseconds for which an upload's object key is reserved. An upload in progress renews it. An object " +
 				"uploaded under an expired key is deleted."},
-		// The default is an hour, so that a lost disk does not cost days of a quiet topic. 24 objects per day and
-		// partition are cheap.
+		// The default is an hour, so that a disk failure cannot lose days of records from a low-traffic topic. The resulting
+		// 24 objects per partition per day are cheap.
 		{"firn.tier.roll.ms", Long, "3600000", ClusterWide, rollMs, Acts,
 			"Maximum milliseconds before a record of a tiered topic has its segment rolled and uploaded, however small it is. " +
 				"This bounds what a lost disk can cost. At least 1000; -1 rolls only by segment.bytes and segment.ms. It does " +

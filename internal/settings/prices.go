@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// Prices are what an object store charges (firn.console.prices).
+// Prices holds the object store prices from firn.console.prices, which the console uses to estimate costs.
 type Prices struct {
 	Currency string
-	GBMonth  float64 // per GiB and month
+	GBMonth  float64 // per GiB stored for a month
 	Writes   float64 // per 1000 write or list requests
 	Reads    float64 // per 1000 read requests
 }
 
-// ParsePrices reads firn.console.prices; nil if it is empty. A price that is not named is 0.
+// ParsePrices parses the value of firn.console.prices. It returns nil if text is empty. Omitted prices are 0, and the
+// currency defaults to USD.
 func ParsePrices(text string) (*Prices, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil

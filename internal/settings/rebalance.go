@@ -6,17 +6,17 @@ import (
 	"strconv"
 )
 
-// Cluster-wide settings that firn's commands maintain. They take effect only in the metadata, so a node's configuration
-// cannot set them.
+// Cluster-wide settings that firn's commands maintain. They are read only from the dynamic settings in the metadata,
+// and cannot be set in a node's startup configuration.
 const (
 	CordonedBrokers = "firn.cordoned.brokers"
 	ReassignNote    = "firn.reassign.note"
 )
 
-// OfTheCluster reports whether a setting can only be altered at run time, and for all brokers.
+// OfTheCluster reports whether a setting can be set only as a dynamic cluster-wide value, not per broker or at startup.
 func OfTheCluster(name string) bool { return name == CordonedBrokers || name == ReassignNote }
 
-// rebalanceRows are the settings of moving partitions.
+// rebalanceRows returns the settings for rebalancing and reassigning partitions.
 func rebalanceRows() []row {
 	return []row{
 		{"firn.rebalance", Boolean, "false", ClusterWide, nil, Acts,
@@ -47,7 +47,7 @@ func brokerIDs(value string) error {
 	return nil
 }
 
-// ParseBrokerIDs reads a valid value of CordonedBrokers.
+// ParseBrokerIDs parses a value of CordonedBrokers into sorted, distinct ids. It skips invalid entries.
 func ParseBrokerIDs[ID ~int32](value string) (ids []ID) {
 	for _, entry := range ParseList(value) {
 		if id, err := strconv.ParseUint(entry, 10, 31); err == nil {

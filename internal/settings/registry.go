@@ -8,17 +8,18 @@ import (
 // RegistryTopic stores the schemas of the schema registry.
 const RegistryTopic = "_schemas"
 
-// The settings that the schema registry keeps on its topic. They require feature level 5.
+// The topic settings in which the schema registry stores its state on RegistryTopic. They require feature level 5.
 const (
 	RegistryManaged        = Prefix + "registry.managed"
 	RegistryLastID         = Prefix + "registry.last.id"
 	RegistryCheckpointedID = Prefix + "registry.checkpointed.id"
 )
 
-// RegistryIDGap is how many schema ids a restore skips, and so how far the registry may be ahead of a checkpoint.
+// RegistryIDGap is the number of schema ids that a restore skips to avoid reusing one. The registry must therefore
+// assign no id more than this far beyond the last id in the bucket's checkpoint.
 const RegistryIDGap = 10_000
 
-// IsRegistryState reports whether the schema registry maintains a topic setting.
+// IsRegistryState reports whether name is one of the topic settings in which the schema registry stores its state.
 func IsRegistryState(name string) bool {
 	return name == RegistryManaged || name == RegistryLastID || name == RegistryCheckpointedID
 }
@@ -29,7 +30,8 @@ func IsRegistryManaged(overrides map[string]string) bool {
 	return set && isTrue(value)
 }
 
-// RegistryID returns RegistryLastID or RegistryCheckpointedID, or 0 if it is not set.
+// RegistryID returns the schema id stored in overrides under name, which is RegistryLastID or RegistryCheckpointedID.
+// It returns 0 if the setting is absent.
 func RegistryID(overrides map[string]string, name string) int64 {
 	id, _ := strconv.ParseInt(overrides[name], 10, 64)
 	return id

@@ -2,7 +2,8 @@ package settings
 
 import "strings"
 
-// removedSetting finds a setting that Kafka had and that 4.4 no longer has. Its Doc says what replaced it.
+// removedSetting looks up a setting that was removed from Kafka by version 4.4. The result's Doc says what to do
+// instead.
 func removedSetting(name string) (Setting, bool) {
 	doc, ok := removed()[name]
 	if !ok {
@@ -22,7 +23,7 @@ func removedSetting(name string) (Setting, bool) {
 	}, true
 }
 
-// removed names the settings that Kafka dropped on the way from ZooKeeper to 4.4, with what replaced each.
+// removed maps the names of settings that Kafka 4.4 no longer has to advice on what to do instead.
 func removed() map[string]string {
 	const (
 		negotiated = "versions are negotiated with each client, and the record format is v2; remove the setting"

@@ -11,8 +11,9 @@ import (
 // the target broker.
 const leastConnections = 2
 
-// NearestRunning clamps a dynamic value so that the broker keeps serving and the setting can be changed again. A
-// configuration file may have a lower value, since it can be edited.
+// NearestRunning raises a dynamic connection limit or log.cleaner.threads to the lowest value that is safe on a running
+// broker, which must keep working and stay reachable for further changes. It returns all other values unchanged. A
+// configuration file may set lower values, since it can be edited without a connection.
 func NearestRunning(name, value string) string {
 	lowest := int64(1)
 	switch _, setting := ListenerLimit(name); setting {
@@ -28,9 +29,9 @@ func NearestRunning(name, value string) string {
 	return strconv.FormatInt(lowest, 10)
 }
 
-// Restates reports whether a change sets a value that is already in effect, for a setting that Kafka can alter at run
-// time and firn cannot. Tools do that to apply a whole configuration, or to have a key store read again. Secrets are
-// never compared, since the response would confirm a guess.
+// Restates reports whether value is already the current value of a setting that is dynamic in Kafka but read-only in
+// firn. Clients send such no-op changes when they apply a whole configuration, or to make Kafka reload a key store. It
+// returns false for secrets, since the response would confirm a guess.
 func (l BrokerLayers) Restates(name, value string) bool {
 	setting, known := LookupBroker(name)
 	if !known || !setting.ReadOnly || setting.Update == ReadOnly || setting.Sensitive {
@@ -47,8 +48,8 @@ func (l BrokerLayers) Restates(name, value string) bool {
 	return !l.hides(name) && Canonical(setting.Type, value) == Canonical(setting.Type, current)
 }
 
-// Reachable reports whether these limits allow at least one address to open leastConnections connections, so that a
-// client can still change them.
+// Reachable reports whether max.connections.per.ip (perAddress) and its overrides let at least one address open the two
+// connections that a client needs to change these limits again.
 func Reachable(perAddress int, overrides map[string]int) bool {
 	enough := func(connections int) bool { return connections >= leastConnections }
 	return enough(perAddress) || slices.ContainsFunc(slices.Collect(maps.Values(overrides)), enough)
@@ -57,8 +58,9 @@ func Reachable(perAddress int, overrides map[string]int) bool {
 // ReachablePerAddress is the lowest max.connections.per.ip that satisfies Reachable without overrides.
 const ReachablePerAddress = leastConnections
 
-// CheckBrokerEffect checks that a broker keeps serving and stays configurable after a setting is set or deleted. As in
-// Kafka, the error carries INVALID_REQUEST.
+// CheckBrokerEffect checks the outcome of a dynamic change to the named setting: per-IP connection limits must not lock
+// out all clients, and a thread pool may be set to at most double and at least half its size. set is false if the
+// override is deleted. As in Kafka, the error carries INVALID_REQUEST.
 func CheckBrokerEffect(name string, set bool, before, after BrokerLookup) error {
 	switch name {
 	case "max.connections.per.ip", "max.connections.per.ip.overrides":

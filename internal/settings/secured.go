@@ -6,19 +6,22 @@ import (
 )
 
 const (
-	// ListenerPrefix starts the settings of one listener: listener.name.NAME.KEY, or listener.name.NAME.MECHANISM.KEY.
+	// ListenerPrefix is the name prefix of per-listener settings: listener.name.NAME.KEY, or
+	// listener.name.NAME.MECHANISM.KEY.
 	ListenerPrefix = "listener.name."
 	// FileSuffix is appended to the name of a password setting to read its value from a file.
 	FileSuffix = ".file"
 )
 
-// PerListener reports whether each listener can have a value of its own for a setting.
+// PerListener reports whether name is a security setting that can be overridden per listener. For connection limits,
+// see ListenerLimit.
 func PerListener(name string) bool {
 	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
 		name == "connections.max.reauth.ms" || name == "principal.builder.class"
 }
 
-// listenerSetting resolves a per-listener name to the setting that it overrides.
+// listenerSetting returns the definition of a per-listener security setting: a read-only copy of the setting that it
+// overrides, renamed to name.
 func listenerSetting(name string) (Setting, bool) {
 	rest, more := strings.CutPrefix(name, ListenerPrefix)
 	for more {
@@ -31,7 +34,8 @@ func listenerSetting(name string) (Setting, bool) {
 	return Setting{}, false
 }
 
-// PasswordInFile returns the password setting for a name that ends in FileSuffix.
+// PasswordInFile reports whether name is a password setting followed by FileSuffix, and returns the name of that
+// password setting.
 func PasswordInFile(name string) (password string, ok bool) {
 	password, ok = strings.CutSuffix(name, FileSuffix)
 	if _, own := brokerIndex.lookup(name); own || !ok {

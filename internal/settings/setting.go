@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Type is the type of a setting's value, with the numbers of the DescribeConfigs response.
+// Type is the type of a setting's value. Its values are the config type codes of DescribeConfigs.
 type Type int8
 
 // The types of Kafka's settings.
@@ -21,7 +21,7 @@ const (
 	Password Type = 9
 )
 
-// String prints Kafka's name of the type.
+// String returns Kafka's name for the type.
 func (t Type) String() string {
 	names := [...]string{"UNKNOWN", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"}
 	if t < 0 || int(t) >= len(names) {
@@ -30,23 +30,25 @@ func (t Type) String() string {
 	return names[t]
 }
 
-// Effect tells what firn does with a setting.
+// Effect describes whether firn honors, ignores or rejects a setting.
 type Effect int8
 
 const (
-	// Acts: the value changes what firn does.
+	// Acts means that firn honors the setting.
 	Acts Effect = iota
-	// Later: the feature is not implemented yet. The setting is accepted and listed at startup.
+	// Later means that the feature is not implemented yet. The setting is accepted and listed at startup.
 	Later
-	// NoEffect: nothing in firn corresponds to it; it is accepted and listed at start.
+	// NoEffect means that the setting does not apply to firn. It is accepted and listed at startup.
 	NoEffect
-	// Refused: ignoring the setting would be insecure, so any value but the default fails the startup.
+	// Refused means that firn does not support the setting and that ignoring it would be insecure. Any value but the
+	// default prevents startup.
 	Refused
-	// Removed: Kafka itself dropped it before 4.4; it is accepted with a message that says what replaced it.
+	// Removed means that Kafka 4.4 no longer has the setting. It is accepted at startup, with a message that says what
+	// replaced it.
 	Removed
 )
 
-// String prints the effect in the words that `firn config` shows.
+// String returns the effect as `firn config` shows it.
 func (e Effect) String() string {
 	switch e {
 	case Acts:
@@ -63,48 +65,51 @@ func (e Effect) String() string {
 	return "unknown"
 }
 
-// Update tells when a broker setting may change.
+// Update is Kafka's update mode of a broker setting: whether, and at what scope, it may be altered at run time.
 type Update int8
 
 const (
-	// ReadOnly settings are read at start only.
+	// ReadOnly settings are read only at startup.
 	ReadOnly Update = iota
-	// PerBroker settings may be altered at run time, for each broker alone.
+	// PerBroker settings may be altered at run time for individual brokers, but not cluster-wide.
 	PerBroker
 	// ClusterWide settings may be altered at run time, for one broker or for all.
 	ClusterWide
 )
 
-// Setting is one row of a table.
+// Setting is the definition of a broker, topic or group setting.
 type Setting struct {
 	// Name is Kafka's name, or firn.* for firn's own settings.
 	Name string
 	// Type is the type of the value.
 	Type Type
-	// Default is firn's default in the form a file would hold it; without meaning unless HasDefault.
+	// Default is firn's default value, as it would be written in a properties file. It is valid only if HasDefault is
+	// true.
 	Default string
-	// HasDefault is false where an unset setting has no value at all (null).
+	// HasDefault is false if the setting is null unless it is set.
 	HasDefault bool
-	// KafkaDefault is Kafka's default, which is nil for null and for settings that Kafka does not have.
+	// KafkaDefault is Kafka's default value. It is nil if Kafka has no default, or does not have the setting.
 	KafkaDefault *string
-	// Reason says why Default differs from Kafka's; empty where it does not.
+	// Reason explains why Default differs from KafkaDefault. It is empty if they do not differ, and for firn's own
+	// settings.
 	Reason string
-	// Doc is one sentence for DescribeConfigs and `firn config`.
+	// Doc is the short description shown by DescribeConfigs and `firn config`.
 	Doc string
-	// Effect tells what firn does with the value.
+	// Effect says whether firn honors, ignores or rejects the setting.
 	Effect Effect
 	// Check validates a value that has the right type. Nil allows all values.
 	Check func(value string) error
 	// Synonyms names the broker settings that supply the value, in order of precedence. A topic setting inherits from
 	// them. A broker setting's list includes the setting itself.
 	Synonyms []string
-	// Update tells when Kafka lets the value change.
+	// Update is the setting's update mode in Kafka. firn may be stricter; see the ReadOnly field.
 	Update Update
-	// ReadOnly means that firn reads the value only at startup. DescribeConfigs reports it.
+	// ReadOnly is true if firn does not allow the setting to be altered at run time. DescribeConfigs reports this flag.
 	ReadOnly bool
 	// Sensitive values are never shown.
 	Sensitive bool
-	// Internal marks test settings, and topic settings that Kafka lacks. DescribeConfigs shows them only if set.
+	// Internal is true if DescribeConfigs shows the setting only when it is set. That applies to Kafka's undocumented
+	// settings, the authorizer's settings, and firn's own topic settings.
 	Internal bool
 	// Level is the feature level from which the setting may be stored in the metadata.
 	Level int16
@@ -122,7 +127,7 @@ func LevelOf(name string) int16 {
 // Own reports whether the setting is firn's own.
 func (s Setting) Own() bool { return strings.HasPrefix(s.Name, "firn.") }
 
-// index is a table with a way to find a row by name.
+// index holds setting definitions, sorted and indexed by name.
 type index struct {
 	rows   []Setting
 	byName map[string]int
@@ -145,7 +150,8 @@ func (x *index) lookup(name string) (Setting, bool) {
 	return x.rows[i], true
 }
 
-// row is a row of a settings table. standard is Kafka's default, or null.
+// row is the compact form in which a Setting is written in this package's tables. standard is the default (Kafka's, for
+// a Kafka setting), or the constant null or required.
 type row struct {
 	name     string
 	kind     Type
@@ -162,7 +168,7 @@ type leveledRow struct {
 	row
 }
 
-// settingsOf returns the settings of a table's rows.
+// settingsOf converts table rows to Settings.
 func settingsOf(rows []row, leveled []leveledRow) []Setting {
 	var settings []Setting
 	for _, r := range rows {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// ReplicaSet names replicas of a topic. It is text, so that a TopicConfig can be compared: "*" for all, or each
-// replica as replicaText writes it.
+// ReplicaSet is a set of a topic's replicas: "*" for all, or a concatenation of "(PARTITION:BROKER)" entries. It is a
+// string so that TopicConfig is comparable.
 type ReplicaSet string
 
 // Has reports whether the replica of a partition on a broker is in the set.
@@ -17,7 +17,7 @@ func (s ReplicaSet) Has(partition, broker int32) bool {
 
 func replicaText(partition, broker int) string { return fmt.Sprintf("(%d:%d)", partition, broker) }
 
-// replicaSet converts a list that throttledReplicas has validated.
+// replicaSet builds a ReplicaSet from PARTITION:BROKER entries that throttledReplicas has validated.
 func replicaSet(entries []string) ReplicaSet {
 	var set strings.Builder
 	for _, entry := range entries {

@@ -6,13 +6,15 @@ import (
 	"slices"
 )
 
-// TopicConfig is the resolved settings of one topic: overrides first, then what the broker says, then the defaults.
+// TopicConfig holds the effective settings of one topic. Topic overrides take precedence over broker settings, which
+// take precedence over the built-in defaults.
 type TopicConfig struct {
-	// CleanupCompact and CleanupDelete are cleanup.policy. If both are false, all records are kept.
+	// CleanupCompact and CleanupDelete are true if cleanup.policy includes "compact" and "delete", respectively. If both
+	// are false, all records are kept.
 	CleanupCompact, CleanupDelete bool
 	// CompressionType is the codec in which batches are stored, or "producer" to keep the producer's.
 	CompressionType string
-	// CompressionGzipLevel, CompressionLZ4Level and CompressionZstdLevel are used where the broker compresses.
+	// CompressionGzipLevel, CompressionLZ4Level and CompressionZstdLevel apply when the broker compresses a batch.
 	CompressionGzipLevel, CompressionLZ4Level, CompressionZstdLevel int32
 	// RetentionMs and RetentionBytes bound the whole log, local and remote; −1 is no limit.
 	RetentionMs, RetentionBytes int64
@@ -23,57 +25,61 @@ type TopicConfig struct {
 	SegmentBytes int64
 	// SegmentMs is the timestamp span at which a segment rolls. A random jitter of up to SegmentJitterMs is subtracted.
 	SegmentMs, SegmentJitterMs int64
-	// SegmentIndexBytes is the size of a full index, IndexIntervalBytes the bytes of log between two of its entries.
+	// SegmentIndexBytes is the maximum size of a segment's offset index. IndexIntervalBytes is the number of log bytes
+	// between two index entries.
 	SegmentIndexBytes, IndexIntervalBytes int32
 	// MaxMessageBytes is the maximum size of a batch as received.
 	MaxMessageBytes int32
-	// MaxDecompressedMessageBytes is the size of the largest record of a compressed batch once it is
-	// decompressed.
+	// MaxDecompressedMessageBytes is the maximum decompressed size of one record in a compressed batch.
 	MaxDecompressedMessageBytes int32
-	// MinInsyncReplicas is how many replicas acks=all needs, to be capped at the number of replicas.
+	// MinInsyncReplicas is the ISR size that acks=all requires. The caller must cap it at the number of replicas.
 	MinInsyncReplicas int32
 	// TimestampTypeLogAppend replaces the producer's timestamps with the broker's.
 	TimestampTypeLogAppend bool
-	// TimestampBeforeMaxMs and TimestampAfterMaxMs bound a producer's timestamps around the broker's clock.
+	// TimestampBeforeMaxMs and TimestampAfterMaxMs limit how far a producer's timestamp may be behind or ahead of the
+	// broker's clock.
 	TimestampBeforeMaxMs, TimestampAfterMaxMs int64
 	// FlushMessages and FlushMs force a flush after that many records or milliseconds.
 	FlushMessages, FlushMs int64
-	// FileDeleteDelayMs is how long the files of a removed segment stay.
+	// FileDeleteDelayMs is the delay between the deletion of a topic and the removal of its files. Unlike in Kafka, it
+	// does not apply to individual segments.
 	FileDeleteDelayMs int64
 	// RemoteStorageEnable uploads sealed segments. RemoteCopyDisable stops uploads, but keeps serving remote segments.
 	// RemoteLogDeleteOnDisable deletes the remote data when RemoteStorageEnable is turned off.
 	RemoteStorageEnable, RemoteCopyDisable, RemoteLogDeleteOnDisable bool
 	// RemoteDelete deletes the topic's objects when the topic is deleted.
 	RemoteDelete bool
-	// RemotePack and UndoMs take effect from feature level 3, which the caller checks. See also UndoOf.
+	// RemotePack compresses the chunks of uploaded segments. UndoMs is how long deleted records can be restored; see also
+	// UndoOf. Both take effect from feature level 3, which the caller must check.
 	RemotePack bool
 	UndoMs     int64
-	// RemoteRollMs lowers firn.tier.roll.ms if it is positive.
+	// RemoteRollMs, if positive, lowers the broker's firn.tier.roll.ms for this topic.
 	RemoteRollMs int64
 	// DeadLetters lets share groups write dead letters to the topic.
 	DeadLetters bool
-	// Hold is a legal hold. It stops everything that would remove records.
+	// Hold is true if the topic is under a legal hold, which blocks everything that would remove records.
 	Hold bool
-	// RegistryManaged lets only the schema registry write.
+	// RegistryManaged is true if only the schema registry may write to the topic.
 	RegistryManaged bool
 	// RemoteCopyLagMs and RemoteCopyLagBytes delay the upload of a sealed segment. 0 is no delay, and −1 means the
 	// local retention.
 	RemoteCopyLagMs, RemoteCopyLagBytes int64
-	// UncleanLeaderElection lets a replica lead that lacks acknowledged records.
+	// UncleanLeaderElection allows a replica that may lack acknowledged records to become the leader.
 	UncleanLeaderElection bool
 	// Preallocate is Kafka's setting of that name; it has no effect here.
 	Preallocate bool
 	// DeleteRetentionMs is how long compaction keeps a tombstone.
 	DeleteRetentionMs int64
-	// MinCompactionLagMs and MaxCompactionLagMs bound the age at which compaction sees a record.
+	// MinCompactionLagMs is the minimum age at which a record may be compacted, and MaxCompactionLagMs the age at which
+	// its compaction is due.
 	MinCompactionLagMs, MaxCompactionLagMs int64
-	// MinCleanableDirtyRatio is the uncleaned share at which compaction picks a log.
+	// MinCleanableDirtyRatio is the fraction of a log that must be uncompacted for the log to be eligible for compaction.
 	MinCleanableDirtyRatio float64
 	// ThrottledLeaders and ThrottledFollowers are the replicas to which replication throttles apply.
 	ThrottledLeaders, ThrottledFollowers ReplicaSet
 }
 
-// EffectiveLocalRetentionMs is LocalRetentionMs with −2 resolved.
+// EffectiveLocalRetentionMs returns LocalRetentionMs, or RetentionMs if LocalRetentionMs is -2.
 func (t TopicConfig) EffectiveLocalRetentionMs() int64 {
 	if t.LocalRetentionMs == asTotal {
 		return t.RetentionMs
@@ -81,7 +87,7 @@ func (t TopicConfig) EffectiveLocalRetentionMs() int64 {
 	return t.LocalRetentionMs
 }
 
-// EffectiveLocalRetentionBytes is LocalRetentionBytes with −2 resolved.
+// EffectiveLocalRetentionBytes returns LocalRetentionBytes, or RetentionBytes if LocalRetentionBytes is -2.
 func (t TopicConfig) EffectiveLocalRetentionBytes() int64 {
 	if t.LocalRetentionBytes == asTotal {
 		return t.RetentionBytes
@@ -91,13 +97,13 @@ func (t TopicConfig) EffectiveLocalRetentionBytes() int64 {
 
 const (
 	noLimit = -1 // unlimited retention
-	asTotal = -2 // local retention follows the total one
+	asTotal = -2 // local retention equals the total retention
 )
 
 // BrokerLookup returns a broker setting's value and whether it was set explicitly.
 type BrokerLookup func(name string) (value string, explicit bool)
 
-// NoBroker is the lookup of a broker on which nothing is set.
+// NoBroker is a BrokerLookup that reports every setting as unset, so that the built-in defaults apply.
 func NoBroker(string) (string, bool) { return "", false }
 
 // ResolveTopic computes a topic's settings from its overrides and the broker's settings. It fails only for a value that
@@ -156,13 +162,14 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 	if value, ok := overrides[internalSegmentBytes]; ok && value != "" {
 		t.SegmentBytes = r.long(internalSegmentBytes)
 	}
-	// A jitter longer than the span itself would seal a segment before its first record.
+	// Jitter is subtracted from SegmentMs, so cap it to keep the roll interval from becoming negative.
 	t.SegmentJitterMs = min(t.SegmentJitterMs, t.SegmentMs)
 	return t, r.err
 }
 
-// ResolveReadable is ResolveTopic for a topic that must be served even with an error. It then ignores only the
-// unreadable overrides, and disables retention, since one of them may have extended it.
+// ResolveReadable is like ResolveTopic, but returns a usable config even with an error, for a topic that must still be
+// served. That config ignores the overrides that cannot be parsed, and has unlimited retention, since an ignored
+// override may have extended the retention.
 func ResolveReadable(overrides map[string]string, broker BrokerLookup) (TopicConfig, error) {
 	t, err := ResolveTopic(overrides, broker)
 	if err == nil {
@@ -179,14 +186,15 @@ func ResolveReadable(overrides map[string]string, broker BrokerLookup) (TopicCon
 	return t, err
 }
 
-// ResolveMinInsyncReplicas is ResolveTopic for that setting alone, which a new controller looks up for every topic.
+// ResolveMinInsyncReplicas resolves only a topic's min.insync.replicas. It is cheaper than ResolveTopic, which matters
+// because a new controller needs the value for every topic.
 func ResolveMinInsyncReplicas(overrides map[string]string, broker BrokerLookup) (int32, error) {
 	r := topicReader{overrides: overrides, broker: broker}
 	minimum := r.int("min.insync.replicas")
 	return minimum, r.err
 }
 
-// unlimited makes every negative number −1, as Kafka does with retention.
+// unlimited maps every negative retention value to -1 (no limit), as Kafka does.
 func unlimited(n int64) int64 { return max(n, noLimit) }
 
 // topicReader reads topic settings one after the other and keeps the first error.
@@ -247,7 +255,8 @@ func topicValue(name string, overrides map[string]string, broker BrokerLookup) s
 	return setting.Default
 }
 
-// unitMs is how many milliseconds one unit of a broker setting is.
+// unitMs returns the factor that converts a broker setting in minutes or hours to milliseconds, or 1 for any other
+// setting.
 func unitMs(brokerSetting string) int64 {
 	switch brokerSetting {
 	case "log.retention.minutes":
@@ -258,7 +267,8 @@ func unitMs(brokerSetting string) int64 {
 	return 1
 }
 
-// convert multiplies a number without overflow. A negative number still means no limit.
+// convert multiplies the number in value by factor, saturating at math.MaxInt64. A negative number becomes -1 (no
+// limit). If factor is 1 or value is not a number, value is returned unchanged.
 func convert(value string, factor int64) string {
 	if factor == 1 {
 		return value

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// CheckTopic is CheckTopicChange for a new topic on a broker with default settings.
+// CheckTopic validates the overrides of a new topic as CheckTopicChange does, assuming default broker settings.
 func CheckTopic(overrides map[string]string) error {
 	return CheckTopicChange(nil, overrides, NoBroker)
 }
@@ -65,7 +65,8 @@ func checkRemote(next TopicConfig, broker BrokerLookup) error {
 	return nil
 }
 
-// retentionLimit has a topic's total retention, local retention and upload lag in one unit, ms or bytes.
+// retentionLimit holds a topic's total retention, local retention and upload lag in one unit, ms or bytes. effective is
+// the local retention with -2 replaced by the total.
 type retentionLimit struct {
 	unit                         string
 	total, local, effective, lag int64

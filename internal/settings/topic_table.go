@@ -29,10 +29,10 @@ func topicSettings() []Setting {
 	return settings
 }
 
-// internalSegmentBytes allows sizes below the minimum of segment.bytes, for tests.
+// internalSegmentBytes is a setting for tests that overrides segment.bytes and is exempt from its minimum.
 const internalSegmentBytes = "internal.segment.bytes"
 
-// remoteDelete is a topic setting that Kafka has no name for.
+// remoteDelete is the topic setting that controls whether deleting a topic also deletes its objects from the bucket.
 const remoteDelete = Prefix + "remote.delete"
 
 // brokerSynonyms returns the broker settings that a topic setting inherits from, in order of precedence.

@@ -17,11 +17,12 @@ const (
 // Undo holds the minimum and maximum undo period: the time for which removed records of a topic can be brought back.
 // The zero value keeps nothing.
 type Undo struct {
-	// MinMs is firn.tier.gc.grace.ms. MaxMs is firn.undo.ms, and wins if it is lower.
+	// MaxMs is firn.undo.ms. MinMs is firn.tier.gc.grace.ms, capped at MaxMs.
 	MinMs, MaxMs int64
 }
 
-// UndoOf returns the limits of a topic's undo period at a feature level. They are zero unless the topic is tiered.
+// UndoOf returns the limits of a topic's undo period at the given feature level. They are zero if the level does not
+// support undo or the topic is not tiered, and by default for a Kafka Streams repartition topic.
 func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
 	if level < feature.Undo || !IsTiered(overrides) {
 		return Undo{}
@@ -29,9 +30,10 @@ func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, leve
 	return UndoOfRemote(topic, overrides, broker, level)
 }
 
-// UndoOfRemote is UndoOf for remote segments, which a topic still has just after tiered storage was disabled.
+// UndoOfRemote is like UndoOf, but does not require tiered storage to be enabled, because a topic can still have remote
+// segments just after it was disabled.
 func UndoOfRemote(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
-	// Kafka Streams purges its repartition topics all the time, and can rebuild them.
+	// Undo is off by default for repartition topics, which Kafka Streams purges continuously and can rebuild.
 	if _, set := overrides[UndoMs]; level < feature.Undo || !set && strings.HasSuffix(topic, "-repartition") {
 		return Undo{}
 	}
@@ -41,7 +43,7 @@ func UndoOfRemote(topic string, overrides map[string]string, broker BrokerLookup
 	return Undo{MinMs: min(grace, limit), MaxMs: limit}
 }
 
-// On reports whether removed records are kept at all.
+// On reports whether undo is enabled.
 func (u Undo) On() bool { return u.MaxMs > 0 }
 
 // WaitMs returns the undo period of records that are removed at nowMs: a tenth of the oldest record's age, clamped to
@@ -53,5 +55,6 @@ func (u Undo) WaitMs(nowMs, oldestTimestampMs int64) int64 {
 	return min(max((nowMs-oldestTimestampMs)/10, u.MinMs), u.MaxMs)
 }
 
-// longestUndoMs is ten years. The limit keeps due times far from an overflow.
+// longestUndoMs is the maximum undo period, ten years. The limit ensures that adding the period to a timestamp cannot
+// overflow.
 const longestUndoMs = 10 * 365 * 24 * 3_600_000

@@ -2,9 +2,9 @@ package settings
 
 import "github.com/firnlog/firn/internal/feature"
 
-// UndoOfDeletion returns the limits of the undo period for a topic that is deleted, and whether it can be brought back
-// at all. That needs tiered storage, or remote segments from before it was disabled. A topic whose objects are kept has
-// no time limit.
+// UndoOfDeletion returns the limits of the undo period for deleting a topic, and whether the deletion can be undone at
+// all. That requires either tiered storage or, as indicated by remote, remote segments left from before it was
+// disabled. With firn.remote.delete=false the topic's objects are kept, so no time limit applies.
 func UndoOfDeletion(topic string, overrides map[string]string, broker BrokerLookup, level int16, remote bool) (
 	Undo, bool,
 ) {

@@ -1,7 +1,7 @@
 package settings
 
-// Unenforced says what an operator loses because firn ignores a setting. It returns "" for the settings that only tune
-// Kafka.
+// Unenforced returns a warning that explains the consequence of firn ignoring a policy, quota or authentication
+// setting. It returns "" for all other settings.
 func Unenforced(name string) string {
 	const classes = "firn does not load Java classes, so "
 	switch name {

@@ -13,7 +13,8 @@ import (
 
 const (
 	version int16 = 0
-	// logTag is the tagged field for the Log in a partition of Read- and WriteShareGroupState, far above Kafka's own.
+	// logTag is the tag of the field that carries a Log in each partition of a ReadShareGroupState or WriteShareGroupState
+	// request. It is far above the tags that Kafka uses.
 	logTag = 10000
 )
 
@@ -55,7 +56,7 @@ type Tags interface {
 // SetLog adds the end offset and leader epochs of the leader's log to a request.
 func SetLog(tags Tags, log Log) {
 	value := kbin.AppendBool(appendEpochs(appendVarints(nil, log.End), log.Epochs), log.Attached)
-	if log.Linked { // only from feature level 8 on
+	if log.Linked { // links need feature level 8, so older releases never receive this field
 		value = kbin.AppendBool(value, true)
 	}
 	tags.Set(logTag, value)

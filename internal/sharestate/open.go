@@ -7,21 +7,23 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxLineage is how many epochs a state remembers. More than one matters only after several unclean elections.
+// maxLineage is the number of a log's most recent leader epochs that are copied into State.Lineage. More than one
+// matters only after several unclean elections.
 const maxLineage = 4
 
-// EpochStart is an epochs.Start with the field names that Gob sends between nodes in a State.
+// EpochStart is a leader epoch and its first offset. It duplicates epochs.Start because nodes exchange a State with
+// gob, which depends on these field names.
 type EpochStart struct {
 	Epoch  kafka.LeaderEpoch
 	Offset int64
 }
 
-// Log describes the log of a leader that opens a state.
+// Log describes a partition leader's log, with which State.Open compares the stored state to detect divergence.
 type Log struct {
 	End    int64
 	Epochs []EpochStart // ascending; if empty, Open only truncates the state at End
-	// Attached is true on a read replica, where Epochs come from the source cluster. The replica's own leader epoch is
-	// at least that of every record that it serves, but does not appear in the log.
+	// Attached is true on a read replica, where Epochs come from the source cluster. The read replica's own leader epoch
+	// is at least as high as the epoch of every record that it serves, but does not appear in the log.
 	Attached bool
 	// Linked is true if a link copies the log. Epochs then come from the source cluster, and new ones may appear
 	// without a local change of leader.
@@ -43,7 +45,8 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 	}
 	s.LeaderEpoch = leaderEpoch
 	own := leaderEpoch
-	// The local leader epoch is not in the log, and the source may use the same number.
+	// On a link or read replica, the log contains the source cluster's epochs. Do not record the local leader epoch,
+	// because the source may use the same number.
 	if log.Linked || log.Attached {
 		own = kafka.NoLeaderEpoch
 	}
@@ -53,20 +56,22 @@ func (s State) Open(leaderEpoch kafka.LeaderEpoch, log Log) (State, error) {
 	return s, nil
 }
 
-// Reattach prepares a state for a topic that was detached and attached again, which restarts its leader epochs.
+// Reattach returns the state for a topic that a read replica has detached and attached again, which restarts the
+// topic's leader epochs. It truncates the state where log diverges, adopts leaderEpoch even if it is lower, and clears
+// Lineage.
 func (s State) Reattach(leaderEpoch kafka.LeaderEpoch, log Log) State {
 	s = s.Cut(s.divergence(log))
 	s.LeaderEpoch, s.Lineage = leaderEpoch, nil
 	return s
 }
 
-// Recent returns the log with only the epochs that a state remembers.
+// Recent returns l with only its last few leader epochs, as many as Open copies into State.Lineage.
 func (l Log) Recent() Log {
 	l.Epochs = l.Epochs[max(len(l.Epochs)-maxLineage, 0):]
 	return l
 }
 
-// divergence returns the first offset at which a log may have other records than the state's log had (KIP-279).
+// divergence returns the first offset at which log may differ from the log for which the state was recorded (KIP-279).
 func (s State) divergence(log Log) int64 {
 	if s.LeaderEpoch <= kafka.NoLeaderEpoch {
 		return log.End
@@ -79,13 +84,13 @@ func (s State) divergence(log Log) int64 {
 	return historyOf(s.Lineage).CommonEnd(history, end)
 }
 
-// restoredAt returns the offset at which a read replica's source was restored after the state was opened, or log.End if
-// it was not. It uses Lineage, because if the replica was restored too, the state's leader epoch is as high as the
-// source's and does not reveal the restore.
+// restoredAt returns the offset at which a read replica's source cluster was restored since the last Open, or log.End
+// if it was not. It compares log's epochs with Lineage instead of LeaderEpoch: if the read replica was restored too,
+// LeaderEpoch is as high as the source's epochs and would hide the restore.
 func (s State) restoredAt(log Log) int64 {
 	known := s.Lineage
 	if n := len(known); n > 1 && known[n-1].Epoch == s.LeaderEpoch && !log.has(known[n-1]) {
-		known = known[:n-1] // earlier releases add the replica's own epoch
+		known = known[:n-1] // ignore the read replica's own epoch, which earlier releases appended
 	}
 	if len(known) == 0 {
 		return log.End
@@ -103,7 +108,8 @@ func (s State) restoredAt(log Log) int64 {
 	return log.End
 }
 
-// has reports whether the log has an epoch with that start. The first epoch starts at the log start offset.
+// has reports whether l contains the given epoch with the given start offset. The log's first epoch also matches if it
+// starts later, because its start advances with the log start offset.
 func (l Log) has(start EpochStart) bool {
 	return slices.Contains(l.Epochs, start) ||
 		len(l.Epochs) > 0 && l.Epochs[0].Epoch == start.Epoch && l.Epochs[0].Offset > start.Offset

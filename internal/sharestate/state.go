@@ -11,37 +11,42 @@ import (
 // Undecided is the start offset until a leader has applied share.auto.offset.reset.
 const Undecided int64 = -1
 
-// MaxRanges keeps a state within one batch of __consumer_offsets. The limit on record locks allows far fewer.
+// MaxRanges limits the number of ranges in a State, so that it fits in one batch of __consumer_offsets. In practice,
+// the limit on record locks keeps the number far lower.
 const MaxRanges = 1 << 16
 
-// Delivery is the stored state of a record. The numbers are Kafka's.
+// Delivery is the stored delivery state of a record in a share group. Its numeric values are Kafka's.
 type Delivery int8
 
-// A record only moves forward in the order Available, Dying, Done.
+// The delivery states. A record's state only advances, in the order Available, Dying, Done.
 const (
 	Available Delivery = 0
 	Dying     Delivery = 3 // rejected, but its dead letter is not committed yet
 	Done      Delivery = 2
 )
 
-// Range is a run of offsets in the same state.
+// Range is the offsets [Start, End), which all have the same delivery state and count.
 type Range struct {
 	Start, End int64
 	Delivery   Delivery
 	Count      int16 // the delivery count; 0 once the records are done
 }
 
-// State is the progress of a share group in a partition. Methods never modify its slices.
+// State is the progress of a share group in a partition. Its exported methods return a new State instead of modifying
+// its slices.
 type State struct {
-	// Epoch changes with each reset or deletion. It is only compared for equality.
+	// Epoch is Kafka's state epoch, which changes whenever the state is reset or deleted. It is only compared for
+	// equality.
 	Epoch int32
 	// LeaderEpoch is the leader epoch of the log to which the offsets refer.
 	LeaderEpoch kafka.LeaderEpoch
-	// Lineage has the most recent leader epochs of the partition's log. It is empty until a leader opens the state.
+	// Lineage lists the most recent leader epochs of the partition's log, for detecting divergence. It is empty until a
+	// leader calls Open.
 	Lineage []EpochStart
 	// Start is the first offset that is not done, or Undecided.
 	Start int64
-	// Ranges ascend from Start. Offsets outside of them were never delivered.
+	// Ranges lists the delivered offsets at or above Start, in ascending order. Any other offset at or above Start has not
+	// been delivered.
 	Ranges []Range
 }
 
@@ -51,7 +56,8 @@ type Partition struct {
 	State
 }
 
-// CheckWriter rejects everyone but the leader that opened the state last.
+// CheckWriter returns a fencing error unless the state has been opened, epoch is its current state epoch, and
+// leaderEpoch is that of the leader that last called Open.
 func (s State) CheckWriter(epoch int32, leaderEpoch kafka.LeaderEpoch) error {
 	switch {
 	case epoch != s.Epoch || len(s.Lineage) == 0:
@@ -88,7 +94,8 @@ func (s State) Merge(start int64, changes []Range) (State, error) {
 	return next, nil
 }
 
-// rangeAt drops the ranges below an offset, and returns the range or the gap that contains it.
+// rangeAt removes from *ranges those that end at or before offset, and returns the range that contains offset. If
+// offset is in a gap, it returns an undelivered Range that ends where the gap does.
 func rangeAt(ranges *[]Range, offset int64) Range {
 	for ; len(*ranges) > 0; *ranges = (*ranges)[1:] {
 		if first := (*ranges)[0]; first.Start > offset {
@@ -137,7 +144,8 @@ func (s State) End() int64 {
 	return s.Start
 }
 
-// Cut forgets all offsets from end on, because other records will get them.
+// Cut returns s without the state of the offsets at or above end, for example because the log was truncated there and
+// different records will reuse those offsets.
 func (s State) Cut(end int64) State {
 	if s.End() <= end {
 		return s
@@ -153,7 +161,8 @@ func (s State) Cut(end int64) State {
 	return s
 }
 
-// Lag counts the offsets in a log that are not done. It is -1 while the start offset is undecided.
+// Lag returns the number of offsets in [logStart, highWatermark) that the group has not finished, or -1 if Start is
+// Undecided.
 func (s State) Lag(logStart, highWatermark int64) int64 {
 	if s.Start == Undecided {
 		return -1

@@ -1,3 +1,3 @@
-// Package skip describes the offsets of a partition that a read of a time window can leave out. Manifests find them,
-// brokers send them, and the commands and the console follow them. It reads nothing.
+// Package skip represents the offset ranges of a partition that a reader of a time window can skip. The ranges are
+// computed from manifests, returned by brokers, and used by the commands and the console. The package does no I/O.
 package skip

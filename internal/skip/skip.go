@@ -16,10 +16,11 @@ type Query struct {
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
-// List has ascending ranges that do not touch each other.
+// List is a list of offset ranges to skip. They are in ascending order, and neither overlap nor adjoin.
 type List []Range
 
-// Add appends a range, which must not start before the last one. It may be empty.
+// Add returns l with [from, to) appended, merging it into the last range if the two touch. It ignores an empty range.
+// from must not be below the start of the last range.
 func (l List) Add(from, to int64) List {
 	switch last := len(l) - 1; {
 	case from >= to:

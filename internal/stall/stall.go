@@ -8,7 +8,8 @@ import (
 // Interval is how often Sample must be called. A stall is noticed at most this much after its timeout.
 const Interval = 500 * time.Millisecond
 
-// groups bounds how many sampling intervals can have operations in progress and still be told apart.
+// groups is the number of counters in a Watch. Each counts the unfinished operations that started in one sampling
+// interval. If all are in use, several intervals share a counter.
 const groups = 32
 
 // Watch tracks the operations in progress on one disk. They are counted in groups, one for each interval in which they
@@ -39,8 +40,9 @@ func (o Operation) End() {
 	}
 }
 
-// Sample returns how long the oldest operation has been in progress, at least. One goroutine calls it every Interval.
-// It counts calls instead of reading a clock, so a process that was suspended does not blame its disk.
+// Sample returns a lower bound on the age of the oldest operation in progress. A single goroutine must call it every
+// Interval. It measures time by counting calls instead of reading a clock, so that a suspended process is not mistaken
+// for a stalled disk.
 func (w *Watch) Sample() (oldest time.Duration) {
 	open := w.open.Load()
 	next := open

@@ -11,10 +11,10 @@ import (
 // azureDomains are the storage domains of Azure's public, US Government and Chinese clouds.
 var azureDomains = []string{"core.windows.net", "core.usgovcloudapi.net", "core.chinacloudapi.cn"}
 
-// zoneDomain has the accounts in DNS zones, as ACCOUNT.ZONE.SERVICE.storage.azure.net.
+// zoneDomain is the domain of Azure's DNS zone endpoints, which have the form ACCOUNT.ZONE.SERVICE.storage.azure.net.
 const zoneDomain = "storage.azure.net"
 
-// IsAzure reports whether a URL reaches Azure Blob Storage over HTTPS.
+// IsAzure reports whether endpoint is an HTTPS URL in one of the domains of Azure Blob Storage.
 func IsAzure(endpoint string) bool {
 	return azureDomain(endpoint) != "" || isBelow(endpoint, "blob."+zoneDomain)
 }
@@ -31,7 +31,8 @@ func azureDomain(endpoint string) string {
 // Account returns the storage account of an azure:// URL.
 func (u URL) Account() string { return u.Query().Get("account") }
 
-// AccountHost returns the host by which query engines know the account of an azure:// URL.
+// AccountHost returns the host name that query engines use for the storage account of an azure:// URL, such as
+// ACCOUNT.dfs.core.windows.net.
 func (u URL) AccountHost() string {
 	if isBelow(u.Endpoint(), "blob."+zoneDomain) {
 		return u.Account() + "." + hostLabels(u.Endpoint())[1] + ".dfs." + zoneDomain
@@ -39,19 +40,20 @@ func (u URL) AccountHost() string {
 	return u.Account() + ".dfs." + cmp.Or(azureDomain(u.Endpoint()), azureDomains[0])
 }
 
-// hostLabels splits the host of an endpoint for which IsAzure is true.
+// hostLabels returns the lower-case DNS labels of an endpoint's host. IsAzure(endpoint) must be true.
 func hostLabels(endpoint string) []string {
 	parsed, _ := url.Parse(endpoint) // IsAzure has parsed it
 	return strings.Split(strings.ToLower(parsed.Hostname()), ".")
 }
 
-// checkAccount is strict, because the account becomes a part of a host name.
+// checkAccount validates the storage account of an azure:// URL, and checks that an Azure endpoint belongs to that
+// account. It is strict, because the account becomes part of a host name.
 func (u URL) checkAccount() error {
 	if a := u.Account(); len(a) < 3 || len(a) > 24 || strings.Trim(a, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
 		return errors.New("an azure:// URL requires account=NAME, of 3 to 24 lower-case letters and digits")
 	}
 	if IsAzure(u.Endpoint()) {
-		// An account also has hosts such as ACCOUNT-secondary.
+		// Ignore a suffix such as "-secondary", which denotes another endpoint of the same account.
 		if owner, _, _ := strings.Cut(hostLabels(u.Endpoint())[0], "-"); owner != u.Account() {
 			return errors.New("the endpoint in the object store's URL belongs to another account: correct or remove it")
 		}
@@ -67,7 +69,8 @@ func isAzureLocation(scheme string) bool {
 	return scheme == "abfss" || scheme == "abfs" || scheme == "wasbs" || scheme == "wasb"
 }
 
-// fromAzureLocation converts the form that query engines use to an azure:// URL.
+// fromAzureLocation converts a query engine's location, such as abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PREFIX,
+// to an azure:// URL.
 func fromAzureLocation(u URL) (URL, error) {
 	account, rest, _ := strings.Cut(u.Host, ".")
 	service, domain, _ := strings.Cut(rest, ".")

@@ -22,10 +22,11 @@ const (
 // kind describes the URLs of one scheme.
 type kind struct {
 	scheme   string
-	form     string           // for messages
+	form     string           // the URL's syntax, for error messages
 	location func(URL) string // see URL.Location
 	bearer   bool             // see URL.UsesBearerTokens
-	// parameters are the only ones that Parse accepts, so that a valid URL has no secret. If nil, the store checks them.
+	// parameters lists the query parameters that Parse accepts, so that a valid URL cannot carry a secret in an unknown
+	// one. If it is nil, the store's implementation checks the parameters instead.
 	parameters []string
 	variable   string // an environment variable for credentials, for messages
 }
@@ -48,7 +49,7 @@ func locationIn(scheme string) func(URL) string {
 	return func(u URL) string { return scheme + "://" + u.Host + strings.TrimRight(u.Path, "/") }
 }
 
-// Forms lists the accepted URLs, for messages.
+// Forms returns a description of the accepted URL forms, for error messages.
 func Forms() string {
 	var forms []string
 	for _, k := range kinds {
@@ -60,7 +61,9 @@ func Forms() string {
 // URL is the URL of an object store.
 type URL struct{ url.URL }
 
-// Parse checks the scheme, and that the URL names a bucket or a directory. The store checks the parameters' values.
+// Parse parses an object store URL. It checks the scheme, and that the URL names a bucket or directory and contains no
+// credentials. Most parameter values are left for the store to check. Azure locations such as abfss:// are converted to
+// azure:// URLs.
 func Parse(text string) (URL, error) {
 	parsed, err := url.Parse(text)
 	if err != nil {
@@ -86,7 +89,7 @@ func (u URL) check() error {
 	case u.Scheme == Memory:
 	case u.kind().scheme == "":
 		shown := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}
-		if strings.Contains(u.Path, "=") { // such as a connection string
+		if strings.Contains(u.Path, "=") { // the text may be a connection string with a secret
 			shown.Path = "..."
 		}
 		return fmt.Errorf("%q is not an object store URL; use one of %s", shown.String(), Forms())
@@ -121,7 +124,8 @@ func (u URL) kind() kind {
 	return kind{}
 }
 
-// Prefix returns the prefix in the bucket, without slashes at its ends. A directory has none.
+// Prefix returns the key prefix in the bucket, without leading or trailing slashes. It is "" for the schemes File and
+// Memory.
 func (u URL) Prefix() string {
 	if u.Scheme == File || u.Scheme == Memory {
 		return ""
@@ -129,7 +133,8 @@ func (u URL) Prefix() string {
 	return strings.Trim(u.Path, "/")
 }
 
-// Location returns the location by which query engines know the store, or "" if they cannot read it.
+// Location returns the URL in the form that query engines use, such as s3://BUCKET/PREFIX, or "" if they cannot read
+// the store.
 func (u URL) Location() string {
 	if location := u.kind().location; location != nil {
 		return location(u)
@@ -137,7 +142,8 @@ func (u URL) Location() string {
 	return ""
 }
 
-// Parameters returns the parameters, and rejects unknown and repeated ones. credentials says where secrets belong.
+// Parameters returns the URL's query parameters. It fails if one is repeated or is not in known. credentials is a
+// phrase for the error message that says where credentials come from.
 func (u URL) Parameters(credentials string, known ...string) (url.Values, error) {
 	parameters, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
@@ -155,7 +161,8 @@ func (u URL) Parameters(credentials string, known ...string) (url.Values, error)
 	return parameters, nil
 }
 
-// Endpoint returns the endpoint that the URL selects, or "" if it leaves that to the environment.
+// Endpoint returns the URL's endpoint parameter. Without one, it returns the account's public endpoint for Azure, and
+// "" for other schemes.
 func (u URL) Endpoint() string {
 	endpoint := strings.TrimSuffix(u.Query().Get("endpoint"), "/")
 	if endpoint == "" && u.Scheme == Azure {
@@ -167,7 +174,7 @@ func (u URL) Endpoint() string {
 // UsesBearerTokens reports whether requests may carry a token that their recipient could reuse elsewhere.
 func (u URL) UsesBearerTokens() bool { return u.kind().bearer }
 
-// IsGoogle reports whether a URL reaches one of Google's APIs over HTTPS.
+// IsGoogle reports whether endpoint is an HTTPS URL in the domain googleapis.com.
 func IsGoogle(endpoint string) bool { return isBelow(endpoint, "googleapis.com") }
 
 func isBelow(endpoint, domain string) bool {
@@ -176,7 +183,7 @@ func isBelow(endpoint, domain string) bool {
 		strings.HasSuffix(strings.ToLower(u.Hostname()), "."+domain)
 }
 
-// IsEndpoint reports whether a text is the URL of a host, without a path.
+// IsEndpoint reports whether text is an HTTP or HTTPS URL with a host but no path, query or credentials.
 func IsEndpoint(text string) bool {
 	endpoint, err := url.Parse(text)
 	return err == nil && (endpoint.Scheme == "http" || endpoint.Scheme == "https") && endpoint.Host != "" &&

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// statusTag is the tagged field for a group's statuses. It is empty in a request. In a response, it has a code (int8)
-// and a compact string for each status.
+// statusTag is the tag of firn's StreamsGroupDescribe field for a group's statuses. A request includes the empty field
+// to ask for them. In a response, it contains a code (int8) and a compact string for each status.
 const statusTag = 10_000
 
 // Status is a condition that keeps a group from running its tasks.
@@ -23,13 +23,13 @@ func NewRequest(group string) *kmsg.StreamsGroupDescribeRequest {
 	return request
 }
 
-// WantsStatus reports whether a request comes from NewRequest.
+// WantsStatus reports whether request asks for the group's statuses, as requests from NewRequest do.
 func WantsStatus(request *kmsg.StreamsGroupDescribeRequest) (wants bool) {
 	request.UnknownTags.Each(func(tag uint32, _ []byte) { wants = wants || tag == statusTag })
 	return wants
 }
 
-// SetStatus adds statuses to a description.
+// SetStatus stores the statuses in a tagged field of the group's description, for StatusOf to read.
 func SetStatus(group *kmsg.StreamsGroupDescribeResponseGroup, all []Status) {
 	var value []byte
 	for _, one := range all {
@@ -71,7 +71,7 @@ func EndpointOf(m *kmsg.StreamsGroupDescribeResponseGroupMember) string {
 	return net.JoinHostPort(m.UserEndpoint.Host, strconv.Itoa(int(m.UserEndpoint.Port)))
 }
 
-// Inputs has the source and repartition topics of each subtopology.
+// Inputs maps each subtopology id to its source and repartition topics.
 type Inputs map[string][]string
 
 // InputsOf returns the inputs of a group's topology.
@@ -89,7 +89,8 @@ func InputsOf(group *kmsg.StreamsGroupDescribeResponseGroup) Inputs {
 	return inputs
 }
 
-// Partitions returns the partitions that some tasks read, by topic. An input may have fewer partitions than tasks.
+// Partitions returns, by topic, the input partitions of the tasks in list. It omits those for which exists returns
+// false, because a topic may have fewer partitions than its subtopology has tasks.
 func (in Inputs) Partitions(list []kmsg.TaskIDs, exists func(topic string, partition int32) bool) map[string][]int32 {
 	read := map[string][]int32{}
 	for _, ids := range list {

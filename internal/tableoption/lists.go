@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// items splits a list at commas and line breaks. As in CSV, an item that contains one is written in double quotes.
+// items splits a list at commas and line breaks. As in CSV, an item that contains either must be in double quotes.
 func items(list string) ([]string, error) {
 	reader := csv.NewReader(strings.NewReader(list))
 	reader.FieldsPerRecord, reader.TrimLeadingSpace = -1, true
@@ -17,7 +17,8 @@ func items(list string) ([]string, error) {
 	return slices.Concat(lines...), err
 }
 
-// ParseTypes reads a list of FIELD=TYPE. It returns the names that table/columns has for the types.
+// ParseTypes parses a list of FIELD=TYPE into a map from field to type. The types are converted to the names that
+// package table/columns uses.
 func ParseTypes(list string) (map[string]string, error) {
 	known := map[string]string{
 		"boolean": "boolean", "long": "long", "double": "double", "timestamp": "timestamp", "string": "string",
@@ -39,7 +40,8 @@ func ParseTypes(list string) (map[string]string, error) {
 	return types, err
 }
 
-// ParseProperties reads a list of NAME=VALUE. An empty value removes a property.
+// ParseProperties parses a list of NAME=VALUE table properties. An empty value is kept in the result, and means that
+// the property is to be removed.
 func ParseProperties(list string) (map[string]string, error) {
 	properties := map[string]string{}
 	all, err := items(list)
@@ -59,8 +61,9 @@ func ParseProperties(list string) (map[string]string, error) {
 	return properties, err
 }
 
-// checkProperty rejects what would damage the table. It also rejects properties that send a catalog or the table's
-// readers to other locations or code: the user who configures the topic may not be authorized for those.
+// checkProperty rejects reserved table properties and invalid values. It also rejects properties that could make a
+// catalog or the table's readers access other locations or load code, because a user who may configure the topic is not
+// necessarily authorized for that.
 func checkProperty(name, value string) error {
 	words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '.' || r == '-' })
 	in := func(word, list string) bool { return slices.Contains(strings.Fields(list), word) }

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/feature"
 )
 
-// The names of the options, which are those of their flags.
+// The option names, which are also the names of the `firn export` flags.
 const (
 	Schema          = "schema"
 	Mode            = "mode"
@@ -27,7 +27,8 @@ const (
 	MaxMisfits      = "max-misfits"
 )
 
-// Option is a flag and a topic setting. While it is not set, a table keeps the value that it has.
+// Option is an option of an exported table, available both as a `firn export` flag and as a topic setting. If it is not
+// set, an existing table keeps its current value.
 type Option struct {
 	Name    string
 	Initial string // the default for a new table; may be empty
@@ -35,7 +36,7 @@ type Option struct {
 	// An option has either Choices or Check.
 	Choices []string
 	Check   func(value string) error
-	// List is set if the value has items separated by commas, so that the flag can be repeated.
+	// List is true if the value is a comma-separated list, in which case the flag may be repeated.
 	List bool
 	// Level is the feature level that the topic setting requires.
 	Level int16
@@ -115,7 +116,7 @@ func checkWith[T any](parse func(string) (T, error)) func(string) error {
 // Setting returns the name of the option's topic setting.
 func (o Option) Setting() string { return "firn.export." + strings.ReplaceAll(o.Name, "-", ".") }
 
-// IsBoolean reports whether the flag means true without a value.
+// IsBoolean reports whether the option's values are true and false, so that its flag can be given without a value.
 func (o Option) IsBoolean() bool { return slices.Equal(o.Choices, booleans()) }
 
 // Validate returns an error if value is invalid for the option.

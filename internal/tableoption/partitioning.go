@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// The values of PartitionBy that name no field.
+// Special values of the PartitionBy option: None disables partitioning, and Day partitions by the UTC day of the
+// record's timestamp.
 const (
 	None = "none"
 	Day  = "day"
@@ -16,17 +17,18 @@ const (
 
 const (
 	identity = "identity"
-	// maxTerms is more than any table needs: each term multiplies the number of files.
+	// maxTerms limits the number of partition fields. No table should need this many, since each multiplies the number of
+	// files.
 	maxTerms = 16
 )
 
-// Term is a function of a field whose values partition a table.
+// Term is one field of an Iceberg partition spec: a transform applied to a field of the table.
 type Term struct {
 	Transform string // as Iceberg writes it, such as bucket[16]
 	Field     string // a path such as a.b; empty for the day of the record's timestamp
 }
 
-// Partitioning is the value of PartitionBy.
+// Partitioning is the parsed value of the PartitionBy option. It is empty for an unpartitioned table.
 type Partitioning []Term
 
 // ParsePartitioning reads None, or a list of terms such as "day,region,bucket(16,id)".

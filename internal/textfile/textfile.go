@@ -32,7 +32,8 @@ func marks() []mark {
 
 const longestMark = 4
 
-// Reader reads text as UTF-8.
+// Reader removes a byte order mark from its input, and converts text with a UTF-16 or UTF-32 mark to UTF-8. Input
+// without a mark passes through unchanged.
 type Reader struct {
 	in   io.Reader
 	text io.Reader // nil before the first Read
@@ -50,7 +51,8 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return r.text.Read(p)
 }
 
-// decoded looks at the first bytes of an input and returns all of it as UTF-8.
+// decoded checks in for a byte order mark. It returns a reader for the text after the mark, converted to UTF-8, or for
+// the unchanged input if there is no mark.
 func decoded(in io.Reader) io.Reader {
 	head, err := make([]byte, 0, longestMark), error(nil)
 	for err == nil && couldBeMark(head) {
@@ -73,12 +75,13 @@ func decoded(in io.Reader) io.Reader {
 	return io.MultiReader(bytes.NewReader(head), in)
 }
 
-// HasMark reports whether data begins with a byte order mark, which NewReader would pass over.
+// HasMark reports whether data begins with a UTF-8, UTF-16 or UTF-32 byte order mark.
 func HasMark(data []byte) bool {
 	return slices.ContainsFunc(marks(), func(mark mark) bool { return bytes.HasPrefix(data, []byte(mark.bytes)) })
 }
 
-// couldBeMark reports whether only more bytes can show which mark the input begins with, or that it has none.
+// couldBeMark reports whether head is a proper prefix of a byte order mark, so that more input is needed to determine
+// the encoding.
 func couldBeMark(head []byte) bool {
 	for _, mark := range marks() {
 		if len(head) < len(mark.bytes) && strings.HasPrefix(mark.bytes, string(head)) {

@@ -1,4 +1,4 @@
-// Package thresholds holds limits that have no setting. Tests of whole nodes lower them, so that a short run triggers
-// events that take days in a real cluster: raft snapshots, sealed manifest objects and more checkpoint shards. Programs
-// cannot set them.
+// Package thresholds holds internal limits that users cannot configure. Tests of whole nodes lower them, so that a
+// short run triggers events that take days in a real cluster: taking raft snapshots, moving manifest entries to the
+// bucket, and splitting a checkpoint into more shards.
 package thresholds

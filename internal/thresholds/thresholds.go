@@ -2,22 +2,23 @@ package thresholds
 
 import "time"
 
-// DefaultTrustWindow is how long the bytes of a log or of the disk cache are served without a check after this process
-// has written or checked them.
+// DefaultTrustWindow is how long data in a log or the disk cache is served without verifying its checksum, after this
+// process has written or last verified it.
 const DefaultTrustWindow = 10 * time.Minute
 
-// Overrides replace constants of a node. A field that is zero keeps the defaults.
+// Overrides replaces a node's built-in thresholds in tests. A zero field keeps the default.
 type Overrides struct {
 	Snapshots Snapshots
 	Manifest  Manifest
-	// TrustWindow is how long written or checked bytes of a log are served without a check.
+	// TrustWindow replaces DefaultTrustWindow, the time for which written or verified log data is served without verifying
+	// it again.
 	TrustWindow time.Duration
 	// MinCheckpointShards is the minimum number of shards over which a checkpoint spreads its topics, from feature
 	// level 10. It must be a power of two.
 	MinCheckpointShards uint32
 }
 
-// Snapshots say when the metadata log is truncated. Sizes are weights, as raftlog.Log.Weight computes them.
+// Snapshots controls when the metadata log is snapshotted and truncated. Sizes are in the unit of raftlog.Log.Weight.
 type Snapshots struct {
 	After    uint64        // the size of the log that makes a snapshot due
 	Trailing uint64        // the size of the log that is kept after a snapshot

@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A goroutine in a system call keeps its processor of Go's scheduler until the runtime's monitor takes it away, which
-// takes up to 20 ms. On a small machine requests wait that long. So the calls that are known to wait for the disk hand
-// their processor over first. The runtime promises to keep these two functions for that (go.dev/issue/67401).
+// A goroutine in a system call holds its Go scheduler processor (P) until the runtime's monitor retakes it, which can
+// take 20 ms. With few processors, requests wait that long. System calls that are known to wait for the disk therefore
+// release their processor first, using the two runtime functions below. The runtime promises to keep both accessible by
+// linkname (go.dev/issue/67401).
 
 //go:linkname entersyscallblock runtime.entersyscallblock
 func entersyscallblock()
@@ -41,7 +42,8 @@ func errorOf(_ uintptr, errno syscall.Errno) error {
 	return nil
 }
 
-// blockingOn makes a call whose first argument is the descriptor of a file.
+// blockingOn makes the system call trap through blocking, with file's descriptor as the first argument. It reports a
+// failure as an fs.PathError for op.
 func blockingOn(file *os.File, op Kind, trap, a2, a3, a4 uintptr) error {
 	err := control(file, func(fd int) error { return errorOf(blocking(trap, uintptr(fd), a2, a3, a4)) })
 	if err == nil {
@@ -57,7 +59,8 @@ func syncData(file *os.File) error { return blockingOn(file, OpSyncData, unix.SY
 
 func syncAll(file *os.File) error { return blockingOn(file, OpSync, unix.SYS_FSYNC, 0, 0, 0) }
 
-// remove unlinks a file. It falls back to os.Remove for directories and for error messages.
+// remove is like os.Remove, but releases the goroutine's scheduler processor while it unlinks a file. If that fails, it
+// calls os.Remove, which handles directories and builds the error.
 func remove(name string) error {
 	here := unix.AT_FDCWD
 	path, err := unix.BytePtrFromString(name)
@@ -71,7 +74,8 @@ func remove(name string) error {
 	return nil
 }
 
-// rename uses a blocking call if it replaces a file, which takes as long as remove.
+// rename is like os.Rename, but releases the goroutine's scheduler processor when it replaces a file, which takes as
+// long as deleting one.
 func rename(oldName, newName string) error {
 	here := unix.AT_FDCWD
 	from, fromErr := unix.BytePtrFromString(oldName)
@@ -87,7 +91,8 @@ func rename(oldName, newName string) error {
 	return nil
 }
 
-// ReadFromDisk is File.ReadAt for bytes that were not found in memory.
+// ReadFromDisk is like File.ReadAt, for data that is not expected to be in the page cache. It releases the goroutine's
+// scheduler processor while it waits for the disk.
 func ReadFromDisk(file File, p []byte, off int64) (int, error) {
 	file, operation := beginOn(file)
 	defer operation.End()

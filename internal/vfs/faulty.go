@@ -41,7 +41,7 @@ func NewFaulty(fsys FS, fail func(op Op) error) FS {
 	}}
 }
 
-// FailNumber fails only the operation with the given Op.Number, with ErrInjected.
+// FailNumber returns a function for NewFaulty that fails only the operation with the given Op.Number, with ErrInjected.
 func FailNumber(number int64) func(op Op) error {
 	return func(op Op) error {
 		if op.Number == number {
@@ -51,11 +51,11 @@ func FailNumber(number int64) func(op Op) error {
 	}
 }
 
-// ShortWrite returns an injected error that lets a write store some bytes first. For other operations it acts like
-// Afterwards.
+// ShortWrite returns an error for NewFaulty that makes a write store at most the given number of bytes and then fail
+// with err. For other operations it acts like Afterwards.
 func ShortWrite(bytes int64, err error) error { return &partlyDone{limit: bytes, err: err} }
 
-// Afterwards returns an injected error that lets the operation take effect before it fails.
+// Afterwards returns an error for NewFaulty that lets the operation take effect and then fail with err.
 func Afterwards(err error) error { return &partlyDone{limit: math.MaxInt64, err: err} }
 
 type partlyDone struct {

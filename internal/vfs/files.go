@@ -8,8 +8,8 @@ import (
 	"path"
 )
 
-// TempSuffix ends the name of the file that WriteFileAtomic writes to before it takes the place of the real one. A
-// crash may leave one behind; the next WriteFileAtomic of that name overwrites it.
+// TempSuffix is the name suffix of the temporary file that WriteFileAtomic writes and then renames. A crash may leave
+// this file behind; the next WriteFileAtomic for the same name overwrites it.
 const TempSuffix = ".tmp"
 
 // ReadFile returns the whole content of a file.
@@ -65,8 +65,8 @@ func writeSynced(fsys FS, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// MkdirAllDurable creates a directory and its missing parents, and syncs their entries. After MkdirAll alone, a power
-// loss can lose them with all synced files inside.
+// MkdirAllDurable creates a directory and its missing parents, and syncs the parent of each new directory. After a
+// plain MkdirAll, a power loss can remove the new directories, even if the files in them were synced.
 func MkdirAllDurable(fsys FS, dir string) error {
 	missing := []string{}
 	for at := path.Clean(dir); ; at = path.Dir(at) {

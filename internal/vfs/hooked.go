@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// Kind says what an operation does.
+// Kind is the type of a file system operation.
 type Kind string
 
 // The operations of FS, then those of File. OpOpen covers Open and OpenReadWrite.
@@ -41,14 +41,14 @@ func (k Kind) Changes() bool {
 	return false
 }
 
-// Op is one operation on a file system, as a predicate or a log sees it.
+// Op describes one file system operation, for hooks such as those of NewFaulty and NewLogging.
 type Op struct {
 	Kind    Kind
 	Name    string // the path; for an operation on a File, the path by which it was opened
 	NewName string // the target of a rename
 	Offset  int64  // the position of a read or write
 	Size    int64  // bytes to read or write, or the new length of a truncate
-	Number  int64  // counts all operations of this file system from 1
+	Number  int64  // the operation's sequence number in its file system, starting at 1
 }
 
 // String prints the operation as one line of text, without its number.
@@ -65,7 +65,8 @@ func (o Op) String() string {
 	}
 }
 
-// around intercepts an operation and decides whether to call perform. limit caps the bytes of a write.
+// around is a hook that wraps an operation. It calls perform to carry out the operation, or returns without doing so.
+// limit is the maximum number of bytes that a write may store.
 type around func(op Op, perform func(limit int64) error) error
 
 // hookedFS puts a hook around every operation of a file system and of the files opened through it.
@@ -151,7 +152,7 @@ func (h *hookedFS) Lock(name string) (io.Closer, error) {
 	return held, nil
 }
 
-// query runs an operation that returns a value.
+// query runs ask, an operation that returns a value, through the hook. On error it returns the zero value.
 func query[T any](h *hookedFS, op Op, ask func() (T, error)) (T, error) {
 	var answer, none T
 	err := h.do(op, func() (err error) {
@@ -209,7 +210,8 @@ func (f *hookedFile) Sync() error { return f.sync(OpSync, f.inner.Sync) }
 
 func (f *hookedFile) SyncData() error { return f.sync(OpSyncData, f.inner.SyncData) }
 
-// sync makes an injected failure behave like a real one: a retry succeeds without making the data durable.
+// sync runs a sync through the hook. If the hook fails it without performing it, an underlying Mem file behaves as
+// Linux does after a failed fsync: a retry succeeds without making the data durable.
 func (f *hookedFile) sync(kind Kind, perform func() error) error {
 	performed := false
 	err := f.do(kind, func() error {

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// NewLogging returns a file system that gives log one line of text for each operation once it has been performed, such
-// as "write a.log [0, 61)" or "open a.log: file does not exist". Its files have no OSFile, so that no reading by map or
-// sendfile goes unseen.
+// NewLogging returns a file system that calls log after each operation with a line such as "write a.log [0, 61)" or
+// "open a.log: file does not exist". OSFile returns nil for its files, so that mmap and sendfile cannot bypass the
+// logging.
 func NewLogging(fsys FS, log func(line string)) FS {
 	var count atomic.Int64
 	return &hookedFS{inner: fsys, around: func(op Op, perform func(limit int64) error) error {

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mapping is the read-only content of a file: a memory map for an OS file, and otherwise a copy. A map stays valid
-// after its file is closed or removed. Reading it faults if the file was truncated or the disk fails, so readers use
-// debug.SetPanicOnFault.
+// Mapping is the read-only content of a file: memory-mapped for an OS file, and otherwise a copy. It stays valid after
+// the file is closed or removed. Reading mapped memory faults if the file was truncated or the disk fails, so readers
+// use debug.SetPanicOnFault.
 type Mapping struct {
 	bytes  []byte
 	mapped bool
@@ -50,10 +50,10 @@ func mapOSFile(file *os.File, size int64) (*Mapping, error) {
 	return mapping, nil
 }
 
-// Bytes is the content. It is valid until Close.
+// Bytes returns the mapped content. It is read-only, and valid until Close.
 func (m *Mapping) Bytes() []byte { return m.bytes }
 
-// Close removes the map; closing again does nothing.
+// Close unmaps the content. Further calls do nothing.
 func (m *Mapping) Close() error {
 	bytes := m.bytes
 	m.bytes = nil

@@ -15,16 +15,17 @@ import (
 	"time"
 )
 
-// Mem is an in-memory file system that can simulate a power loss (CrashClone). As in POSIX, open files outlive their
-// names, and syncing a file does not sync its directory entry. Relative names start at the root.
+// Mem is an in-memory file system that can simulate a power loss (see CrashClone). As in POSIX, a removed file remains
+// usable while it is open, and syncing a file does not sync its directory entry. Relative paths are resolved against
+// the root.
 type Mem struct {
-	// mu guards the whole tree, contents included. One lock, so that a crash clone is the state at one instant: a file
-	// synced after another one must never be in a clone that lacks the other one's sync.
+	// mu guards the whole tree, including file contents. A single lock makes CrashClone an atomic snapshot: a clone that
+	// includes one sync also includes all earlier syncs of other files.
 	mu       sync.RWMutex
 	root     *folder
 	lastOp   int64 // the sequence number of the last change of a directory entry
 	used     int64 // bytes in files that are linked or open
-	capacity int64 // −1: unlimited
+	capacity int64 // total size in bytes, or -1 for unlimited
 }
 
 var _ FS = (*Mem)(nil)
@@ -32,8 +33,8 @@ var _ FS = (*Mem)(nil)
 // NewMem returns an empty file system of unlimited size.
 func NewMem() *Mem { return &Mem{root: newFolder(), capacity: -1} }
 
-// SetFreeBytes makes the file system full once so many bytes have been added to its files. A write that does not fit is
-// cut short with ENOSPC.
+// SetFreeBytes sets the capacity so that free bytes remain available. A write that does not fit is cut short with
+// ENOSPC.
 func (m *Mem) SetFreeBytes(free int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +98,8 @@ func (m *Mem) remove(parent *folder, base string) error {
 	return nil
 }
 
-// RemoveAll implements FS. As on a real system it is many removals, of which a crash may leave any number.
+// RemoveAll implements FS. As on a real file system it is not atomic: after a crash, only some of the entries may be
+// gone.
 func (m *Mem) RemoveAll(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -273,7 +275,7 @@ func (m *Mem) handle(name string, node *inode, writable bool) *memFile {
 	return &memFile{mem: m, name: name, content: node.content, writable: writable}
 }
 
-// apply makes an entry change visible, and records it as pending in the affected directories.
+// apply performs a change of directory entries, and records it as not yet synced in the affected directories.
 func (m *Mem) apply(op *entryOp) {
 	m.lastOp++
 	op.number = m.lastOp
@@ -291,7 +293,7 @@ func (m *Mem) apply(op *entryOp) {
 	}
 }
 
-// unlinked notes that a node has lost its name; its bytes are free once nobody has it open either.
+// unlinked records that node's directory entry was removed. The file's space is freed once it is no longer open.
 func (m *Mem) unlinked(node *inode) {
 	if node == nil || node.content == nil {
 		return

@@ -10,15 +10,16 @@ import (
 // sectorSize is the unit that a disk writes atomically. A torn block mixes old and new sectors.
 const sectorSize = 512
 
-// CrashClone returns what a power cut at this instant could leave, as a file system of its own without open files and
-// locks; m goes on and is not changed. What was synced is kept. Of everything else rng decides:
+// CrashClone returns a new file system in a state that a power loss at this instant could leave, without open files or
+// locks. m is unchanged. Synced data is kept, and rng decides the fate of the rest.
 //
-//   - each block written since the file's last sync is kept, lost, or torn (some of its sectors kept);
-//   - a file that grew has its old length, its new one, or one between; a file that was cut has been cut or not;
-//   - a prefix of each directory's entry changes since its last SyncDir is kept. A rename between two directories
-//     happens in both or in neither, unless one of them was synced since.
+// Each block written since its file's last sync is kept, lost, or torn (only some sectors are kept). A file that grew
+// has any length from the old to the new one, and a truncation may or may not survive. Each directory keeps a prefix of
+// the changes since its last SyncDir. A rename between two directories takes effect in both or in neither, unless one
+// of them has been synced since.
 //
-// The same history and seed give the same clone. How much is lost varies between clones from nearly nothing to all.
+// The same history and seed produce the same clone. The loss ranges from almost none of the unsynced changes to all of
+// them.
 func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	chances := []float64{0, 0.1, 0.5, 0.9, 1}
 	return m.clone(&dice{
@@ -28,11 +29,11 @@ func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	})
 }
 
-// CrashCloneStrict is the crash clone that has lost everything not synced.
+// CrashCloneStrict is like CrashClone, but loses everything that was not synced.
 func (m *Mem) CrashCloneStrict() *Mem { return m.clone(&dice{}) }
 
-// KillClone returns what is left when the process dies and the machine goes on: everything but open files and locks.
-// All of it counts as synced.
+// KillClone returns a copy of the file system as a process crash without a power loss would leave it: only open files
+// and locks are lost. The copy's data counts as synced, except for blocks whose sync had failed.
 func (m *Mem) KillClone() *Mem { return m.clone(&dice{keepData: 1, keepEntry: 1}) }
 
 // dice decides which unsynced changes survive a crash. Without rng, the probabilities are 0 or 1, and nothing is torn.
@@ -104,7 +105,8 @@ func pendingBelow(root *folder) []*entryOp {
 	return slices.SortedFunc(maps.Keys(ops), byNumber)
 }
 
-// decideEntries picks the changes that survive. A directory that loses one change loses all later ones too.
+// decideEntries chooses which unsynced directory changes survive a crash. A directory that loses one change also loses
+// all later ones.
 func decideEntries(ops []*entryOp, d *dice) map[*entryOp]bool {
 	keeps := map[*entryOp]bool{}
 	ended := map[*folder]bool{}
@@ -121,11 +123,12 @@ func decideEntries(ops []*entryOp, d *dice) map[*entryOp]bool {
 	return keeps
 }
 
-// cloner copies the surviving tree. It visits entries in name order, so that the random choices are reproducible.
+// cloner copies the part of the directory tree that survives a crash. It visits entries in name order, so that the
+// random choices are reproducible.
 type cloner struct {
 	dice  *dice
 	keeps map[*entryOp]bool
-	nodes map[*inode]*inode // a node that two names lead to is copied once
+	nodes map[*inode]*inode // maps originals to copies, so that an inode with two names is copied once
 	into  *Mem
 }
 
@@ -204,7 +207,7 @@ func (c *content) afterCrash(d *dice) []byte {
 
 func (c *content) sizeAfterCrash(d *dice, wasCut, cutKept bool) int64 {
 	if wasCut && !cutKept {
-		return c.durableSize // later growth is lost with the truncation
+		return c.durableSize // the truncation is lost, and so is any growth after it
 	}
 	least, most := c.lowestSize, int64(len(c.data))
 	if least == most {
@@ -220,7 +223,8 @@ func (c *content) sizeAfterCrash(d *dice, wasCut, cutKept bool) int64 {
 	}
 }
 
-// mix returns the content of one block after the crash.
+// mix returns the content of one block after a crash: the synced version before, the unsynced version after, or a
+// random mix of their sectors.
 func (d *dice) mix(before, after *[blockSize]byte) *[blockSize]byte {
 	switch d.forData() {
 	case kept:

@@ -13,11 +13,11 @@ import (
 // blockSize is the unit in which a crash keeps or loses content: a page of the page cache.
 const blockSize = 4096
 
-// content is the bytes of a file, and what is needed to tell which of them a power cut would leave.
+// content holds the bytes of a Mem file, and the state needed to compute what survives a power loss.
 type content struct {
-	data []byte // capacity beyond the length is zero
-	// saved holds each block changed since the last sync as it was then: shorter than a block, or nil, where the file
-	// ended inside or before it.
+	data []byte // the bytes between len and cap are always zero
+	// saved maps the index of each block modified since the last sync to its content at that sync. The content is short or
+	// empty if the file then ended inside or before the block.
 	saved map[int64][]byte
 	// lost is like saved, for blocks whose sync has failed. The page cache has their new content but marks it clean, so
 	// no later sync writes such a block unless it is modified again.
@@ -49,7 +49,7 @@ func (c *content) touch(start, end int64) {
 	}
 }
 
-// write puts as much of p at an offset as fits into the file system.
+// write writes p at offset off. If the file system runs out of space, it writes as much as fits and returns ENOSPC.
 func (c *content) write(m *Mem, p []byte, off int64) (int, error) {
 	var err error
 	if growth := off + int64(len(p)) - int64(len(c.data)); growth > m.free() {
@@ -95,7 +95,7 @@ func (c *content) sync() {
 	c.lowestSize = c.durableSize
 }
 
-// lose simulates a failed sync.
+// lose simulates a failed sync: the modified blocks count as clean, although they were not written to disk.
 func (c *content) lose() {
 	if c.lost == nil {
 		c.lost = map[int64][]byte{}
@@ -198,7 +198,8 @@ func (f *memFile) Sync() error {
 
 func (f *memFile) SyncData() error { return f.Sync() }
 
-// failSync treats the unsynced data as Linux does after a failed sync.
+// failSync simulates a failed fsync on Linux. The unsynced data stays readable, but later syncs do not make it durable
+// unless it is written again.
 func (f *memFile) failSync() {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()

@@ -12,8 +12,8 @@ type inode struct {
 	content *content
 }
 
-// folder is a directory. It has the visible entries, the entries as of the last SyncDir, and the ordered changes in
-// between.
+// folder is a directory of a Mem. entries is its current content, durable its content at the last SyncDir, and pending
+// the changes since then, in order.
 type folder struct {
 	entries map[string]*inode
 	durable map[string]*inode
@@ -39,13 +39,13 @@ func (f *folder) sync() {
 	f.pending = nil
 }
 
-// entryOp is one atomic change of entries: a name added, removed, or (a rename) both.
+// entryOp is one atomic change of directory entries. It adds a name, removes a name, or does both for a rename.
 type entryOp struct {
-	number                    int64 // order of the changes of the whole file system
+	number                    int64 // the sequence number among all directory changes of the Mem
 	node                      *inode
 	removeFrom, addTo         *folder
 	removeName, addName       string
-	removeDurable, addDurable bool // whether each directory has been synced since
+	removeDurable, addDurable bool // true once removeFrom or addTo, respectively, has been synced
 }
 
 // applyTo applies directory f's side of the change to entries.

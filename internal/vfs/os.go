@@ -15,16 +15,18 @@ var ErrLocked = errors.New("locked by another process")
 
 const (
 	fileMode = 0o644
-	// dirMode denies other users of the machine access to the records and the SCRAM credentials, whatever the umask.
+	// dirMode denies access to users other than the owner and its group, whatever the umask. The directories hold records
+	// and SCRAM credentials.
 	dirMode = 0o750
 )
 
-// OS returns the operating system's file system. Names are paths as the system sees them.
+// OS returns the operating system's file system. Names are ordinary OS paths.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
 
-// Shared is OS for output that other users read, such as an exported table: only the umask restricts its directories.
+// Shared is like OS, but creates directories with mode 0755 (before umask). It is for output that other users read,
+// such as an exported table.
 func Shared() FS { return sharedFS{} }
 
 type sharedFS struct{ osFS }
@@ -71,8 +73,8 @@ func (osFS) SyncDir(dir string) error {
 	return errors.Join(syncAll(folder), folder.Close())
 }
 
-// Lock uses flock: the lock belongs to the open file, so a second holder in this process is refused as well, and the
-// kernel drops it with the process.
+// Lock implements FS with flock. The lock belongs to the open file, so a second Lock fails even in the same process,
+// and the kernel releases the lock when the process exits.
 func (osFS) Lock(name string) (io.Closer, error) {
 	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
@@ -131,8 +133,7 @@ func (f osFile) SyncData() error { return syncData(f.File) }
 
 func (f osFile) OSFile() *os.File { return f.File }
 
-// control runs a system call on the file's descriptor and keeps the descriptor from being closed meanwhile. A call that
-// a signal interrupted is made again.
+// control calls call with the file's descriptor, which cannot be closed until call returns. It retries on EINTR.
 func control(file *os.File, call func(fd int) error) error {
 	conn, err := file.SyscallConn()
 	if err != nil {

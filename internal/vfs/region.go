@@ -7,7 +7,7 @@ import (
 
 // Holder is a reference to the owner that keeps a region's file open, such as a log segment.
 type Holder interface {
-	// Release gives the reference back. It is called once for each reference.
+	// Release drops the reference. It is called once for each reference.
 	Release()
 }
 
@@ -21,23 +21,23 @@ type Region struct {
 	hold     Holder
 }
 
-// NewRegion describes size bytes of file from position on. It takes over one reference of hold, which may be nil for a
-// file that outlives the region anyway.
+// NewRegion returns the region [position, position+size) of file. It takes ownership of one reference to hold, which
+// may be nil if the file is known to stay open.
 func NewRegion(file File, position, size int64, hold Holder) Region {
 	return Region{file: file, position: position, size: size, hold: hold}
 }
 
-// Size is the number of bytes.
+// Size returns the region's length in bytes.
 func (r Region) Size() int64 { return r.size }
 
-// Position is where the region begins in its file.
+// Position returns the byte offset of the region in its file.
 func (r Region) Position() int64 { return r.position }
 
-// File is the file the region lies in; nil in the zero Region.
+// File returns the region's file, or nil for the zero Region.
 func (r Region) File() File { return r.file }
 
-// ReadAt reads from an offset relative to the region and, as io.ReaderAt asks, returns io.EOF with a short count at the
-// region's end. A file that ends before the region does is io.ErrUnexpectedEOF.
+// ReadAt implements io.ReaderAt, with off relative to the start of the region. It returns io.EOF if the read extends
+// beyond the region, and io.ErrUnexpectedEOF if the file ends before the region does.
 func (r Region) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fmt.Errorf("read region at %d: negative offset", off)
@@ -70,13 +70,13 @@ func (r Region) Slice(offset, size int64) Region {
 	return Region{file: r.file, position: r.position + offset, size: size, hold: r.hold}
 }
 
-// Unheld returns the region without its reference, for a caller that releases it separately.
+// Unheld returns a copy of r whose Release does nothing. The caller remains responsible for releasing r.
 func (r Region) Unheld() Region {
 	r.hold = nil
 	return r
 }
 
-// Release gives back the reference that the region and all its copies and slices share.
+// Release drops the Holder reference that r shares with all its copies and slices.
 func (r Region) Release() {
 	if r.hold != nil {
 		r.hold.Release()

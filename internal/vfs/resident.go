@@ -7,14 +7,14 @@ var ErrNotResident = errors.New("not in memory")
 
 // residency is implemented by files that know which of their bytes are in the page cache.
 type residency interface {
-	// ReadResident is ReadAt that ends with ErrNotResident where it would have to wait for the disk.
+	// ReadResident is like ReadAt, but stops with ErrNotResident at the first byte that is not in the page cache.
 	ReadResident(p []byte, off int64) (int, error)
 	// Resident reports whether a range is in the page cache, based on a sample of its pages.
 	Resident(position, size int64) bool
 }
 
-// ReadResident is like File.ReadAt, but returns only cached bytes, with ErrNotResident if some are missing. A file
-// without residency support is read normally.
+// ReadResident is like File.ReadAt, but stops with ErrNotResident at the first byte that is not in the page cache. If
+// the file cannot report what is cached, it is read normally.
 func ReadResident(file File, p []byte, off int64) (int, error) {
 	if known, ok := file.(residency); ok {
 		return known.ReadResident(p, off)
@@ -22,11 +22,12 @@ func ReadResident(file File, p []byte, off int64) (int, error) {
 	return file.ReadAt(p, off)
 }
 
-// residentStep is the distance between sampled pages. The kernel reads ahead at least this much.
+// residentStep is the distance in bytes between the pages that Resident probes. The kernel's default readahead is at
+// least this large.
 const residentStep = 128 << 10
 
-// Resident reports whether the region is in the page cache, based on a sample of its pages. It is true for a file
-// without residency support.
+// Resident reports whether the region is in the page cache, based on a sample of its pages. It returns true if the file
+// cannot report what is cached.
 func (r Region) Resident() bool {
 	known, ok := r.file.(residency)
 	return !ok || r.size == 0 || known.Resident(r.position, r.size)

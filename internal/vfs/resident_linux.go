@@ -46,7 +46,7 @@ func wouldWait(n int, err error, off int64, size func() (int64, error)) bool {
 func (f osFile) Resident(position, size int64) bool {
 	last := position + size - 1
 	if size > residentStep && f.cached(position, last) {
-		return f.residentAt(last) // pages that are still being read count as cached
+		return f.residentAt(last) // cachestat also counts pages that are still being read, so probe the last page
 	}
 	for at := position; ; at = min(at+residentStep, last) {
 		if !f.residentAt(at) {

@@ -29,16 +29,16 @@ func ofSync(err error) bool {
 	return errors.As(err, &failed) && (failed.Op == string(OpSync) || failed.Op == string(OpSyncData))
 }
 
-// Reserves for LeaveDescriptors. A value of n reserves 1/n of all file descriptors.
+// Arguments for LeaveDescriptors. A value of n keeps 1/n of all file descriptors in reserve.
 const (
-	// ShareOfFiles is the reserve that new connections leave for files.
+	// ShareOfFiles applies to new connections, which must leave a quarter of the descriptors free for files.
 	ShareOfFiles = 4
-	// ShareOfFlushes is the reserve that new files leave for work in progress, mainly flushes, which allow other files
-	// to be closed.
+	// ShareOfFlushes applies to new files, which must leave an eighth of the descriptors free for work in progress. That
+	// is mainly flushes, which must finish before other files can be closed.
 	ShareOfFlushes = 8
 )
 
-// ErrFewDescriptors is an early EMFILE: the remaining descriptors are reserved.
+// ErrFewDescriptors is returned by LeaveDescriptors when only reserved file descriptors remain. It wraps EMFILE.
 var ErrFewDescriptors error = &fs.PathError{
 	Op: "open", Path: "one more file or connection", Err: unix.EMFILE,
 }
@@ -62,12 +62,12 @@ func LeaveDescriptors(share int) error {
 
 const (
 	minRetryDelay = 5 * time.Millisecond
-	maxRetryDelay = 100 * time.Millisecond // the next completed flush frees descriptors
+	maxRetryDelay = 100 * time.Millisecond // short, because any completed flush can free descriptors
 )
 
-// NewRetrying returns a file system that retries operations during a Shortage, for work that cannot be left half done.
-// relieve is called after each failure. If it has closed something, the retry is immediate. Operations on open files
-// are not retried.
+// NewRetrying returns a file system that retries an operation for as long as it fails with a Shortage, for work that
+// cannot be left half done. After each failure it calls relieve, and backs off unless relieve reports that it closed a
+// file. Stat, Space and operations on open files are not retried.
 func NewRetrying(fsys FS, relieve func(shortage error) (closed bool)) FS {
 	return &retryingFS{FS: fsys, relieve: relieve}
 }

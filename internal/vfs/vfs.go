@@ -5,19 +5,21 @@ import (
 	"os"
 )
 
-// FS is the part of a file system that firn needs. Names are slash-separated paths. It is one interface, although it
-// is larger than our others, because every method must act on the same tree: a fault, a crash or a log line that left
-// out one of them would test nothing. Errors satisfy errors.Is with the errors of package io/fs.
+// FS is the set of file system operations that firn needs. Names are slash-separated paths. Errors can be matched with
+// errors.Is against those of package io/fs.
+//
+// It is a single large interface so that fault injection, crash simulation and logging cover every operation on a
+// directory tree.
 type FS interface {
-	// Create makes an empty file for reading and writing; a file that exists is truncated.
+	// Create creates or truncates a file, and opens it for reading and writing.
 	Create(name string) (File, error)
 	// Open opens an existing file for reading only.
 	Open(name string) (File, error)
-	// OpenReadWrite opens an existing file for reading and writing and leaves its content alone.
+	// OpenReadWrite opens an existing file for reading and writing, without truncating it.
 	OpenReadWrite(name string) (File, error)
 	// Remove deletes a file or an empty directory.
 	Remove(name string) error
-	// RemoveAll deletes a directory with everything in it; a name that does not exist is no error.
+	// RemoveAll deletes a file, or a directory with all its contents. It returns nil if name does not exist.
 	RemoveAll(name string) error
 	// Rename moves a file or directory within the file system, replacing a file of the new name. It is durable once
 	// SyncDir of both parents has returned.
@@ -30,15 +32,15 @@ type FS interface {
 	Stat(name string) (os.FileInfo, error)
 	// SyncDir makes the entries of a directory durable: files created, renamed or removed in it.
 	SyncDir(dir string) error
-	// Lock takes an exclusive lock that the operating system releases when the process dies. The file is created if
-	// it is missing. It fails at once if another process (or another holder in this one) has it.
+	// Lock takes an exclusive lock on the named file, creating the file if needed. The lock is released by Close or when
+	// the process dies. If it is already held, even by this process, Lock fails at once with ErrLocked.
 	Lock(name string) (io.Closer, error)
-	// Space tells how large the file system that holds dir is, and how much of it an unprivileged process may still
-	// write.
+	// Space returns the total size of the file system that contains dir, and the space available to an unprivileged
+	// process.
 	Space(dir string) (Space, error)
 }
 
-// Space is the size of a file system in bytes.
+// Space holds the total and available space of a file system, in bytes.
 type Space struct {
 	TotalBytes int64
 	FreeBytes  int64
@@ -60,6 +62,7 @@ type File interface {
 	Sync() error
 	// SyncData makes the content durable and as much metadata as is needed to read it (fdatasync).
 	SyncData() error
-	// OSFile is the operating system's file, for sendfile and mmap; nil where there is none (memory).
+	// OSFile returns the underlying *os.File, for sendfile and mmap. It is nil for in-memory files, and for wrappers that
+	// must intercept every read, such as NewFaulty.
 	OSFile() *os.File
 }

@@ -2,10 +2,10 @@ package vfs
 
 import "github.com/firnlog/firn/internal/stall"
 
-// NewWatched returns a file system that records each operation that waits for the disk in a stall.Watch. watchOf
-// returns the watch for a path, or nil. It does not record RemoveAll, which is many operations, or File.ReadAt, which
-// is expected to hit the page cache, but it does record ReadFromDisk. Unlike NewFaulty and NewLogging, it still allows
-// sendfile and memory maps.
+// NewWatched returns a file system that tracks its disk operations in a stall.Watch. watchOf returns the watch for a
+// path, or nil. It tracks opens, writes, truncations, syncs, Remove, Rename, MkdirAll, Space, ReadFromDisk and
+// WriteBack. It does not track RemoveAll, which is many operations, or File.ReadAt, which is expected to hit the page
+// cache. Unlike NewFaulty and NewLogging, it still allows sendfile and memory maps.
 func NewWatched(fsys FS, watchOf func(name string) *stall.Watch) FS {
 	return &watchedFS{FS: fsys, watchOf: watchOf}
 }
@@ -81,7 +81,7 @@ func (f *watchedFile) SyncData() error {
 	return f.File.SyncData()
 }
 
-// ReadResident implements residency, as does Resident. Neither waits for the disk.
+// ReadResident implements residency. Like Resident, it is not tracked, because it is not expected to wait for the disk.
 func (f *watchedFile) ReadResident(p []byte, off int64) (int, error) {
 	return ReadResident(f.File, p, off)
 }

@@ -8,8 +8,8 @@ import (
 
 type listenerKey struct{}
 
-// OnProgress returns a context whose progress is reported to listen, and then to the listeners of its parent. listen
-// must not block, and is called from several goroutines.
+// OnProgress returns a child of ctx for which Progress calls listen, and then the listeners of ctx. listen must not
+// block, and may be called concurrently.
 func OnProgress(ctx context.Context, listen func()) context.Context {
 	return context.WithValue(ctx, listenerKey{}, func() {
 		listen()
@@ -17,14 +17,16 @@ func OnProgress(ctx context.Context, listen func()) context.Context {
 	})
 }
 
-// Progress reports that the work of a context has advanced. It restarts every WithTimeout that the context is under.
+// Progress signals that the work running under ctx has advanced. It restarts the timer of every WithTimeout from which
+// ctx is derived.
 func Progress(ctx context.Context) {
 	if listen, found := ctx.Value(listenerKey{}).(func()); found {
 		listen()
 	}
 }
 
-// WithTimeout is like context.WithTimeout, but the time counts from the last call of Progress.
+// WithTimeout is like context.WithTimeout, but each call of Progress on the returned context or its descendants
+// restarts the timeout.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	inner, cancel := context.WithCancelCause(parent)
 	timer := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
@@ -39,8 +41,8 @@ func WithTimeout(parent context.Context, timeout time.Duration) (context.Context
 	}
 }
 
-// timeoutContext ends with inner, but reports a timeout as context.DeadlineExceeded, also to its children. Callers
-// distinguish that from a cancellation.
+// timeoutContext is done when inner is. After a timeout, it and its children report context.DeadlineExceeded instead of
+// inner's context.Canceled, so that callers can tell the two cases apart.
 type timeoutContext struct {
 	context.Context
 	inner context.Context
@@ -56,14 +58,14 @@ func (c *timeoutContext) Err() error {
 	return err
 }
 
-// AfterFunc lets package context cancel a child without a goroutine that waits.
+// AfterFunc lets package context propagate cancellation to child contexts without starting a goroutine for each.
 func (c *timeoutContext) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.inner, f) }
 
 // pollInterval is how often Poll checks for progress. It is well below every transfer timeout.
 const pollInterval = time.Second
 
-// Poll reports progress whenever advanced returns true, until stop is called. It is for work that cannot report by
-// itself. Calls of advanced do not overlap.
+// Poll calls advanced every second until stop is called, and calls Progress(ctx) whenever it returns true. It is for
+// work that cannot call Progress itself. Calls of advanced do not overlap.
 func Poll(ctx context.Context, advanced func() bool) (stop func()) {
 	var mu sync.Mutex // guards timer, which is nil after stop
 	var timer *time.Timer

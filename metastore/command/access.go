@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// MaxAccessChanges bounds the items of one command about ACLs, credentials or quotas, as Kafka bounds the records of
-// one operation: the state machine does nothing else meanwhile.
+// MaxAccessChanges limits the ACLs, credentials or quotas in one command, because a large command holds up the state
+// machine. Kafka similarly limits the records of one operation.
 const MaxAccessChanges = 10_000
 
 // AlterACLs atomically removes and then adds ACLs. Removing a missing ACL or adding an existing one is not an error.
@@ -23,9 +23,10 @@ func (c AlterACLs) appendBody(dst []byte) []byte {
 	return AppendList(AppendList(dst, c.Remove, AppendACL), c.Add, AppendACL)
 }
 
-// AlterCredentials removes SCRAM credentials, which must exist, and then sets others: all of them or none.
+// AlterCredentials atomically removes and then sets SCRAM credentials. The credentials in Remove must exist.
 type AlterCredentials struct {
-	// First marks the initial users from the settings. The command does nothing if the metadata already has credentials.
+	// First is set for the command that creates the initial users from the settings. Such a command does nothing if the
+	// metadata already contains credentials.
 	First  bool
 	Remove []access.CredentialID
 	Set    []access.Credential
@@ -39,7 +40,7 @@ func (c AlterCredentials) appendBody(dst []byte) []byte {
 	return AppendList(dst, c.Set, AppendCredential)
 }
 
-// AlterQuotas sets quotas, and removes those whose value is 0: all of them or none.
+// AlterQuotas atomically sets client quotas. A value of 0 removes the quota.
 type AlterQuotas struct {
 	Quotas []access.Quota
 }
@@ -61,7 +62,7 @@ func readAccessBody(kind Type, c *Cursor) Command {
 	}
 }
 
-// AppendList appends a count and that many elements.
+// AppendList appends the length of list as a uvarint, followed by each element as encoded by appendOne.
 func AppendList[T any](dst []byte, list []T, appendOne func([]byte, T) []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	for _, element := range list {
@@ -77,7 +78,7 @@ func AppendACL(dst []byte, acl access.ACL) []byte {
 	return append(dst, byte(acl.Operation), byte(acl.Permission))
 }
 
-// ACL reads an ACL, which need not be valid.
+// ACL reads an ACL without validating it.
 func (c *Cursor) ACL() access.ACL {
 	return access.ACL{
 		Resource: access.Resource{Type: access.ResourceType(c.Uint8()), Name: c.String()},
@@ -92,7 +93,7 @@ func (c *Cursor) ACLs() []access.ACL {
 	return readList(c, minBytes, (*Cursor).ACL)
 }
 
-// AppendCredentialID appends user and mechanism.
+// AppendCredentialID appends a credential's user name and SCRAM mechanism.
 func AppendCredentialID(dst []byte, id access.CredentialID) []byte {
 	return append(AppendString(dst, id.User), byte(id.Mechanism))
 }
@@ -110,7 +111,7 @@ func AppendCredential(dst []byte, credential access.Credential) []byte {
 	return dst
 }
 
-// Credential reads a SCRAM credential, which need not be valid.
+// Credential reads a SCRAM credential without validating it.
 func (c *Cursor) Credential() access.Credential {
 	id := c.credentialID()
 	return access.Credential{
@@ -125,7 +126,7 @@ func (c *Cursor) Credentials() []access.Credential {
 	return readList(c, minBytes, (*Cursor).Credential)
 }
 
-// AppendQuotaID appends a quota without its value.
+// AppendQuotaID appends the entity and key that identify a quota.
 func AppendQuotaID(dst []byte, quota access.Quota) []byte {
 	for _, name := range quota.Entity.Names() {
 		dst = AppendString(append(dst, byte(name.Kind)), name.Text)
@@ -138,7 +139,7 @@ func AppendQuota(dst []byte, quota access.Quota) []byte {
 	return binary.BigEndian.AppendUint64(AppendQuotaID(dst, quota), math.Float64bits(quota.Value))
 }
 
-// Quota reads a quota, which need not be valid.
+// Quota reads a quota. It fails if the value is NaN, but does no other validation.
 func (c *Cursor) Quota() access.Quota {
 	var quota access.Quota
 	for _, name := range quota.Entity.Names() {

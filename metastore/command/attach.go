@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Attach adds an image.Attachment, or changes its URL and topic pattern. It has no result beyond the error.
+// Attach makes this cluster a read replica of another by adding an image.Attachment, or changes the URL and topic
+// pattern of an existing attachment. It has no result beyond the error.
 type Attach struct {
 	Cluster             kafka.UUID
 	URL, Topics, Prefix string
@@ -31,7 +32,8 @@ func (c *Cursor) Attach() Attach {
 	return Attach{Cluster: c.UUID(), URL: c.String(), Topics: c.String(), Prefix: c.String()}
 }
 
-// Detach removes an attachment with its topics. No object becomes garbage. It has no result beyond the error.
+// Detach removes an attachment and its topics, and leaves their objects in the source's bucket. It has no result beyond
+// the error.
 type Detach struct {
 	Cluster kafka.UUID
 }
@@ -43,9 +45,10 @@ func (Detach) neededLevel() int16 { return feature.ReadReplicas }
 
 func (c Detach) appendBody(dst []byte) []byte { return append(dst, c.Cluster[:]...) }
 
-// FollowSource applies a part of a source's checkpoint, in the order of its fields. It is rejected with ErrTierMoved
-// unless Revision is the attachment's, so a former controller cannot bring back an older state. A topic whose name or
-// id is in use is skipped with its manifests. The result is the new revision, an int64.
+// FollowSource updates a read replica with changes from its source cluster's checkpoint, applied in the order of the
+// fields. It is rejected with ErrTierMoved unless Revision is the attachment's current revision, so that a former
+// controller cannot restore an older state. A topic whose name or id is taken is skipped, as are its manifests. The
+// result is the new revision, an int64.
 type FollowSource struct {
 	Cluster  kafka.UUID
 	Revision uint64
@@ -55,14 +58,14 @@ type FollowSource struct {
 	CheckpointAt int64
 
 	Removed   []kafka.TopicID
-	Suspended []kafka.TopicID // deleted, but their settings and committed offsets are kept
+	Suspended []kafka.TopicID // topics to delete while keeping their settings and committed offsets
 	Commits   []SourceCommits
 	Topics    []AttachedTopic
 	Manifests []AttachedManifest
 }
 
-// SourceCommits replaces what a group has committed to a topic at the source. An empty list of offsets removes the
-// entry.
+// SourceCommits holds the offsets that a group has committed for a topic in the source cluster. They replace the stored
+// offsets, and an empty list removes the entry.
 type SourceCommits struct {
 	Group   string
 	TopicID kafka.TopicID
@@ -81,7 +84,7 @@ type AttachedTopic struct {
 	Brokers     []kafka.BrokerID
 }
 
-// MaxAttachedPartitions is the most partitions that a topic in a checkpoint can have.
+// MaxAttachedPartitions is the maximum number of partitions of an attached topic.
 const MaxAttachedPartitions = 1 << 20
 
 // AttachedManifest replaces the manifest of an attached partition.
@@ -120,7 +123,7 @@ func AppendAttachedTopics(dst []byte, topics []AttachedTopic) []byte {
 	})
 }
 
-// idBytes is the least size of a list element that has an id.
+// idBytes is the encoded size of a UUID, and so a lower bound on the size of a list element that contains one.
 const idBytes = len(kafka.UUID{})
 
 // AttachedTopics reads what AppendAttachedTopics has written.

@@ -6,13 +6,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// FeatureRange is a feature with the levels that a broker knows.
+// FeatureRange is the range of levels of a feature that a node supports.
 type FeatureRange struct {
 	Name     string
 	Min, Max int16
 }
 
-// AdmitBroker registers a broker, fenced or not, as the controller has decided. Changes holds the resulting partition
+// AdmitBroker records a broker registration that the controller has accepted. Changes holds the resulting partition
 // changes. The result is a BrokerRegistration.
 type AdmitBroker struct {
 	ID          kafka.BrokerID
@@ -34,7 +34,7 @@ type AdmitBroker struct {
 // Flush is a broker's policy for flushing its log before it acknowledges acks=all records.
 type Flush uint8
 
-// The flush policies. The numbers are stored.
+// The flush policies. Their values are persisted and must not change.
 const (
 	// FlushNever acknowledges without a flush. It is also assumed for a broker that reports no policy.
 	FlushNever Flush = iota
@@ -104,7 +104,7 @@ func (c *Cursor) Features() []FeatureRange {
 	})
 }
 
-// BrokerState is how the controller sees a registered broker.
+// BrokerState holds the fencing and shutdown state of a registered broker.
 type BrokerState struct {
 	// Fenced is set if the broker leads no partition and is not advertised to clients.
 	Fenced bool
@@ -145,7 +145,7 @@ func readChangeBroker(c *Cursor, version uint8) Command {
 	return cmd
 }
 
-// UnregisterBroker forgets a broker that is fenced. It has no result beyond the error.
+// UnregisterBroker removes the registration of a broker, which must be fenced. It has no result beyond the error.
 type UnregisterBroker struct {
 	ID kafka.BrokerID
 }
@@ -155,8 +155,8 @@ func (UnregisterBroker) Type() Type { return TypeUnregisterBroker }
 
 func (c UnregisterBroker) appendBody(dst []byte) []byte { return binary.AppendVarint(dst, int64(c.ID)) }
 
-// SetFeatureLevel finalizes a level of a feature: from here on the cluster writes what that level allows. It has no
-// result beyond the error.
+// SetFeatureLevel finalizes a feature at a level, which lets the cluster write that level's commands and formats. It
+// has no result beyond the error.
 type SetFeatureLevel struct {
 	Name  string
 	Level int16 // 0 removes the feature

@@ -24,8 +24,8 @@ type Endpoint struct {
 	Protocol string // Kafka's security protocol, such as PLAINTEXT
 }
 
-// RegisterBroker registers a broker at startup, or when its online log directories change. It loses the leadership of
-// partitions in offline directories (KIP-858). The result is a BrokerRegistration.
+// RegisterBroker registers a broker at startup, or when its online log directories change. The broker stops leading the
+// partitions in its offline directories (KIP-858). The result is a BrokerRegistration.
 type RegisterBroker struct {
 	ID          kafka.BrokerID
 	Incarnation kafka.UUID // random, new for each process start
@@ -34,9 +34,9 @@ type RegisterBroker struct {
 	Directories []kafka.UUID // ids of its online log directories
 }
 
-// BrokerRegistration is the result of RegisterBroker.
+// BrokerRegistration is the result of RegisterBroker and AdmitBroker.
 type BrokerRegistration struct {
-	Epoch int64 // index of the registration in the log: each start of a broker has a higher one
+	Epoch int64 // the broker epoch, which is the log index of the registration
 }
 
 // Type is TypeRegisterBroker.

@@ -9,7 +9,7 @@ import (
 // Type identifies a command in the log. The numbers never change, and retired ones are not reused.
 type Type uint8
 
-// The commands of the log.
+// The types of command in the metadata log.
 const (
 	TypeInitCluster         Type = 1
 	TypeRegisterBroker      Type = 2
@@ -76,7 +76,7 @@ const (
 	TypeRenewUpload         Type = 98
 )
 
-// String is the command's name, as in metrics and log lines.
+// String returns the command's name, as used in metrics and logs.
 func (t Type) String() string {
 	names := [...]string{ //nolint:gosec // names of commands
 		TypeInitCluster:         "init_cluster",
@@ -149,8 +149,8 @@ func (t Type) String() string {
 	return fmt.Sprintf("type %d", uint8(t))
 }
 
-// The versions of body layouts. A command that gains a field gets a version 2 and keeps decoding version 1, since old
-// entries may be replayed.
+// The versions of a command's encoded body. A command gets a new version when it gains a field. Older versions must
+// stay decodable, since old log entries may be replayed.
 const (
 	version1 = 1
 	version2 = 2
@@ -158,7 +158,7 @@ const (
 	version4 = 4
 )
 
-// newestVersion is the highest version of a command's body that is read.
+// newestVersion returns the highest body version of the command that this release can decode.
 func (t Type) newestVersion() uint8 {
 	switch t {
 	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment, TypeReplaceRange,
@@ -172,8 +172,8 @@ func (t Type) newestVersion() uint8 {
 	return version1
 }
 
-// versioned is a command that is encoded in the lowest version that can hold it, so that older releases can read it
-// unless it uses a new field.
+// versioned is implemented by commands that use the lowest body version that can represent their value, so that older
+// releases can read them unless a newer field is set.
 type versioned interface{ bodyVersion() uint8 }
 
 func bodyVersion(cmd Command) uint8 {
@@ -183,20 +183,21 @@ func bodyVersion(cmd Command) uint8 {
 	return cmd.Type().newestVersion()
 }
 
-// Command is one entry of the metadata log: exactly the structs of this package, passed by value.
+// Command is an entry of the metadata log. Only the command structs of this package implement it, and they must be
+// passed by value.
 type Command interface {
-	// Type tells which command it is.
+	// Type returns the number that identifies the command in the log.
 	Type() Type
 	appendBody(dst []byte) []byte
 }
 
-// Encode gives the bytes of the log entry: type, version, body.
+// Encode returns the log entry for cmd: a type byte, a version byte, and the body.
 func Encode(cmd Command) []byte {
 	return cmd.appendBody([]byte{byte(cmd.Type()), bodyVersion(cmd)})
 }
 
-// UnknownError says that a committed entry was written by a newer program. It must stop the state machine: skipping
-// the entry would make this node differ from the others.
+// UnknownError reports a command type or version that this release does not support. It must stop the state machine,
+// because skipping the entry would make this node diverge from the others.
 type UnknownError struct {
 	Type    Type
 	Version uint8

@@ -6,9 +6,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// CommitLastUpload adds segments to a partition of a deleted topic, all of them or none. It is rejected with
-// ErrTierMoved unless they continue at the remote end offset, or if the partition's last upload is already done. It has
-// no result beyond the error.
+// CommitLastUpload atomically adds segments to a partition of a deleted topic, as part of its last upload: the upload
+// of the records that were only on brokers at the deletion. It is rejected with ErrTierMoved if the segments do not
+// start at the remote end, or if the last upload is already done. It has no result beyond the error.
 type CommitLastUpload struct {
 	Partition kafka.TopicIDPartition
 	// Start is the log start offset of the broker. A partition without remote segments starts there.
@@ -50,13 +50,13 @@ func readCommitLastUpload(c *Cursor) Command {
 // the time for an undo has run out. It has no result beyond the error.
 type UndoDeletion struct {
 	ID         kafka.TopicID
-	Name       string // must not be in use
+	Name       string // the topic's name after the undo; must not be in use
 	Partitions []NewPartition
 	ElapsedMs  int64
-	// AcceptLoss allows the undo even if a last upload is not done.
+	// AcceptLoss allows the undo even if a partition's last upload is not done, so that records may be lost.
 	AcceptLoss bool
-	// Ceilings are as in image.TierState, by partition, or nil. They apply only where records may be missing, and require
-	// feature level 9.
+	// Ceilings holds each partition's lowest offset for a new record, or is nil. A ceiling applies only to a partition
+	// that may have lost records. Ceilings require feature level 9.
 	Ceilings []int64
 }
 
@@ -89,8 +89,8 @@ func readUndoDeletion(c *Cursor, version uint8) Command {
 	return cmd
 }
 
-// DropDeleted ends the time in which a deleted topic can be brought back, and makes its objects garbage. It has no
-// result beyond the error.
+// DropDeleted makes a topic's deletion final: it can no longer be undone, and the topic's objects become garbage. It
+// has no result beyond the error.
 type DropDeleted struct {
 	ID        kafka.TopicID
 	ElapsedMs int64
@@ -105,15 +105,16 @@ func (c DropDeleted) appendBody(dst []byte) []byte {
 	return AppendBool(binary.AppendVarint(append(dst, c.ID[:]...), c.ElapsedMs), c.IfDue)
 }
 
-// SaveOffsets keeps what groups have committed to a deleted topic, until their coordinators have committed it again
-// after an undo. Offsets replace those of the same partition. An empty list of offsets removes the group's entry. For a
-// topic that neither exists nor can come back, it does nothing. It has no result beyond the error.
+// SaveOffsets stores the committed offsets of a deleted topic, until the group coordinators have committed them again
+// after an undo. Each offset replaces the group's saved offset for that partition, and an empty list removes the
+// group's entry. The command does nothing for a topic that neither exists nor can be brought back. It has no result
+// beyond the error.
 type SaveOffsets struct {
 	TopicID kafka.TopicID
 	Groups  []SavedGroup
 }
 
-// SavedGroup is a group with its offsets in one topic.
+// SavedGroup holds a consumer group's committed offsets for one topic.
 type SavedGroup struct {
 	Name    string
 	Offsets []SavedOffset // by partition

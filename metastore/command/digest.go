@@ -20,7 +20,7 @@ type ReportDigests struct {
 	Digests []Digest
 }
 
-// Digest is the hash of all records of one kind.
+// Digest is the hash of all metadata records of one kind.
 type Digest struct {
 	Kind string // the key space and the first byte of the keys
 	Sum  [16]byte

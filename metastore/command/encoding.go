@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The encoding's building blocks, used for commands and for the records that the state machine keeps: unsigned counts
-// and lengths are uvarints, numbers that may be negative are zigzag varints, ids are 16 raw bytes, and strings and
-// lists carry their length in front. Appenders never fail; the Cursor is the matching reader.
+// The encoding of commands and of the state machine's records: counts and lengths are uvarints, signed numbers are
+// zigzag varints, ids are 16 raw bytes, and strings and lists are prefixed with their length. The Append functions
+// encode values and never fail. Cursor decodes them.
 
 // AppendString appends the length and the bytes of text.
 func AppendString(dst []byte, text string) []byte {
@@ -19,7 +19,7 @@ func AppendString(dst []byte, text string) []byte {
 	return append(dst, text...)
 }
 
-// AppendNullableString appends zero for nil, else one more than the length, and the bytes.
+// AppendNullableString appends the length of text plus one, followed by its bytes. It encodes nil as a single zero.
 func AppendNullableString(dst []byte, text *string) []byte {
 	if text == nil {
 		return append(dst, 0)
@@ -36,13 +36,13 @@ func AppendBool(dst []byte, value bool) []byte {
 	return append(dst, 0)
 }
 
-// AppendPartition appends topic id and partition.
+// AppendPartition appends a topic id and a partition number.
 func AppendPartition(dst []byte, tp kafka.TopicIDPartition) []byte {
 	dst = append(dst, tp.ID[:]...)
 	return binary.AppendVarint(dst, int64(tp.Partition))
 }
 
-// AppendConfigs appends a map in the order of its keys, so that equal maps have equal bytes.
+// AppendConfigs appends a map sorted by key, so that equal maps have the same encoding.
 func AppendConfigs(dst []byte, configs map[string]string) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(configs)))
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
@@ -76,23 +76,23 @@ type CorruptError struct {
 	Reason   string
 }
 
-// Error names the place and what is wrong there.
+// Error returns the byte position and the reason.
 func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt at byte %d: %s", e.Position, e.Reason)
 }
 
-// Cursor reads an encoded value. The first error sticks: every later read returns zero, so a decoder reads all its
-// fields and asks Finish once. It never allocates more than the input could describe.
+// Cursor decodes values from a byte slice. After the first error every read returns zero, so a decoder can read all its
+// fields and then check Finish once. Lengths are checked against the remaining input before memory is allocated.
 type Cursor struct {
 	data     []byte
 	position int
 	err      *CorruptError
 }
 
-// NewCursor reads data from its beginning.
+// NewCursor returns a Cursor positioned at the start of data.
 func NewCursor(data []byte) Cursor { return Cursor{data: data} }
 
-// Finish reports the first error, or that bytes are left over.
+// Finish returns the first decoding error. It also fails if unread bytes remain.
 func (c *Cursor) Finish() error {
 	if c.err == nil && c.position != len(c.data) {
 		c.Fail(fmt.Sprintf("%d unexpected trailing bytes", len(c.data)-c.position))
@@ -103,7 +103,7 @@ func (c *Cursor) Finish() error {
 	return nil
 }
 
-// Fail records an error at the current place, unless there is one already.
+// Fail records an error at the current position, unless an error is already recorded.
 func (c *Cursor) Fail(reason string) {
 	if c.err == nil {
 		c.err = &CorruptError{Position: c.position, Reason: reason}
@@ -143,7 +143,7 @@ func (c *Cursor) Bool() bool {
 	return b == 1
 }
 
-// Uvarint reads an unsigned number.
+// Uvarint reads an unsigned varint.
 func (c *Cursor) Uvarint() uint64 {
 	if c.err != nil {
 		return 0
@@ -157,7 +157,7 @@ func (c *Cursor) Uvarint() uint64 {
 	return value
 }
 
-// Int64 reads a number that may be negative.
+// Int64 reads a signed varint.
 func (c *Cursor) Int64() int64 {
 	if c.err != nil {
 		return 0
@@ -171,7 +171,7 @@ func (c *Cursor) Int64() int64 {
 	return value
 }
 
-// Int32 reads a number that may be negative and must fit 32 bits.
+// Int32 reads a signed varint that must fit in 32 bits.
 func (c *Cursor) Int32() int32 {
 	value := c.Int64()
 	if int64(int32(value)) != value {
@@ -181,7 +181,7 @@ func (c *Cursor) Int32() int32 {
 	return int32(value)
 }
 
-// Int16 reads a number that may be negative and must fit 16 bits.
+// Int16 reads a signed varint that must fit in 16 bits.
 func (c *Cursor) Int16() int16 {
 	value := c.Int64()
 	if int64(int16(value)) != value {
@@ -191,8 +191,8 @@ func (c *Cursor) Int16() int16 {
 	return int16(value)
 }
 
-// Count reads the length of a list whose elements take at least minBytes each, so that a wrong length is found before
-// anything is reserved for it.
+// Count reads the length of a list whose elements take at least minBytes each. It fails if the remaining input is too
+// short for them, so that a corrupt length cannot cause a large allocation.
 func (c *Cursor) Count(minBytes int) int {
 	count := c.Uvarint()
 	if c.err == nil && count > uint64(c.Remaining()/minBytes) {
@@ -226,7 +226,7 @@ func (c *Cursor) UUID() kafka.UUID {
 	return id
 }
 
-// Partition reads topic id and partition.
+// Partition reads a topic id and a partition number.
 func (c *Cursor) Partition() kafka.TopicIDPartition {
 	return kafka.TopicIDPartition{ID: c.UUID(), Partition: c.Int32()}
 }
@@ -269,7 +269,8 @@ func (c *Cursor) Configs() map[string]string {
 	return configs
 }
 
-// readList reads a count and that many elements of at least minBytes; an empty list is nil.
+// readList decodes a list written by AppendList, calling read for each element. minBytes is the minimum encoded size of
+// an element. It returns nil for an empty list or after an error.
 func readList[T any](c *Cursor, minBytes int, read func(*Cursor) T) []T {
 	count := c.Count(minBytes)
 	if count == 0 {

@@ -14,12 +14,13 @@ import (
 const (
 	// MaxRunningErasures limits concurrent erasures. Each scans its topic, so users should batch their requests.
 	MaxRunningErasures = 64
-	// KeptErasures bounds all erasures in the metadata. The receipts of older ones stay in the bucket.
+	// KeptErasures limits the erasures in the metadata, both running and finished. The receipts of older erasures remain
+	// in the bucket.
 	KeptErasures = 256
 )
 
-// StartErasure stores an erasure request. It is rejected unless the request has the current leader epoch of each
-// partition. With Restored, it takes over an erasure from a checkpoint instead. Repeating it changes nothing.
+// StartErasure stores an erasure request. It is rejected unless the request contains the current leader epoch of each
+// partition. If Restored is set, it instead imports an existing erasure from a checkpoint. It is idempotent.
 type StartErasure struct {
 	Erasure  image.Erasure
 	Restored bool
@@ -32,7 +33,8 @@ func (c StartErasure) appendBody(dst []byte) []byte {
 	return AppendBool(AppendErasure(dst, &c.Erasure), c.Restored)
 }
 
-// ReplaceErased is a ReplaceRange that also counts the removed records. The result is the image.TierState.
+// ReplaceErased applies a ReplaceRange on behalf of the erasure ID, and adds Records to that erasure's count of removed
+// records. The result is the image.TierState.
 type ReplaceErased struct {
 	ID      kafka.UUID
 	Records int64
@@ -63,8 +65,8 @@ func (c ErasureProgress) appendBody(dst []byte) []byte {
 	return appendVarints(appendStage(dst, c.ID, c.Stage), int64(c.Partition), int64(c.LeaderEpoch), c.Next)
 }
 
-// ReportErasure records what a node waits for or, if ConfirmedAt is set, that its disks have no copy of the erased
-// records.
+// ReportErasure records a node's status in an erasure. If ConfirmedAt is set, the node's disks hold no copy of the
+// erased records. Otherwise Cause describes what the node is waiting for.
 type ReportErasure struct {
 	ID          kafka.UUID
 	Stage       image.ErasureStage
@@ -82,7 +84,8 @@ func (c ReportErasure) appendBody(dst []byte) []byte {
 	return AppendBool(AppendString(dst, c.Cause), c.Blocked)
 }
 
-// AdvanceErasure ends a stage. It is rejected while the stage waits for a partition, a broker or a table.
+// AdvanceErasure ends an erasure's current stage. It is rejected while the stage is still waiting for a partition, a
+// broker or an exported table.
 type AdvanceErasure struct {
 	ID        kafka.UUID
 	Stage     image.ErasureStage
@@ -98,7 +101,7 @@ func (c AdvanceErasure) appendBody(dst []byte) []byte {
 	return AppendList(appendVarints(appendStage(dst, c.ID, c.Stage), c.At, c.ElapsedMs), c.Unreached, AppendString)
 }
 
-// ConfirmTable records that a table has none of an erasure's records any more. Repeating it changes nothing.
+// ConfirmTable records that an erasure's records have been removed from an exported table. It is idempotent.
 type ConfirmTable struct {
 	ID    kafka.UUID
 	Table string // the value of firn.export.table
@@ -112,7 +115,7 @@ func (c ConfirmTable) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(AppendString(append(dst, c.ID[:]...), c.Table), c.Rows)
 }
 
-// IsErasure reports whether the type is one of the commands of erasure.
+// IsErasure reports whether t is an erasure command.
 func (t Type) IsErasure() bool { return t >= TypeStartErasure && t <= TypeConfirmTable }
 
 func readErasureBody(kind Type, c *Cursor) Command {

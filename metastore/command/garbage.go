@@ -10,11 +10,12 @@ import (
 type GarbageKind uint8
 
 const (
-	// RemovedSegment was part of the log; its object's key follows from the range, leader epoch, origin and upload id.
+	// RemovedSegment is a remote segment that was removed from the log. Its object key is derived from the offset range,
+	// leader epoch, origin and upload id.
 	RemovedSegment GarbageKind = 1
-	// LapsedUpload is a reservation for a segment at the remote end that was never committed: there may be an object under
-	// its upload id. It is found by listing the partition's segments from BaseOffset on, and again after one upload
-	// timeout, as a PUT may land late.
+	// LapsedUpload is an upload reservation that expired without a commit, so an object with its upload id may exist. The
+	// collector looks for it by listing the partition's segments from BaseOffset on, and lists them again after one upload
+	// timeout, because a PUT may complete late.
 	LapsedUpload GarbageKind = 2
 	// ExpiredTree is the part of the sealed manifest Tree that is below the log start offset. If Whole is set, all its
 	// segments are deleted, then the sealed objects that list them, the root last. Otherwise only the segments that end in
@@ -23,32 +24,35 @@ const (
 	// ReplacedManifest is a sealed manifest object that was replaced. Only that object is deleted, because the items in it
 	// may still be live. Its key is derived from Tree.
 	ReplacedManifest GarbageKind = 4
-	// LapsedRewrite is a LapsedUpload for a replacement object. That may be a segment, a leaf or a node at or after
-	// BaseOffset, so all three prefixes of the partition must be listed.
+	// LapsedRewrite is like LapsedUpload, for an object that was meant to replace manifest items. The object may be a
+	// segment, a manifest leaf or a manifest node at or after BaseOffset, so the key prefixes of all three kinds must be
+	// listed.
 	LapsedRewrite GarbageKind = 5
 )
 
 // Garbage describes objects that may be in the bucket, and that no log refers to any more.
 type Garbage struct {
-	Partition   kafka.TopicIDPartition
-	Kind        GarbageKind
-	UploadID    kafka.UUID
-	Origin      int // index of the cluster that wrote the object; 0 for a lapsed upload, which this cluster wrote
+	Partition kafka.TopicIDPartition
+	Kind      GarbageKind
+	UploadID  kafka.UUID
+	// Index in the topic's Origins of the cluster that wrote the object; unset for a lapsed upload, which this cluster
+	// wrote.
+	Origin      int
 	LeaderEpoch kafka.LeaderEpoch
 	BaseOffset  int64 // for a lapsed upload, the lowest possible base offset
 	EndOffset   int64 // exclusive; −1 for a lapsed upload
 	ObjectBytes int64 // total size of the objects to delete; 0 for a lapsed upload
-	ElapsedMs   int64 // elapsed time at which it became garbage; the grace time counts from here
-	// Index is the metadata log index of the command that made it garbage: a checkpoint of that index or a later one does
-	// not refer to it.
+	ElapsedMs   int64 // the cluster's elapsed time when the objects became garbage; starts the grace period
+	// Index is the metadata log index of the command that created this entry. Checkpoints at or after that index do not
+	// refer to the objects.
 	Index uint64
 
 	// The following fields apply to ExpiredTree. Tree also applies to ReplacedManifest.
 
 	Tree  Reference
 	Whole bool
-	From  int64 // earlier entries cover the segments that end at or before it; 0 if Whole
-	To    int64 // 0 if Whole
+	From  int64 // segments that end at or before From belong to earlier entries; 0 if Whole
+	To    int64 // this entry covers the segments that end in (From, To]; 0 if Whole
 }
 
 // Object returns the identifier of this entry in a Collected command.
@@ -56,7 +60,7 @@ func (g Garbage) Object() CollectedObject {
 	return CollectedObject{Partition: g.Partition, UploadID: g.UploadID, To: g.To}
 }
 
-// AppendGarbage appends everything but the partition.
+// AppendGarbage appends a garbage entry without its Partition field.
 func AppendGarbage(dst []byte, g Garbage) []byte {
 	dst = append(dst, byte(g.Kind))
 	dst = append(dst, g.UploadID[:]...)
@@ -78,7 +82,7 @@ func AppendGarbage(dst []byte, g Garbage) []byte {
 
 func (g Garbage) hasTree() bool { return g.Kind == ExpiredTree || g.Kind == ReplacedManifest }
 
-// minGarbageBytes: kind, upload id, and seven numbers of a byte.
+// minGarbageBytes is the minimum encoded size of a Garbage: the kind, the upload id and seven one-byte varints.
 const minGarbageBytes = 1 + 16 + 7
 
 // Garbage reads what AppendGarbage has written.
@@ -102,15 +106,15 @@ func (c *Cursor) origin() int {
 	return int(origin)
 }
 
-// DeletedTopic is the durable marker of a deleted tiered topic. All objects under its id, in the prefixes of all its
-// origins, are garbage.
+// DeletedTopic is the durable marker of a deleted tiered topic. Unless Kept is set, all objects under the topic's id
+// are garbage, in the key prefix of every cluster in Origins.
 type DeletedTopic struct {
 	ID         kafka.TopicID
 	Name       string
 	Partitions int32
-	ElapsedMs  int64        // elapsed time of the deletion
+	ElapsedMs  int64        // the cluster's elapsed time at the deletion
 	Index      uint64       // the metadata log index of the deletion
-	Origins    []kafka.UUID // the clusters that have written objects of it; empty means just this one
+	Origins    []kafka.UUID // the clusters that wrote the topic's objects; empty means only this cluster
 	Kept       bool         // its objects are not garbage: they stay forever or until DropDeleted
 }
 
@@ -120,18 +124,18 @@ type CheckpointID struct {
 	ID    kafka.UUID
 }
 
-// PartitionRange is the range [From, To) of a partition.
+// PartitionRange is the offset range [From, To) of a partition.
 type PartitionRange struct {
 	Partition int32
 	From, To  int64
 }
 
-// Pin keeps the objects of a fixed range of a topic from being collected until it lapses.
+// Pin protects the objects in fixed offset ranges of a topic from garbage collection, until it is released or expires.
 type Pin struct {
 	ID         kafka.UUID
 	TopicID    kafka.TopicID
-	Ranges     []PartitionRange // ascending by partition, each once
-	DeadlineMs int64            // elapsed time
+	Ranges     []PartitionRange // sorted by partition; at most one range per partition
+	DeadlineMs int64            // when the pin expires, in the cluster's elapsed time
 }
 
 // AppendPin appends a pin.
@@ -149,7 +153,7 @@ func AppendPin(dst []byte, p Pin) []byte {
 
 // Pin reads a pin.
 func (c *Cursor) Pin() Pin {
-	const minBytes = 3 // three numbers of a byte
+	const minBytes = 3 // three one-byte varints
 	return Pin{
 		ID: c.UUID(), TopicID: c.UUID(),
 		Ranges: readList(c, minBytes, func(c *Cursor) PartitionRange {

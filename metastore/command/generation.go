@@ -10,8 +10,8 @@ import (
 // KeptGenerations is how many generations the metadata remembers: four hours of checkpoints at the default interval.
 const KeptGenerations = 256
 
-// Generation is a numbered claim on the bucket, which a cluster takes before it writes a checkpoint. Two copies of a
-// cluster's metadata can reach the same number, but never with the same token.
+// Generation is a numbered assertion of bucket ownership, which a cluster makes before it writes a checkpoint. Two
+// copies of a cluster's metadata can reach the same Number independently, but then have different tokens.
 type Generation struct {
 	Number uint64
 	Token  kafka.UUID
@@ -34,5 +34,5 @@ func (c TakeGeneration) appendBody(dst []byte) []byte {
 type BucketRecord struct {
 	Checkpoints  []CheckpointID // the newest durable checkpoints, oldest first
 	Generations  []Generation   // the newest generations, oldest first
-	Predecessors []kafka.UUID   // the clusters that have written objects for topics of this one
+	Predecessors []kafka.UUID   // the earlier clusters that wrote objects of this cluster's topics
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Undo is image.Undo in a command or a checkpoint.
+// Undo mirrors image.Undo, a partition's ranges of hidden records, for use in commands and checkpoints.
 type Undo struct {
 	Hidden       [8]struct{ End, DueMs int64 }
 	CleanAfterMs int64
@@ -45,9 +45,9 @@ func (c *Cursor) Undo() (undo Undo) {
 	return undo
 }
 
-// HideRecords moves the log start offset that clients see up to To. The records below it stay for WaitMs. From is the
-// offset that the proposer saw: if records below it were shown again since, its decision is outdated, and is rejected
-// with ErrTierMoved. The result is the image.TierState.
+// HideRecords advances the client-visible log start offset to To. The records below it are kept for WaitMs. From is the
+// visible start offset that the proposer saw: if records below From have since been brought back, the command is stale
+// and is rejected with ErrTierMoved. The result is the image.TierState.
 type HideRecords struct {
 	Partition         kafka.TopicIDPartition
 	LeaderEpoch       kafka.LeaderEpoch
@@ -66,8 +66,8 @@ func (c HideRecords) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// ExpireHidden is AdvanceStart for hidden records. It is rejected with ErrTierMoved unless all records below Start are
-// hidden and due, so it cannot remove records that ShowRecords has brought back.
+// ExpireHidden is like AdvanceStart, but removes only hidden records. It is rejected with ErrTierMoved unless all
+// records below Start are hidden and due for removal, so it cannot remove records that ShowRecords has brought back.
 type ExpireHidden AdvanceStart
 
 // Type is TypeExpireHidden.
@@ -75,8 +75,9 @@ func (ExpireHidden) Type() Type { return TypeExpireHidden }
 
 func (c ExpireHidden) appendBody(dst []byte) []byte { return AdvanceStart(c).appendBody(dst) }
 
-// ShowRecords brings back the hidden records of a topic that are not due; under a legal hold, all of them. It is
-// rejected with ErrTierMoved if there are none, and has no result beyond the error.
+// ShowRecords makes a topic's hidden records visible again. Records that are already due for removal stay hidden,
+// unless the topic is under a legal hold. It is rejected with ErrTierMoved if there is nothing to bring back, and has
+// no result beyond the error.
 type ShowRecords struct {
 	TopicID   kafka.TopicID
 	ElapsedMs int64
@@ -97,8 +98,9 @@ func (DropRecords) Type() Type { return TypeDropRecords }
 
 func (c DropRecords) appendBody(dst []byte) []byte { return ShowRecords(c).appendBody(dst) }
 
-// ClampHidden truncates the hidden ranges at the log end offset of a leader that has lost records, as after an unclean
-// election. New records get those offsets, and must be visible. The result is the image.TierState.
+// ClampHidden truncates the hidden ranges at LogEnd, the log end offset of a leader that has lost records, as after an
+// unclean election. New records reuse the offsets from LogEnd on, and must be visible. The result is the
+// image.TierState.
 type ClampHidden struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -112,7 +114,8 @@ func (c ClampHidden) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(appendTierTarget(dst, c.Partition, c.LeaderEpoch), c.LogEnd)
 }
 
-// DelayCleaner sets image.Undo.CleanAfterMs. The version of the tier state stays. The result is the image.TierState.
+// DelayCleaner postpones a partition's compaction by setting image.Undo.CleanAfterMs. It does not change the version of
+// the tier state. The result is the image.TierState.
 type DelayCleaner struct {
 	Partition    kafka.TopicIDPartition
 	LeaderEpoch  kafka.LeaderEpoch

@@ -17,13 +17,13 @@ type Item interface {
 	Summary() Summary
 	// Validate checks the item's invariants.
 	Validate() error
-	// AppendTo appends the item's fixed number of bytes, which ParseItem reads.
+	// AppendTo appends the item's fixed-size encoding, which ParseItem decodes.
 	AppendTo(dst []byte) []byte
 }
 
 // Summary describes the part of the log that an item covers. Times are Unix milliseconds.
 type Summary struct {
-	Level       int   // 0 a segment, 1 a leaf (a list of segments), 2 a manifest node (a list of leaves)
+	Level       int   // 0 for a segment, 1 for a leaf (a list of segments), 2 for a manifest node (a list of leaves)
 	BaseOffset  int64 // the range is [BaseOffset, EndOffset)
 	EndOffset   int64
 	LeaderEpoch kafka.LeaderEpoch // the epoch of the leader that uploaded the object
@@ -34,7 +34,7 @@ type Summary struct {
 	ObjectBytes int64 // total size of the segment objects, excluding sealed manifest objects
 
 	MinTimestamp       int64 // −1 if unknown for any segment
-	MaxTimestamp       int64 // the largest that is known, −1 if none is
+	MaxTimestamp       int64 // the largest known record timestamp, or −1 if none is known
 	MaxTimestampOffset int64 // offset of the first record with MaxTimestamp
 	FirstAppendedAt    int64 // −1 if unknown for any segment
 	LastAppendedAt     int64 // −1 if unknown for any segment
@@ -43,7 +43,8 @@ type Summary struct {
 // Origin returns the index, in the topic's Origins, of the cluster that wrote the object.
 func (s Summary) Origin() int { return s.Flags.origin() }
 
-// Summarize aggregates a non-empty run of items. Level, LeaderEpoch, UploadID and Origin are left zero.
+// Summarize aggregates a non-empty list of consecutive items. Level, LeaderEpoch, UploadID and the origin are left
+// zero.
 func Summarize(items []Item) Summary {
 	first := items[0].Summary()
 	sum := Summary{
@@ -75,7 +76,7 @@ func Summarize(items []Item) Summary {
 // Reference points to a sealed object: an immutable list of items in the bucket. Its summary covers all those items,
 // including any that are now below the log start offset.
 type Reference struct {
-	Level              int               // 1 a leaf, 2 a manifest node
+	Level              int               // LevelLeaf or LevelNode
 	BaseOffset         int64             // the range is [BaseOffset, EndOffset)
 	EndOffset          int64             // exclusive
 	LeaderEpoch        kafka.LeaderEpoch // the epoch of the leader that uploaded the sealed object
@@ -93,7 +94,7 @@ type Reference struct {
 	Flags              SegmentFlags
 }
 
-// The levels of references.
+// The levels of a Reference. A leaf lists segments, and a node lists leaves.
 const (
 	LevelLeaf = 1
 	LevelNode = 2
@@ -102,7 +103,7 @@ const (
 // Origin returns the index, in the topic's Origins, of the cluster that wrote the sealed object.
 func (r Reference) Origin() int { return r.Flags.origin() }
 
-// WithOrigin gives the reference with another origin, which must be below MaxOrigins.
+// WithOrigin returns a copy of r with the given origin, which must be less than MaxOrigins.
 func (r Reference) WithOrigin(origin int) Reference {
 	r.Flags = r.Flags.withOrigin(origin)
 	return r
@@ -118,7 +119,7 @@ func (r Reference) Summary() Summary {
 	}
 }
 
-// Covers reports whether the reference's summary matches a run of items.
+// Covers reports whether r's offsets, totals, timestamps and flags equal the aggregate of items.
 func (r Reference) Covers(items []Item) bool {
 	if len(items) == 0 {
 		return false
@@ -128,12 +129,12 @@ func (r Reference) Covers(items []Item) bool {
 	return got == want
 }
 
-// A reference has a fixed size, big endian; its first 100 bytes are laid out like a segment's entry:
+// A Reference has a fixed-size, big-endian encoding, whose first 100 bytes are laid out like a SegmentEntry:
 //
 //	position  size  field
 //	       0     1  version: 2 with the flag packed, otherwise 1
 //	       1     1  kind: 2 leaf, 3 node
-//	       2     2  origin (high byte), flags (low byte): 1 aborted transactions, 2 packed
+//	       2     2  origin (high byte), flags (low byte): see SegmentFlags
 //	       4     4  leader epoch
 //	       8     8  base offset
 //	      16     8  end offset (exclusive)
@@ -189,7 +190,7 @@ func (r Reference) Validate() error {
 	return nil
 }
 
-// ParseItem reads the bytes of one item.
+// ParseItem decodes and validates one manifest item.
 func ParseItem(data []byte) (Item, error) {
 	c := NewCursor(data)
 	item := c.Item()
@@ -203,7 +204,7 @@ func ParseItem(data []byte) (Item, error) {
 	return item, nil
 }
 
-// ParseSummary is ParseItem for a caller that needs only the summary. It does not allocate.
+// ParseSummary is like ParseItem, but returns only the summary and does not allocate.
 func ParseSummary(data []byte) (summary Summary, err error) {
 	c := NewCursor(data)
 	if c.atReference() {
@@ -227,7 +228,7 @@ func (c *Cursor) atReference() bool {
 	return c.err == nil && c.Remaining() > 1 && c.data[c.position+1] != kindSegment
 }
 
-// Item reads an item without validating it; nil after an error.
+// Item reads a manifest item without validating it. It returns nil after an error.
 func (c *Cursor) Item() Item {
 	if c.atReference() {
 		if reference := c.reference(); c.err == nil {
@@ -241,7 +242,7 @@ func (c *Cursor) Item() Item {
 	return nil
 }
 
-// reference decodes without validating; see segmentEntry for the reason.
+// reference reads a Reference without validating it; see segmentEntry for the reason.
 func (c *Cursor) reference() Reference {
 	data := c.take(ReferenceSize)
 	if data == nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Feature is the feature whose level selects the formats that a cluster writes. At level 0 (not finalized), the first
-// release can read everything except ACLs, credentials and quotas. It must reject data that has any of those.
+// Feature is the name of the feature whose level selects the formats that a cluster writes. At level 0 (not finalized),
+// firn's first release can read all metadata except ACLs, credentials and quotas, and must reject metadata that
+// contains them.
 const Feature = feature.Name
 
 // The levels of Feature by number, for tests and for code that handles a level as a whole. To check for a single
@@ -32,7 +33,8 @@ func RaiseCommand(level int16) string {
 	return fmt.Sprintf("firn cluster feature-level -b HOST:PORT --raise %d", level)
 }
 
-// NeedLevel returns nil if level is at least needed. Otherwise the error names what and says how to raise the level.
+// NeedLevel returns an error if the cluster's feature level, level, is below needed. what describes the operation for
+// the error message, which also explains how to raise the level.
 func NeedLevel(what string, needed, level int16) error {
 	if level >= needed {
 		return nil
@@ -64,13 +66,15 @@ func CheckLevel(cmd Command, level int16) error {
 	return NeedLevel("the command "+cmd.Type().String(), needed, level)
 }
 
-// firstTypeOfLevel3 is the lowest number of a command that requires level 3.
+// firstTypeOfLevel3 is the first command type added at feature level 3. It and all higher types require at least that
+// level.
 const firstTypeOfLevel3 Type = 41
 
-// leveled is a command that requires a higher level for some of its contents.
+// leveled is implemented by commands that report the feature level they require, which may depend on their fields.
 type leveled interface{ neededLevel() int16 }
 
-// AtLevel returns the command without the fields that require a higher level of Feature. Their values are lost.
+// AtLevel returns cmd with the optional fields cleared that the given feature level cannot store. It does not replace
+// CheckLevel.
 func AtLevel(cmd Command, level int16) Command {
 	if restore, ok := cmd.(RestoreTopics); ok && level < feature.OffsetCeilings {
 		cmd = restore.withoutCeilings(level)

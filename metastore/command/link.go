@@ -9,18 +9,18 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The commands of links need feature.ClusterLinks. One that names a revision that is no longer current fails with
-// INVALID_UPDATE_VERSION, and changes nothing.
+// The link commands require feature.ClusterLinks. A command with a stale revision fails with INVALID_UPDATE_VERSION,
+// and changes nothing.
 
 // MaxLinkEpoch is the highest leader epoch that a link sets. It leaves room for later elections.
 const MaxLinkEpoch = math.MaxInt32 / 2
 
-// ChangeLink changes a link and the states of its topics, all or none. It has no result beyond the error.
+// ChangeLink atomically changes a link and the link states of its topics. It has no result beyond the error.
 type ChangeLink struct {
 	// Link replaces the link with the same name, whose revision must match. Revision 0 creates a link. If Link is nil,
 	// only topics change.
 	Link   *image.Link
-	Delete bool // removes Link instead
+	Delete bool // remove Link instead of storing it
 	Topics []LinkChange
 }
 
@@ -28,12 +28,14 @@ type ChangeLink struct {
 type LinkChange struct {
 	ID       kafka.TopicID
 	Revision uint64           // the expected revision of the current TopicLink; 0 if there is none
-	Link     *image.TopicLink // nil removes it
-	// Epochs are the lowest new leader epochs, by partition. The list may omit the last partitions.
+	Link     *image.TopicLink // the topic's new link state; nil unlinks the topic
+	// Epochs are lower bounds for the new leader epochs, indexed by partition. Partitions beyond the end of the list have
+	// no bound.
 	Epochs []kafka.LeaderEpoch
 }
 
-// FollowLink creates and updates topics of a link, each independently. The result is a []TopicResult in the same order.
+// FollowLink creates and updates a link's topics to match the source cluster. Each topic succeeds or fails
+// independently. The result is a []TopicResult in the order of Topics.
 type FollowLink struct {
 	Name     string
 	Revision uint64
@@ -47,19 +49,21 @@ type FollowedTopic struct {
 	NewTopic
 	Existing int32
 	SourceID kafka.TopicID
-	Copied   map[string]string   // the settings that follow the source
+	Copied   map[string]string   // the topic settings copied from the source
 	Epochs   []kafka.LeaderEpoch // the leader epochs of the new partitions
-	// Replaces deletes the earlier copy of a new topic in the same step, unless its ID is zero.
+	// Replaces is the deletion of an earlier copy of the topic, applied atomically with the creation of the new copy. It
+	// is ignored if its ID is zero.
 	Replaces DeleteTopic
 }
 
-// RaiseLeaderEpochs raises the leader epochs of partitions that a link copies. Leaders and ISRs stay. It skips other
-// partitions, those whose epoch is high enough, and floors above MaxLinkEpoch. It has no result.
+// RaiseLeaderEpochs raises the leader epochs of partitions that a link is copying, without changing their leaders or
+// ISRs. An entry is skipped if the partition is not being copied, if its epoch is already high enough, or if AtLeast
+// exceeds MaxLinkEpoch. It has no result.
 type RaiseLeaderEpochs struct {
 	Partitions []EpochFloor
 }
 
-// EpochFloor is the lowest leader epoch that a partition is to have.
+// EpochFloor is a lower bound for a partition's leader epoch.
 type EpochFloor struct {
 	Partition kafka.TopicIDPartition
 	AtLeast   kafka.LeaderEpoch
@@ -167,7 +171,7 @@ func (c *Cursor) Link() *image.Link {
 	}
 }
 
-// AppendTopicLink appends the link of a topic, which may be nil.
+// AppendTopicLink appends a topic's link state. l may be nil.
 func AppendTopicLink(dst []byte, l *image.TopicLink) []byte {
 	if dst = AppendBool(dst, l != nil); l == nil {
 		return dst

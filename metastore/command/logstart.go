@@ -7,8 +7,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// RecordLogStart sets image.Partition.Deleted. A leader proposes it when DeleteRecords has moved the start of a log
-// without a tier state, and some replica has not confirmed that. It has no result.
+// RecordLogStart stores the log start offset of an untiered partition in image.Partition.Deleted. The leader proposes
+// it after a DeleteRecords request, if a replica has not confirmed the new start offset. It has no result beyond the
+// error.
 type RecordLogStart struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch

@@ -9,17 +9,18 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// MaxSealed bounds the items of one sealed object. A leaf has 64 and a manifest node 256.
+// MaxSealed is the maximum number of items in one sealed manifest object. In practice a leaf lists 64 items and a
+// manifest node 256.
 const MaxSealed = 1024
 
-// Seal replaces a run of items with a reference to an uploaded sealed object that lists them. The log's contents do not
-// change. It is accepted only if:
+// Seal replaces consecutive top-level manifest items with a reference to an uploaded object that lists them. The log's
+// contents do not change. It is accepted only if:
 //   - LeaderEpoch and Version are current;
 //   - the items from Reference.BaseOffset on have exactly the upload ids in Removed;
 //   - they are one level below the reference, and match its summary;
 //   - the reference's upload id is still reserved. The command consumes the reservation.
 //
-// The result is the image.TierState, even with an error. If the state has changed, the error is ErrTierMoved.
+// The result is the image.TierState, even with an error. If the manifest has changed, the error is ErrTierMoved.
 type Seal struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -48,9 +49,9 @@ func readSeal(c *Cursor) Command {
 	}
 }
 
-// Below counts the segments that end at or before the log start offset, in the reference that contains that offset. The
-// proposer counts them, because the state machine cannot read sealed objects. It is zero if no reference contains the
-// offset.
+// Below describes the expired part of the manifest reference that straddles the log start offset: the segments that end
+// at or before that offset. The proposer counts them, because the state machine cannot read sealed manifest objects.
+// Below is zero if no reference straddles the offset.
 type Below struct {
 	Reference kafka.UUID // upload id of the reference
 	Segments  int64
@@ -67,16 +68,18 @@ func readBelow(c *Cursor) Below {
 	return Below{Reference: c.UUID(), Segments: c.Int64(), Bytes: c.Int64()}
 }
 
-// ReplaceRange swaps a run of top-level items for others that cover the same range: rewritten segments, and sealed
-// objects that list them together with the unchanged ones. It is accepted only if LeaderEpoch is the current one,
-// Version is the tier state's, the items from Added[0] on are exactly those with the upload ids of Removed, Added is
-// contiguous and has the same bounds, and all ids of Consumed are still reserved; the command consumes them. An added
-// item is either one of those removed (it stays) or its id is in Consumed.
+// ReplaceRange replaces consecutive top-level manifest items with items that cover the same offsets: rewritten
+// segments, or sealed manifest objects that list them along with the unchanged segments. It is accepted only if:
+//   - LeaderEpoch and Version are current;
+//   - the items from the base offset of Added[0] on have exactly the upload ids in Removed;
+//   - Added is contiguous, and ends where the removed items end;
+//   - each added item's upload id is in Removed (the item is kept) or in Consumed;
+//   - all ids in Consumed are still reserved. The command consumes the reservations.
 //
-// An item that is removed and not added again becomes garbage: a segment as RemovedSegment, a reference as
-// ReplacedManifest, which is the sealed object alone. Objects dropped from the subtree of a removed reference are
-// listed in Discarded, as RemovedSegment or ReplacedManifest. The result is the image.TierState, with or without an
-// error.
+// An item that is removed and not added again becomes garbage: a segment as RemovedSegment, and a reference as
+// ReplacedManifest, which covers only the sealed object. Objects dropped from the subtree of a removed reference must
+// be listed in Discarded, as one of those two kinds. The result is the image.TierState, even with an error, unless a
+// legal hold rejects the command.
 type ReplaceRange struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -87,11 +90,12 @@ type ReplaceRange struct {
 	Discarded   []Garbage    // Partition, ElapsedMs and Index are filled in by the state machine
 	Below       Below        // set if the log start offset is inside an added reference
 	ElapsedMs   int64
-	// Compacted says that the new segment lacks records of the old ones, so a legal hold rejects the command.
+	// Compacted is set if the new segments omit records of the old ones. A legal hold then rejects the command.
 	Compacted bool
 }
 
-// bodyVersion is 2 for a compaction. Both versions have the same fields.
+// bodyVersion returns 2 if Compacted is set, and otherwise 1. The version itself encodes the flag; the bodies are
+// identical.
 func (c ReplaceRange) bodyVersion() uint8 {
 	if c.Compacted {
 		return version2
@@ -145,8 +149,8 @@ const (
 	MaxPinRanges = 100_000
 )
 
-// PinSnapshot keeps the objects of a range from collection until its deadline, or until Unpin. Pinning again what is
-// pinned already, with the same id and content, changes nothing. It has no result beyond the error.
+// PinSnapshot creates a pin, which protects the objects in its offset ranges from garbage collection until its deadline
+// or an Unpin. Repeating the command with an identical pin changes nothing. It has no result beyond the error.
 type PinSnapshot struct {
 	Pin       Pin
 	ElapsedMs int64
@@ -176,7 +180,7 @@ func (c ExtendPin) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(dst, c.ElapsedMs)
 }
 
-// Unpin ends a pin; one that does not exist is no error.
+// Unpin removes a pin. It is not an error if the pin does not exist.
 type Unpin struct {
 	ID kafka.UUID
 }
@@ -186,16 +190,16 @@ func (Unpin) Type() Type { return TypeUnpin }
 
 func (c Unpin) appendBody(dst []byte) []byte { return append(dst, c.ID[:]...) }
 
-// KeptCheckpoints is how many of the newest checkpoints the state remembers.
+// KeptCheckpoints is how many of the newest checkpoints are listed in the metadata.
 const KeptCheckpoints = 8
 
-// Compare orders checkpoints as their keys are ordered.
+// Compare orders checkpoints by Index and then by ID, which is also the order of their keys.
 func (c CheckpointID) Compare(other CheckpointID) int {
 	return cmp.Or(cmp.Compare(c.Index, other.Index), bytes.Compare(c.ID[:], other.ID[:]))
 }
 
-// CheckpointWritten says that a checkpoint is durable in the bucket. One that is older than the newest known is
-// rejected, because it comes from another writer. It has no result beyond the error.
+// CheckpointWritten records that a checkpoint is durable in the bucket. A checkpoint that is older than the newest
+// recorded one is rejected, because it must come from another writer. It has no result beyond the error.
 type CheckpointWritten struct {
 	Checkpoint CheckpointID
 	ElapsedMs  int64

@@ -13,7 +13,8 @@ type Move struct {
 
 // MoveDecision is the controller's decision on a list of Moves.
 type MoveDecision struct {
-	// Wants lower the replication factors of topics. They are applied first, or the controller would add replicas back.
+	// Wants are commands that lower topics' replication factors. They must be applied before Changes, or the controller
+	// would add the removed replicas back.
 	Wants   []WantReplicas
 	Changes []PartitionChange
 	Moves   []int // for each change, the index of its Move
@@ -21,7 +22,8 @@ type MoveDecision struct {
 	Rejections []error
 }
 
-// Commands returns the commands that carry out the decision, in order. The last one is the ChangePartitions.
+// Commands returns the commands that carry out the decision: Wants, followed by one ChangePartitions. It returns nil if
+// there are no changes.
 func (d MoveDecision) Commands() []Command {
 	if len(d.Changes) == 0 {
 		return nil

@@ -7,7 +7,7 @@ func HasPacked(items []Item) bool {
 	return slices.ContainsFunc(items, func(item Item) bool { return item.Summary().Flags&Packed != 0 })
 }
 
-// carriesPacked reports whether a command has manifest items of version 2, which require feature.Packing.
+// carriesPacked reports whether a command contains packed manifest items, which require feature.Packing.
 func carriesPacked(cmd Command) bool {
 	switch c := cmd.(type) {
 	case CommitSegment:

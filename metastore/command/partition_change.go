@@ -7,10 +7,11 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// PartitionChange is a controller decision about a partition. It is skipped if the partition epoch has changed since.
+// PartitionChange is a partition's new state, as decided by the controller. It is skipped if PartitionEpoch is no
+// longer current.
 type PartitionChange struct {
 	Partition      kafka.TopicIDPartition
-	PartitionEpoch int32 // the epoch before the change, which increments it
+	PartitionEpoch int32 // the expected partition epoch; applying the change increments it
 	Leader         kafka.BrokerID
 	LeaderEpoch    kafka.LeaderEpoch
 	ISR            []kafka.BrokerID
@@ -18,7 +19,7 @@ type PartitionChange struct {
 	Directories []kafka.UUID
 	// Eligible, Witnesses and Restarted are as in image.Partition, and replace the current values.
 	Eligible, Witnesses, Restarted []kafka.BrokerID
-	// MinISR is as in image.Partition; 0 leaves it as it is.
+	// MinISR replaces image.Partition.MinISR, unless it is 0.
 	MinISR int32
 	// Replicas, Adding and Removing replace the assignment, together with Directories. They are ignored if Replicas is
 	// nil.
@@ -37,12 +38,13 @@ func (c *PartitionChange) version() uint8 {
 	return version1
 }
 
-// ChangePartitions changes the leaders and ISRs of partitions. The result is a PartitionsChanged.
+// ChangePartitions changes the leaders, ISRs and replica assignments of partitions. The result is a PartitionsChanged.
 type ChangePartitions struct {
 	Changes []PartitionChange
 }
 
-// PartitionsChanged has the number of applied changes, and the indexes of those that were skipped as stale.
+// PartitionsChanged is the result of ChangePartitions: the number of changes applied, and the indexes of the changes
+// skipped as stale.
 type PartitionsChanged struct {
 	Changed  int
 	Outdated []int
@@ -107,8 +109,8 @@ func readChangeDetails(c *Cursor, changes []PartitionChange, version uint8) {
 	}
 }
 
-// AppendWitnesses appends one list of brokers in which the restarted witnesses appear a second time. A release that
-// does not know about them reads the same set of witnesses.
+// AppendWitnesses encodes witnesses and restarted as a single list of broker ids, in which a restarted witness appears
+// twice. A release without image.Partition.Restarted therefore still reads the correct set of witnesses.
 func AppendWitnesses(dst []byte, witnesses, restarted []kafka.BrokerID) []byte {
 	listed := slices.Clip(witnesses)
 	for _, id := range restarted {

@@ -14,7 +14,7 @@ type RenewUpload struct {
 	LeaderEpoch kafka.LeaderEpoch
 	UploadID    kafka.UUID
 	ElapsedMs   int64
-	DeadlineMs  int64 // elapsed time at which the id expires, unless it was reserved for longer
+	DeadlineMs  int64 // the new deadline, in the cluster's elapsed time; never shortens the reservation
 }
 
 // Type is TypeRenewUpload.

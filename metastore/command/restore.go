@@ -8,9 +8,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// RestoreTopics creates topics whose history is in the bucket already, each independently. A topic with many partitions
-// may come in several commands: the first one, with First 0, creates it and is rejected if its name or id exists; a
-// later one adds partitions to a topic that has exactly First of them. The result is a []TopicResult in the same order.
+// RestoreTopics creates topics whose remote segments are already in the bucket. Each topic succeeds or fails
+// independently, and the result is a []TopicResult in the order of Topics.
+//
+// A topic with many partitions may be split across commands. The entry with First 0 creates the topic, and is rejected
+// if its name or id is in use. Each later entry adds partitions, and requires the topic to have exactly First
+// partitions.
 type RestoreTopics struct {
 	Topics []RestoredTopic
 }
@@ -21,14 +24,14 @@ type RestoredTopic struct {
 	Name       string
 	Internal   bool
 	Configs    map[string]string
-	Origins    []kafka.UUID // all clusters that have written objects of it, and this one at the end
+	Origins    []kafka.UUID // the clusters that wrote the topic's objects, followed by this cluster
 	First      int32        // partition number of Partitions[0]
 	Partitions []RestoredPartition
-	// ReplicationFactor is as in NewTopic. Only the topic's first command sets it.
+	// ReplicationFactor is the target replica count, as in NewTopic. It is ignored unless First is 0.
 	ReplicationFactor int16
 }
 
-// RestoredPartition is a partition with its tier.
+// RestoredPartition is a partition of a RestoredTopic, with its replicas, tier state and manifest.
 type RestoredPartition struct {
 	Replicas    []kafka.BrokerID // the first one leads
 	Directories []kafka.UUID
@@ -40,14 +43,16 @@ type RestoredPartition struct {
 	Bytes       int64 // size of the live segments; Items may also list segments below Start
 	Segments    int64
 	Items       []Item
-	Undo        Undo  // its times are relative to the restore; requires feature level 3
-	Ceiling     int64 // as in image.TierState; requires level 9, and starts tiering if Tiered is false
+	Undo        Undo // the hidden record ranges, with times relative to the restore; requires feature level 3
+	// The lowest offset for a new record; requires feature level 9, and starts tiering even if Tiered is false.
+	Ceiling int64
 }
 
 // Type is TypeRestoreTopics.
 func (RestoreTopics) Type() Type { return TypeRestoreTopics }
 
-// minRestoredTopicBytes: id, an empty name, a flag, two empty lists, a number and an empty list.
+// minRestoredTopicBytes is the minimum encoded size of a RestoredTopic: the id, an empty name, a flag, a number and
+// three empty lists.
 const minRestoredTopicBytes = 16 + 1 + 1 + 1 + 1 + 1 + 1
 
 func (c RestoreTopics) hasPartition(matches func(RestoredPartition) bool) bool {
@@ -56,8 +61,8 @@ func (c RestoreTopics) hasPartition(matches func(RestoredPartition) bool) bool {
 	})
 }
 
-// bodyVersion is 4 if a partition has a ceiling, else 3 if one has an Undo, and else 2 if a topic has a replication
-// factor.
+// bodyVersion returns the lowest version that can encode c. Version 2 adds ReplicationFactor, version 3 Undo, and
+// version 4 Ceiling.
 func (c RestoreTopics) bodyVersion() uint8 {
 	if c.hasPartition(func(p RestoredPartition) bool { return p.Ceiling != 0 }) {
 		return version4
@@ -71,7 +76,8 @@ func (c RestoreTopics) bodyVersion() uint8 {
 	return version1
 }
 
-// withoutCeilings returns the command without ceilings. Below level 3, hidden records are also visible again.
+// withoutCeilings returns a copy of c with the partitions' ceilings cleared. Below feature level 3 it also clears Undo,
+// which makes hidden records visible again.
 func (c RestoreTopics) withoutCeilings(level int16) RestoreTopics {
 	if c.bodyVersion() < version3 {
 		return c
@@ -168,8 +174,8 @@ func readRestoredPartition(c *Cursor) RestoredPartition {
 	return p
 }
 
-// SetNextProducerID moves the next producer id up to AtLeast: a restored cluster must not reuse an id that its
-// predecessor has issued. The result is the next id from then on, an int64.
+// SetNextProducerID raises the next producer id to AtLeast, for example so that a restored cluster does not reuse its
+// predecessor's ids. The result is the new next producer id, an int64.
 type SetNextProducerID struct {
 	AtLeast int64
 }

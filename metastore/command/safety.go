@@ -2,8 +2,8 @@ package command
 
 import "github.com/firnlog/firn/internal/feature"
 
-// SafetyFix is a protection that needs a format or an RPC that older releases do not know. It is off until the cluster
-// is at its feature level.
+// SafetyFix describes a safeguard that needs a format or an RPC unknown to older releases. It is disabled until the
+// cluster's feature level reaches Level.
 type SafetyFix struct {
 	Level int16
 	// Risk says what can happen below the level. It continues the sentence "Until the level is raised, ...".

@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// SegmentFlags are properties of a segment object that a reader must know before it fetches the tail, the indexes at
-// the object's end. The high byte holds the origin: the cluster that wrote the object, as an index into
-// image.Topic.Origins. Keys begin with the cluster's id.
+// SegmentFlags are properties of a remote segment that a reader needs before it fetches the tail, the indexes at the
+// object's end. The high byte holds the origin: the index in image.Topic.Origins of the cluster that wrote the object.
+// That cluster's id is the start of the object's key.
 type SegmentFlags uint16
 
 const (
@@ -23,12 +23,13 @@ const (
 	// HasLostOffsets is set if the object's tail lists offsets whose records were corrupt before the upload. A reference
 	// has the flag if any of its segments has it. It is not set below feature.PartialUploads.
 	HasLostOffsets SegmentFlags = 1 << 2
-	// HasTimeBounds is set if MinTimestamp covers every record, and the object's tail has the largest timestamp apart from
-	// transaction markers. A reference has the flag if any of its segments has it. It is not set below feature.TimeBounds.
+	// HasTimeBounds is set if MinTimestamp is a lower bound for all records, and the object's tail stores the largest
+	// timestamp excluding transaction markers. A reference has the flag if any of its segments has it. It is not set below
+	// feature.TimeBounds.
 	HasTimeBounds SegmentFlags = 1 << 3
 
 	originShift = 8
-	// MaxOrigins bounds the clusters that a topic may have come from: their index is one byte.
+	// MaxOrigins is the maximum length of a topic's Origins, because an index into that list must fit in one byte.
 	MaxOrigins = 1 << originShift
 )
 
@@ -42,7 +43,7 @@ func (f SegmentFlags) itemVersion() byte {
 	return entryVersion
 }
 
-// hasKnownVersion reports whether the version of an encoded item is the one that its flags call for.
+// hasKnownVersion reports whether an encoded item's version byte matches the version that its flags require.
 func hasKnownVersion(item []byte) bool { return item[0] == SegmentFlags(item[3]).itemVersion() }
 
 func (f SegmentFlags) withOrigin(origin int) SegmentFlags {
@@ -81,7 +82,7 @@ func (e SegmentEntry) UnpackedBytes() int64 {
 	return e.ObjectBytes
 }
 
-// WithOrigin gives the entry with another origin, which must be below MaxOrigins.
+// WithOrigin returns a copy of e with the given origin, which must be less than MaxOrigins.
 func (e SegmentEntry) WithOrigin(origin int) SegmentEntry {
 	e.Flags = e.Flags.withOrigin(origin)
 	return e
@@ -142,8 +143,8 @@ func (e SegmentEntry) AppendTo(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(e.LastAppendedAt))
 }
 
-// segmentEntry decodes an entry without validating it: a command in the log must decode in every version, and is
-// rejected only when it is applied.
+// segmentEntry decodes an entry without validating it. A command that fails to decode stops the state machine, so an
+// invalid entry is instead rejected when its command is applied.
 func (c *Cursor) segmentEntry() SegmentEntry {
 	data := c.take(SegmentEntrySize)
 	if data == nil {
@@ -157,7 +158,7 @@ func (c *Cursor) segmentEntry() SegmentEntry {
 	return readEntry(data)
 }
 
-// readEntry takes the fields out of an entry's bytes, whatever its kind.
+// readEntry decodes the first SegmentEntrySize bytes of an item, a layout that segment entries and references share.
 func readEntry(data []byte) SegmentEntry {
 	number := func(position int) int64 { return int64(binary.BigEndian.Uint64(data[position:])) }
 	return SegmentEntry{

@@ -7,12 +7,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Errors with which the state machine rejects a tier command, besides Kafka's own codes (FencedLeaderEpoch,
-// UnknownLeaderEpoch, UnknownTopicID). A rejected command has changed nothing, and its result is the current
-// image.TierState.
+// Errors with which the state machine rejects a tiered storage command, in addition to Kafka's own codes, such as
+// FencedLeaderEpoch. A rejected command changes nothing. If its result is an image.TierState, these errors come with
+// the current state.
 var (
-	// ErrTierMoved: the tier state is not the one the proposer saw. Read it again; after an unknown outcome, look for the
-	// proposer's upload id among the items of the manifest.
+	// ErrTierMoved means that the state has changed since the proposer read it. The proposer should read it again. If an
+	// earlier attempt had an unknown outcome, it should look for its upload id in the manifest, since that attempt may
+	// have succeeded.
 	ErrTierMoved = fmt.Errorf("the partition's tiered storage state has changed: %w", kafka.OperationNotAttempted)
 	// ErrUploadNotReserved: the upload id was never reserved for this partition, is committed already, or has lapsed.
 	ErrUploadNotReserved = fmt.Errorf("the upload id is not reserved: %w", kafka.OperationNotAttempted)
@@ -22,8 +23,8 @@ var (
 	ErrNoPin = fmt.Errorf("the pin does not exist: %w", kafka.OperationNotAttempted)
 )
 
-// OpenTier begins tiering of a partition: its remote range is empty, [Start, Start). Start is its log start offset.
-// The result is the image.TierState; a tier that is open already stays as it is.
+// OpenTier starts tiering for a partition, with an empty remote range at Start, the log start offset. It does nothing
+// if tiering has already started. The result is the image.TierState.
 type OpenTier struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -38,7 +39,8 @@ func (c OpenTier) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(dst, c.Start)
 }
 
-// MaxReservedUploads bounds the ids of one command: a leader reserves a handful ahead.
+// MaxReservedUploads is the maximum number of upload ids in one ReserveUploads. A leader normally reserves only a few
+// at a time.
 const MaxReservedUploads = 1024
 
 // ReserveUploads records upload ids before their objects are written, so that each object is either committed or
@@ -48,7 +50,7 @@ type ReserveUploads struct {
 	LeaderEpoch kafka.LeaderEpoch
 	UploadIDs   []kafka.UUID
 	ElapsedMs   int64
-	DeadlineMs  int64 // elapsed time at which the ids lapse, unless RenewUpload extends it
+	DeadlineMs  int64 // when the reservations expire unless renewed, in the cluster's elapsed time
 	// Rewrite is set for the ids of sealed manifest objects and rewritten segments, which start at From or later. Other
 	// uploads start at the remote end.
 	Rewrite bool
@@ -81,17 +83,20 @@ func readReserveUploads(c *Cursor, version uint8) Command {
 	return cmd
 }
 
-// CommitSegment makes an uploaded object part of the log. It is accepted only if LeaderEpoch is the current one,
-// Version is the tier state's, Entry.BaseOffset is the remote end, the entry's origin is the topic's newest, and
-// Entry.UploadID is still reserved for this partition; the commit consumes the reservation. The result is the
-// image.TierState, with or without an error.
+// CommitSegment makes an uploaded segment part of the log. It is accepted only if:
+//   - LeaderEpoch and Version are current;
+//   - Entry.BaseOffset is the remote end;
+//   - the entry's origin is this cluster;
+//   - Entry.UploadID is still reserved for this partition. The command consumes the reservation.
+//
+// The result is the image.TierState, even with an error.
 type CommitSegment struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
 	Version     int64
 	Entry       SegmentEntry
-	// EndEpoch is the leader epoch of the segment's last record, by which a later leader finds out whether its own log has
-	// the same records. It requires feature level 1. 0 means unknown, unless EndsInEpochZero is set.
+	// EndEpoch is the leader epoch of the segment's last record. A later leader uses it to check that its local log has
+	// not diverged from the remote segments. It requires feature level 1. 0 means unknown, unless EndsInEpochZero is set.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 }
@@ -132,10 +137,10 @@ func readCommitSegment(c *Cursor, version uint8) Command {
 	return cmd
 }
 
-// AdvanceStart moves the start of the log: retention, or DeleteRecords. Segments wholly below it leave the manifest and
-// wait to be collected. A start past the remote end moves the end too, since nothing is remote above it; one that is
-// not above the current start changes nothing. A start inside a reference must come with Below, and is rejected with
-// ErrTierMoved if that reference has been replaced. The result is the image.TierState.
+// AdvanceStart raises a tiered partition's log start offset to Start, for retention or DeleteRecords. Segments entirely
+// below Start become garbage. If Start is past the remote end, the remote end moves up to it. If Start is not above the
+// current start offset, nothing changes. If Start is inside a reference, Below must describe that reference, or the
+// command is rejected with ErrTierMoved. The result is the image.TierState.
 type AdvanceStart struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -184,8 +189,8 @@ func (c EmptyTier) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(dst, c.ElapsedMs)
 }
 
-// LapseReservations ends every reservation whose deadline is at or before ElapsedMs: it becomes garbage, and can never
-// be committed any more. Pins end likewise. The result is a ReservationsLapsed.
+// LapseReservations expires the upload reservations and pins whose deadline is at or before ElapsedMs. An expired
+// reservation becomes garbage, and can no longer be committed. The result is a ReservationsLapsed.
 type LapseReservations struct {
 	ElapsedMs int64
 }
@@ -202,14 +207,15 @@ func (c LapseReservations) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(dst, c.ElapsedMs)
 }
 
-// CollectedObject names one piece of garbage that is gone from the bucket: Garbage.Object.
+// CollectedObject identifies a garbage entry, as in a Collected command. See Garbage.Object.
 type CollectedObject struct {
 	Partition kafka.TopicIDPartition
 	UploadID  kafka.UUID
-	To        int64 // Garbage.To for a partly expired tree; otherwise 0
+	To        int64 // Garbage.To for a partly expired manifest tree; otherwise 0
 }
 
-// minCollectedBytes: topic id, a one-byte partition, upload id.
+// minCollectedBytes is the minimum encoded size of a CollectedObject: a topic id, a one-byte partition number and an
+// upload id.
 const minCollectedBytes = 16 + 1 + 16
 
 // Collected removes the garbage entries whose objects were deleted from the bucket, and ignores unknown entries. It has
@@ -241,7 +247,8 @@ func readCollected(c *Cursor, version uint8) Command {
 	})}
 }
 
-// TopicCollected forgets a deleted topic once nothing of it is left in the bucket. It has no result beyond the error.
+// TopicCollected removes a DeletedTopic marker after all the topic's objects have been deleted from the bucket. It has
+// no result beyond the error.
 type TopicCollected struct {
 	TopicID kafka.TopicID
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// NewPartition is where a new partition's replicas go. The first replica is the preferred leader.
+// NewPartition is the replica assignment of a new partition. The first replica is the preferred leader.
 type NewPartition struct {
 	Replicas    []kafka.BrokerID
 	Directories []kafka.UUID // the log directory of each replica, in the order of Replicas
@@ -31,7 +31,7 @@ type CreateTopics struct {
 	Topics []NewTopic
 }
 
-// TopicResult is the result for one topic.
+// TopicResult is the result for one topic of CreateTopics, RestoreTopics or FollowLink.
 type TopicResult struct {
 	ID   kafka.TopicID
 	Name string
@@ -41,7 +41,7 @@ type TopicResult struct {
 // Type is TypeCreateTopics.
 func (CreateTopics) Type() Type { return TypeCreateTopics }
 
-// minNewTopicBytes: id, an empty name, a flag and two empty lists.
+// minNewTopicBytes is the minimum encoded size of a NewTopic: the id, an empty name, a flag and two empty lists.
 const minNewTopicBytes = 16 + 1 + 1 + 1 + 1
 
 // bodyVersion is 2 if a topic has a replication factor.
@@ -114,28 +114,29 @@ func readNewPartitions(c *Cursor) []NewPartition {
 	})
 }
 
-// DeleteTopic removes a topic. A DeletedTopic tracks its objects in the bucket until TopicCollected. It has no result
-// beyond the error.
+// DeleteTopic removes a topic. If the topic is tiered, a DeletedTopic marker tracks its objects in the bucket until
+// TopicCollected. It has no result beyond the error.
 type DeleteTopic struct {
 	ID        kafka.TopicID
 	ElapsedMs int64
-	Keep      bool // keep its objects in the bucket forever (firn.remote.delete)
+	Keep      bool // keep the topic's objects in the bucket (firn.remote.delete=false)
 	// DeletedAt is the deletion time in Unix milliseconds, or 0 if the deletion cannot be undone. An undo is possible for
 	// a tenth of the age of the oldest record, clamped to [MinWaitMs, MaxWaitMs]. With Keep, there is no time limit.
 	DeletedAt            int64
 	MinWaitMs, MaxWaitMs int64
-	// Fence rejects the command if an undo has brought the topic back in this leader epoch or a later one. 0 is no fence.
+	// Fence guards against a delayed deletion: the command is rejected if an undo has brought the topic back with a first
+	// leader epoch of at least Fence. 0 disables the check.
 	Fence kafka.LeaderEpoch
 }
 
-// UndoneError rejects a deletion that was requested before an undo of the topic. Its code is retriable: a client that
-// still waits for the response may have reached a broker that had not yet seen the undo.
+// UndoneError returns the error for a deletion that was requested before an undo brought the topic back. It is
+// retriable, because the request may in fact be new, and have reached a broker that had not yet seen the undo.
 func UndoneError(topic string) error {
 	return fmt.Errorf("topic %q was brought back after its deletion was requested; repeat the request to delete it: %w",
 		topic, kafka.NotController)
 }
 
-// bodyVersion is 3 if the topic can be brought back, and 4 with a fence.
+// bodyVersion returns 4 if Fence is set, 3 if DeletedAt is set, and otherwise 2.
 func (c DeleteTopic) bodyVersion() uint8 {
 	switch {
 	case c.Fence != 0:
@@ -211,23 +212,23 @@ func readCreatePartitions(c *Cursor) Command {
 // ResourceType is the type of a config resource, numbered as in Kafka's protocol.
 type ResourceType int8
 
-// The resources with settings of their own.
+// The types of resource that have dynamic settings.
 const (
 	ResourceTopic  ResourceType = 2
 	ResourceBroker ResourceType = 4
 	ResourceGroup  ResourceType = 32
 )
 
-// ConfigOp sets one setting, or deletes it if Value is nil. Lists that a client appends to or subtracts from are
-// resolved by the proposer.
+// ConfigOp sets one setting, or deletes it if Value is nil. The proposer turns a client's APPEND or SUBTRACT operation
+// into the complete new value.
 type ConfigOp struct {
 	Name  string
 	Value *string
 }
 
-// AlterConfigs changes the dynamic settings of one resource. It has no result beyond the error. Values are checked
-// before they are proposed, never here: what is a legal value may change from version to version, and the state
-// machine must not.
+// AlterConfigs changes the dynamic settings of one resource. It has no result beyond the error. The proposer validates
+// the values, because the set of valid values may differ between releases, while the state machine must behave the same
+// in all of them. The state machine does enforce the rules of topic states, such as a legal hold.
 type AlterConfigs struct {
 	Resource ResourceType
 	Name     string // the topic or group name, or the broker id; "" is the default for all brokers

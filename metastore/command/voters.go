@@ -12,9 +12,11 @@ type Voter struct {
 	Address string // host:port of its controller listener
 }
 
-// AlterVoters changes the desired voters of the metadata quorum. The leader promotes them once they have caught up.
+// AlterVoters changes the desired voters of the metadata quorum. The leader gives an added node its vote once the node
+// has caught up with the log.
 type AlterVoters struct {
-	// First marks the initial voters from the settings. The command does nothing if the metadata already has voters.
+	// First is set for the command that stores the initial voters from the settings. Such a command does nothing if the
+	// metadata already lists voters.
 	First  bool
 	Add    []Voter // for an existing voter, updates the address
 	Remove []kafka.BrokerID

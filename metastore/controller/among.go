@@ -13,8 +13,8 @@ type located struct {
 	*image.Partition
 }
 
-// among yields the existing partitions in only, or all partitions if it is empty, with their topics. This keeps the
-// cost of a pass proportional to the change that triggered it.
+// among yields the partitions listed in only, with their topics, and skips those that do not exist. If only is empty,
+// it yields all partitions. Callers pass only to avoid a full scan after a small change.
 func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.TopicInfo, located] {
 	return func(yield func(image.TopicInfo, located) bool) {
 		if len(only) > 0 {

@@ -8,9 +8,10 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// completeMove completes a reassignment if that is safe. If the ISR ends up in one failure domain, the leader must
-// flush all acknowledged records before the removed replicas delete theirs. It flushes when it learns of the
-// reassignment, so it must have reported since then.
+// completeMove returns the next change toward completing a partition's reassignment, or false if there is none yet. If
+// the ISR ends up in one failure domain, the leader must flush all acknowledged records before the removed replicas
+// delete their logs. A leader flushes when it learns of the reassignment, so completeMove then waits until it reports
+// having applied that metadata.
 func (s *situation) completeMove(at located) (command.PartitionChange, bool) {
 	p := at.Partition
 	end, can := s.stateAfterMove(p)
@@ -19,10 +20,10 @@ func (s *situation) completeMove(at located) (command.PartitionChange, bool) {
 		return command.PartitionChange{}, false
 	case !s.narrows(p, end):
 	case p.Unheard == 0 && end.Leader != p.Leader:
-		// Only the current leader is known to have seen the reassignment. The next one may have caught up without seeing it,
-		// or under an earlier target.
+		// Only the current leader is known to have seen the reassignment. The next leader may have caught up without seeing
+		// it, or under an earlier target, so write a change that it must report having applied.
 		change := keep(p)
-		change.Witnesses = s.witnesses(p) // makes Unheard the index of this change
+		change.Witnesses = s.witnesses(p) // setting Witnesses records this change's index in Unheard
 		return change, true
 	case !s.sessions.await(at.ID, end.Leader, p.Unheard):
 		return command.PartitionChange{}, false
@@ -30,8 +31,9 @@ func (s *situation) completeMove(at located) (command.PartitionChange, bool) {
 	return become(p, end), true
 }
 
-// stateAfterMove returns a partition's state after its reassignment, and whether that can complete: all added replicas
-// are in sync, and the ISR is no smaller than the minimum, or than it would be without the reassignment.
+// stateAfterMove returns a partition's state after its reassignment, and whether the reassignment can complete now.
+// That requires a leader, all added replicas in sync, and a resulting ISR that is no smaller than the minimum or than
+// the ISR without the added replicas. An ISR of all remaining replicas is always large enough.
 func (s *situation) stateAfterMove(p *image.Partition) (*image.Partition, bool) {
 	lags := func(id kafka.BrokerID) bool { return !slices.Contains(p.ISR, id) && !slices.Contains(p.Removing, id) }
 	if !p.Moving() || p.Leader == kafka.NoBroker || slices.ContainsFunc(p.Adding, lags) {
@@ -40,21 +42,23 @@ func (s *situation) stateAfterMove(p *image.Partition) (*image.Partition, bool) 
 	end := s.rest(p, p.Removing)
 	needed := max(p.Minimum(), len(except(p.ISR, p.Adding)))
 	if p.Minimum() >= len(p.Original()) {
-		needed = len(end.Replicas) // MinISR may be capped at the old replica count, and rises with it
+		// MinISR may be capped at the old replica count, and could rise after the move, so require a full ISR.
+		needed = len(end.Replicas)
 	}
 	return end, end.Leader != kafka.NoBroker && len(end.ISR) >= min(needed, len(end.Replicas))
 }
 
-// narrows reports whether a change must wait for a report from the leader. That applies if the change makes a leader
-// start to flush before it acknowledges. It also applies if the change removes a replica whose exit from the ISR is
-// unconfirmed: the leader may have lost power before that exit, and the replica then has the only copy.
+// narrows reports whether the change from before to after must wait until the leader confirms that it has applied the
+// partition's last change. This is the case if the leader must start to flush before it acknowledges. It is also the
+// case if the change removes a witness that has left the ISR: the leader may have lost power before it learned of that,
+// leaving the witness with the only copy.
 func (s *situation) narrows(before, after *image.Partition) bool {
 	return s.waitsForDisk(after) && (before.Leader != after.Leader || !s.waitsForDisk(before)) ||
 		len(except(before.Witnesses, union(before.ISR, after.Replicas))) > 0
 }
 
-// rest returns the partition with its reassignment ended and the replicas in gone removed. If they include the leader,
-// the first available in-sync replica leads, if there is one.
+// rest returns a copy of p with its reassignment ended and the replicas in gone removed. If the leader is removed, the
+// first available in-sync replica, preferably a healthy one, becomes the leader.
 func (s *situation) rest(p *image.Partition, gone []kafka.BrokerID) *image.Partition {
 	next := *p
 	next.Adding, next.Removing, next.Directories = nil, nil, nil
@@ -64,7 +68,7 @@ func (s *situation) rest(p *image.Partition, gone []kafka.BrokerID) *image.Parti
 	}
 	next.MinISR = min(p.MinISR, int32(len(next.Replicas)))
 	if next.Eligible = eligible(&next, next.ISR); next.Minimum() < p.Minimum() {
-		next.Eligible = nil // a lower minimum invalidates them; see Minimums
+		next.Eligible = nil // a lower minimum invalidates the eligible replicas; see Minimums
 	}
 	if slices.Contains(gone, p.Leader) {
 		_, staying := able(s.Image, &next, next.ISR)

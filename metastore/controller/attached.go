@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// An attached partition has one replica without data, so the controller moves it in one step.
+// A partition that a read replica has attached has a single replica with no local data, so the controller can move it
+// in one step.
 
 // AttachedBrokers returns the brokers that should serve attached partitions: the running brokers that are healthy and
 // not cordoned or, if there are none, all running brokers.
@@ -32,8 +33,8 @@ func AttachedBrokers(img *image.Image) []kafka.BrokerID {
 	return preferred
 }
 
-// SpreadAttached moves the attached partitions that are on none of AttachedBrokers. If even is set, it also makes the
-// fewest moves that balance the partitions over the brokers, per topic and in total.
+// SpreadAttached returns changes that move attached partitions off the brokers that are not in AttachedBrokers. If even
+// is set, it also balances the partitions across the brokers with as few moves as it can, per topic and in total.
 func SpreadAttached(img *image.Image, even bool) (changes []command.PartitionChange) {
 	s := spreader{brokers: AttachedBrokers(img), total: map[kafka.BrokerID]int{}}
 	if len(s.brokers) == 0 {
@@ -100,7 +101,8 @@ func moveAttached(tp kafka.TopicIDPartition, p *image.Partition, to kafka.Broker
 	}
 }
 
-// reassignAttached decides about a client's reassignment of an attached partition.
+// reassignAttached validates a client's reassignment of an attached partition, and adds the change to m.decision.
+// number is the index of move in the request.
 func (m *mover) reassignAttached(number int, topic image.TopicInfo, p *image.Partition, move *command.Move) error {
 	if slices.Equal(move.Replicas, p.Replicas) {
 		return nil

@@ -20,14 +20,15 @@ type Registration struct {
 	// Boot and Flush are as in image.Broker.
 	Boot  kafka.UUID
 	Flush command.Flush
-	// LeftIn is the broker epoch of the last clean shutdown, or else −1, Truncated or Torn.
+	// LeftIn is the broker epoch in which the broker last shut down cleanly. Without a clean shutdown, it is −1, Truncated
+	// or Torn.
 	LeftIn int64
 	// UpToDate is set if the broker has all committed metadata, as on the controller's own node. It then starts unfenced.
 	UpToDate bool
 }
 
-// The values of LeftIn after an unclean shutdown from which recovery had to truncate a log. An older controller treats
-// an unknown value as −1.
+// The values of Registration.LeftIn if log recovery had to truncate a log after an unclean shutdown. An older
+// controller treats an unknown value as −1.
 const (
 	// Truncated reports that recovery removed more than an incomplete last batch.
 	Truncated = -2
@@ -38,15 +39,16 @@ const (
 
 func (r Registration) truncated() bool { return r.LeftIn == Truncated || r.LeftIn == Torn }
 
-// Alone returns the registration command for a standalone node, which every release can read.
+// Alone converts r to the command with which a standalone node registers. Every release can read that command.
 func (r Registration) Alone() command.RegisterBroker {
 	return command.RegisterBroker{
 		ID: r.ID, Incarnation: r.Incarnation, Rack: r.Rack, Listeners: r.Listeners, Directories: r.Directories,
 	}
 }
 
-// Admit decides on a registration. A second process with the same id is admitted if it holds log directories of the
-// first: they are locked, so the first has exited. Otherwise it must wait until the first one's session expires.
+// Admit validates a broker's registration, and returns the command that records it. If another process is registered
+// with the same id, is unfenced and has a live session, the new process is rejected, unless the two share a log
+// directory. Directories are locked, so that proves that the old process has exited.
 func Admit(img *image.Image, sessions *Sessions, now int64, r Registration) (command.AdmitBroker, error) {
 	admitted := command.AdmitBroker{
 		ID: r.ID, Incarnation: r.Incarnation, Rack: r.Rack, Listeners: r.Listeners, Directories: r.Directories,
@@ -104,7 +106,7 @@ func CheckFeatures(img *image.Image, broker kafka.BrokerID, features []command.F
 // Phase is a broker's lifecycle phase.
 type Phase uint8
 
-// The phases of a broker, in their order.
+// The phases of a broker, in the order in which it passes through them.
 const (
 	Serving Phase = iota
 	// Stopping requests a controlled shutdown: leaderships move to other brokers where possible.

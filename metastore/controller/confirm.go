@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Confirm clears image.Partition.Witnesses where the leader has applied the partition's last change. That fact is
-// otherwise only in the sessions, which are lost in a power failure. An election would then wait for replicas that left
-// the ISR long ago.
+// Confirm returns changes that clear image.Partition.Witnesses once the leader has applied the partition's last change.
+// This persists what is otherwise known only from the in-memory sessions. Without it, an election after a power failure
+// would wait for replicas that left the ISR long ago.
 func Confirm(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	s := situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
@@ -24,7 +24,7 @@ func Confirm(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartitio
 			continue // clearing the list would not change which replicas an election waits for
 		}
 		if _, ends := s.stateAfterMove(p.Partition); ends || !sessions.await(p.ID, p.Leader, p.Unheard) {
-			continue // the leader is behind, or completeMove handles the partition after the same wait
+			continue // Either the leader has not applied the last change, or completeMove will handle the partition once it has.
 		}
 		change := keep(&confirmed)
 		change.Partition, change.Restarted = p.ID, nil
@@ -33,7 +33,7 @@ func Confirm(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartitio
 	return changes
 }
 
-// Awaits reports whether a decision waits until a broker has applied a command.
+// Awaits reports whether a postponed controller decision is waiting for a broker to report its metadata progress.
 func (s *Sessions) Awaits(id kafka.BrokerID) bool {
 	for _, wait := range s.awaited {
 		if wait.broker == id {

@@ -14,9 +14,9 @@ func Cordoned(img *image.Image) []kafka.BrokerID {
 	return settings.ParseBrokerIDs[kafka.BrokerID](img.BrokerConfig("")[settings.CordonedBrokers])
 }
 
-// uncordoned returns the candidates for new replicas: the brokers that are not cordoned, or all brokers if the
-// uncordoned ones cannot host the partition. A topic that cannot be created would be worse than a drain that takes
-// longer. A broker whose log directories are all cordoned is never among them, as in Kafka.
+// uncordoned returns the candidate brokers for a new partition with the given number of replicas. It includes cordoned
+// brokers only if the others cannot host the partition, since failing to create a topic is worse than prolonging a
+// drain. As in Kafka, a broker whose log directories are all cordoned is never a candidate.
 func uncordoned(img *image.Image, replicas int) []*image.Broker {
 	cordoned, all := Cordoned(img), slices.DeleteFunc(slices.Clone(img.Brokers), img.AllCordoned)
 	if len(cordoned) == 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The detector finds brokers that are lost before their sessions expire. It may be wrong: see FailOver for what is done
-// with its findings. All times are milliseconds of the controller's monotonic clock.
+// The timing of the failure detector, which finds lost brokers before their sessions expire. It may be wrong; see
+// FailOver for how its findings are used. All times are in milliseconds.
 
 const (
 	// deadAfter is how long a port must refuse connections before its broker counts as dead. A live node responds to a
@@ -16,24 +16,25 @@ const (
 	deadAfter = 200
 	// minSilence is the shortest silence after which a broker can count as lost, whatever the session timeout.
 	minSilence = 2000
-	// recently is how long ago a broker may have been heard to count as reachable: a few raft heartbeats.
+	// recently is the maximum time since a broker's last message for it to count as reachable. It spans a few raft
+	// heartbeats.
 	recently = 500
-	// lateCheck is the gap between two checks from which the controller assumes that it was paused itself.
+	// lateCheck is the gap between two checks at or above which the controller assumes that its own process was paused.
 	lateCheck = 1000
-	// alarmMemory is the time without a false alarm after which the earlier ones are forgotten.
+	// alarmMemory is how long after the last false alarm an AlarmBackoff resets.
 	alarmMemory = 10 * 60 * 1000
-	// maxDoublings limits how often false alarms double the waits. At this limit, each wait is longer than the default of
-	// the regular timeout that it is meant to shorten.
+	// maxDoublings limits how many times false alarms double the detector's timeouts. At this limit they exceed the
+	// defaults of the regular timeouts, so early detection is effectively off.
 	maxDoublings = 6
 )
 
-// AlarmBackoff lengthens the waits of a detector after repeated false alarms. The zero value has seen none.
+// AlarmBackoff lengthens a failure detector's timeouts after repeated false alarms. The zero value is ready to use.
 type AlarmBackoff struct {
 	alarms int
 	last   int64
 }
 
-// FalseAlarm records that a node which was taken for lost has returned before its regular timeout.
+// FalseAlarm records that a node that was considered lost has returned before its regular timeout.
 func (p *AlarmBackoff) FalseAlarm(now int64) {
 	if now >= p.last+alarmMemory {
 		p.alarms = 0
@@ -41,7 +42,8 @@ func (p *AlarmBackoff) FalseAlarm(now int64) {
 	p.alarms, p.last = p.alarms+1, now
 }
 
-// Factor returns the multiplier for the detector's waits. It doubles with each false alarm after the first.
+// Factor returns the multiplier for the detector's timeouts. It doubles with each false alarm after the first, at most
+// maxDoublings times, and returns to 1 after alarmMemory without a false alarm.
 func (p *AlarmBackoff) Factor(now int64) int64 {
 	if p.alarms == 0 || now >= p.last+alarmMemory {
 		return 1
@@ -49,33 +51,38 @@ func (p *AlarmBackoff) Factor(now int64) int64 {
 	return 1 << min(p.alarms-1, maxDoublings)
 }
 
-// Sighting is the result of one check of a broker.
+// Sighting is the result of one liveness check of a broker.
 type Sighting struct {
 	At    int64
 	Heard int64 // when its node last sent anything to the controller
-	// Connected says that its node has a connection open to the controller, and Refused that its port refuses new ones.
+	// Connected is set if the broker's node has a connection open to the controller. Refused is set if its port refuses
+	// new connections.
 	Connected, Refused bool
 }
 
-// Contact sums up the checks of a broker.
+// Contact summarizes the liveness checks of a broker. The embedded Sighting is the latest check.
 type Contact struct {
 	Sighting
-	// SilentSince and RefusedSince are the times of the first check in the current run of silent or refused checks.
+	// SilentSince is the time of the check since which nothing has been heard from the node. RefusedSince is the time of
+	// the check since which it has also refused connections.
 	SilentSince, RefusedSince int64
 	// Unconnected is the time of the last check that found no connection. The node may have restarted then.
 	Unconnected int64
-	// Deposed says that the broker's node was the controller until just now, and has not been heard since.
+	// Deposed is set if the broker's node was the previous controller, and has not been heard from since it was replaced.
 	Deposed bool
 }
 
-// FirstContact returns the contact after a new controller's first check.
+// FirstContact returns the Contact for a broker's first check. predecessor is true if the broker's node was the
+// previous controller.
 func FirstContact(first Sighting, predecessor bool) Contact {
-	// After a longer time the voters were probably cut off from each other too, and the predecessor may return soon.
+	// If the election took longer than this, the voters were probably cut off from each other too, and the previous
+	// controller may return soon.
 	deposed := predecessor && first.At < first.Heard+2*minSilence
 	return Contact{SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}.with(first)
 }
 
-// Next returns the contact after another check. A controller that was suspended or starved of CPU starts over.
+// Next returns c updated with another check. If the check is late, because the controller was suspended or starved of
+// CPU, the silence is measured again from this check.
 func (c Contact) Next(check Sighting) Contact {
 	if check.Heard != c.Heard || check.At >= c.At+lateCheck {
 		c.SilentSince, c.RefusedSince, c.Deposed = check.At, check.At, false
@@ -108,14 +115,15 @@ func (c Contacts) Doubtful() bool {
 	return false
 }
 
-// Cause is why a broker counts as lost. It is the label of a metric.
+// Cause is the reason why a broker is considered lost. It is used as a metric label.
 type Cause string
 
 // The values of Cause.
 const (
-	// Dead: its connections have closed and its port refuses new ones.
+	// Dead means that the broker's connections have closed, and its port refuses new ones.
 	Dead Cause = "dead"
-	// Silent: neither the controller nor the brokers that replicate with it hear it.
+	// Silent means that the controller no longer hears from the broker, and that other nodes confirm this: the brokers
+	// that replicate with it, or the voters that replaced it as the controller.
 	Silent Cause = "silent"
 )
 
@@ -126,7 +134,8 @@ type Loss struct {
 	Heard int64
 }
 
-// Evidence is what the controller knows about the brokers.
+// Evidence is the controller's information about the brokers' liveness. It is the input of Detector.Detect and
+// FailOver.
 type Evidence struct {
 	Image    *image.Image
 	Sessions *Sessions
@@ -134,13 +143,15 @@ type Evidence struct {
 	Contacts Contacts
 }
 
-// inContact reports whether the controller hears a broker's node at present.
+// inContact reports whether a broker's node is connected to the controller and was heard from recently. It is always
+// true for the controller's own broker.
 func (e *Evidence) inContact(id kafka.BrokerID) bool {
 	c, known := e.Contacts[id]
 	return id == e.Sessions.self || known && c.Connected && c.At < c.Heard+recently
 }
 
-// cutOff reports whether the controller hears fewer than half of the brokers. The fault is then more likely its own.
+// cutOff reports whether the controller is in contact with fewer than half of the unfenced brokers. If so, the
+// controller itself is probably isolated.
 func (e *Evidence) cutOff() bool {
 	balance := 0
 	for _, broker := range e.Image.Brokers {
@@ -155,13 +166,14 @@ func (e *Evidence) cutOff() bool {
 	return balance < 0
 }
 
-// contact returns the contact of a broker, unless a request has arrived from it since the last check.
+// contact returns a broker's Contact. It returns false if there is none, or if it is stale because the broker has
+// renewed its session since the last check.
 func (e *Evidence) contact(id kafka.BrokerID) (Contact, bool) {
 	c, known := e.Contacts[id]
 	return c, known && e.Sessions.heard[id] < c.At
 }
 
-// cause returns why a broker is lost, or "". factor multiplies the waits.
+// cause returns why a broker is considered lost, or "" if it is not. factor multiplies the timeouts.
 func (e *Evidence) cause(id kafka.BrokerID, factor int64) Cause {
 	c, current := e.contact(id)
 	silence := factor * max(minSilence, e.Sessions.timeout/4)
@@ -177,8 +189,8 @@ func (e *Evidence) cause(id kafka.BrokerID, factor int64) Cause {
 	return ""
 }
 
-// agreed reports whether all healthy brokers that replicate with a broker report it as silent. One of them must be on
-// another node than the controller.
+// agreed reports whether all healthy, reachable brokers that replicate to or from broker id report it as silent. At
+// least one of them must be on a node other than the controller's.
 func (e *Evidence) agreed(id kafka.BrokerID) (agreed bool) {
 	partners := map[kafka.BrokerID]bool{}
 	for _, p := range among(e.Image, nil) {
@@ -203,13 +215,14 @@ func (e *Evidence) agreed(id kafka.BrokerID) (agreed bool) {
 	return agreed
 }
 
-// Detector remembers the losses, and the false alarms among them. The zero value is ready to use.
+// Detector finds lost brokers before their sessions expire, and backs off after false alarms. The zero value is ready
+// to use.
 type Detector struct {
 	Backoff AlarmBackoff
 	losses  map[kafka.BrokerID]Loss
 }
 
-// Detect returns the brokers that count as lost at present, and the findings that are new.
+// Detect returns all brokers that are currently considered lost, and a Loss for each that this call has newly detected.
 func (d *Detector) Detect(e *Evidence) (lost []kafka.BrokerID, found []Loss) {
 	if !e.Contacts.Doubtful() || e.cutOff() {
 		return nil, nil
@@ -235,7 +248,8 @@ func (d *Detector) Detect(e *Evidence) (lost []kafka.BrokerID, found []Loss) {
 	return lost, found
 }
 
-// Beat records a heartbeat, and reports whether it shows a false alarm: the same process is back within its session.
+// Beat clears a broker's loss when its heartbeat arrives. It reports whether the loss was a false alarm: the broker is
+// back with the same broker epoch before its session expired.
 func (d *Detector) Beat(sessions *Sessions, h Heartbeat) (falseAlarm bool) {
 	loss, known := d.losses[h.ID]
 	delete(d.losses, h.ID)

@@ -9,8 +9,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// AssignDirectory returns the change that records a replica's log directory (KIP-858). It does so even if the directory
-// is unchanged, to invalidate earlier changes whose outcome the broker does not know.
+// AssignDirectory returns the change that records a replica's log directory (KIP-858). It returns a change even if the
+// directory is the same, so that the new partition epoch invalidates earlier changes whose outcome the broker does not
+// know.
 func AssignDirectory(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition, directory kafka.UUID) (
 	command.PartitionChange, error,
 ) {
@@ -28,8 +29,9 @@ func AssignDirectory(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPa
 	return change, nil
 }
 
-// Evacuate returns reassignments that move replicas off a broker with no log directory left, across as many racks as
-// possible. It skips partitions that may need the broker's data, and those that are already on all other brokers.
+// Evacuate returns reassignments that move replicas off a broker with no log directory left, keeping each partition
+// spread across racks. It skips partitions that have no leader, in which the broker is in sync or eligible, or for
+// which no other broker is available.
 func Evacuate(img *image.Image, broker kafka.BrokerID) []command.Move {
 	var moves []command.Move
 	for topic, p := range among(img, nil) {

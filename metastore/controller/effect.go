@@ -5,7 +5,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// TakeEffect applies a change whose partition epoch the state machine has checked. index is the command's log index.
+// TakeEffect applies change to p in place. The caller must have checked the partition epoch. index is the command's log
+// index.
 func TakeEffect(p *image.Partition, change *command.PartitionChange, index uint64) {
 	p.PartitionEpoch++
 	p.Leader, p.Epoch, p.ISR = change.Leader, change.LeaderEpoch, change.ISR

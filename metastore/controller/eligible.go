@@ -24,9 +24,9 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 	return left
 }
 
-// Minimums updates each partition's MinISR to its topic's min.insync.replicas, which resolve returns. The value is
-// capped at the number of replicas not being added, so that a replica that is catching up cannot block writes. Lowering
-// it clears the eligible replicas, because leaders can then commit records that those lack.
+// Minimums returns changes that set each partition's MinISR to its topic's min.insync.replicas, which resolve returns.
+// The value is capped at the number of replicas not being added, so that a replica that is catching up cannot block
+// writes. Lowering it clears the eligible replicas, because the leader can then commit records that they lack.
 func Minimums(
 	img *image.Image, resolve func(image.TopicInfo) int32, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {

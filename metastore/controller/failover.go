@@ -8,9 +8,10 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// FailOver returns the next command for brokers that are lost but still have a session, or nil. They may be alive, so
-// they give up only what a healthy in-sync replica can take over, and no ISR shrinks below min.insync.replicas. A
-// broker is fenced early only if no partition depends on it. Everything else waits for the end of its session.
+// FailOver returns the next command to propose for brokers that are considered lost but whose sessions have not
+// expired, or nil. Since they may still be alive, they lose a leadership or an ISR membership only where a healthy
+// in-sync replica can take over, and no ISR shrinks below min.insync.replicas. A broker is fenced early only if no
+// partition depends on it. All other changes wait until its session expires.
 func FailOver(e *Evidence, lost []kafka.BrokerID) command.Command {
 	if len(lost) == 0 {
 		return nil
@@ -40,7 +41,8 @@ func FailOver(e *Evidence, lost []kafka.BrokerID) command.Command {
 	return nil
 }
 
-// relieve takes lost brokers out of the leadership and the ISR of a partition, as far as that is safe.
+// relieve returns a change that moves a partition's leadership off a lost broker, and removes lost brokers from its ISR
+// down to the minimum size. It returns false if no healthy in-sync replica is serving, or if nothing would change.
 func (e *Evidence) relieve(p *image.Partition, isLost func(kafka.BrokerID) bool) (command.PartitionChange, bool) {
 	if p.Leader == kafka.NoBroker || !slices.ContainsFunc(p.ISR, isLost) {
 		return command.PartitionChange{}, false
@@ -71,8 +73,9 @@ func (e *Evidence) relieve(p *image.Partition, isLost func(kafka.BrokerID) bool)
 	return change, true
 }
 
-// serves reports whether the controller hears a broker, and has had a heartbeat from its registration since its node
-// last connected. A restarted node is heard long before it has opened its logs.
+// serves reports whether a broker is ready to take over partitions: it is reachable, has applied its own registration,
+// and has sent a heartbeat since its node last connected. Being reachable is not enough, because a restarted node
+// connects long before it has opened its logs.
 func (e *Evidence) serves(id kafka.BrokerID) bool {
 	broker, known := e.Image.Broker(id)
 	sameProcess := id == e.Sessions.self || e.Sessions.heard[id] >= e.Contacts[id].Unconnected

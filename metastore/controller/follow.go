@@ -12,7 +12,7 @@ import (
 // situation is the input for leader elections.
 type situation struct {
 	*image.Image
-	sessions *Sessions // nil: no broker has been heard from
+	sessions *Sessions // nil if the caller has no session information
 	// doubtful is a broker that may have lost records, or kafka.NoBroker.
 	doubtful kafka.BrokerID
 	evidence evidence // how certain it is that the doubtful broker has lost no records
@@ -27,8 +27,8 @@ func Follow(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition
 	return s.follow(only, func(*image.Partition) bool { return true })
 }
 
-// followBroker is like Follow for the partitions of one broker. It takes the broker's next state, the evidence that its
-// logs are complete, and whether it has truncated one.
+// followBroker is like Follow, for the partitions of one broker whose state is about to change. broker is its new
+// state, shown is the evidence that its logs are complete, and truncated is set if it truncated a log at startup.
 func followBroker(
 	img *image.Image, sessions *Sessions, broker *image.Broker, shown evidence, truncated bool,
 ) []command.PartitionChange {
@@ -55,7 +55,8 @@ func (s *situation) follow(
 	return changes
 }
 
-// decide keeps the leader if possible, and otherwise elects the first available in-sync replica, or else the first
+// decide returns the change that matches a partition's leader and ISR to the state of the brokers, or false if none is
+// needed. It keeps the leader if possible, and otherwise elects the first available in-sync replica, or else the first
 // eligible one. Offline and stopping replicas leave the ISR unless it would become empty: the last members have the
 // acknowledged records, and one of them leads again when it returns.
 func (s *situation) decide(before *image.Partition) (command.PartitionChange, bool) {
@@ -81,8 +82,9 @@ func (s *situation) decide(before *image.Partition) (command.PartitionChange, bo
 	return change, true
 }
 
-// elect chooses the leader, the ISR and the eligible replicas. A restarted replica leads only after a comparison of
-// logs. It leaves the ISR once another replica leads; until then its place there shows that it missed no commit.
+// elect chooses the leader, the ISR and the eligible replicas. It never elects a replica in p.Restarted, which can lead
+// only after ElectWitnesses has compared the logs. Such a replica stays in the ISR until another replica leads, as a
+// record that it has missed no commit.
 func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	change := command.PartitionChange{PartitionEpoch: p.PartitionEpoch, Leader: kafka.NoBroker, LeaderEpoch: p.Epoch}
 	change.ISR = p.ISR
@@ -96,15 +98,17 @@ func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	}
 	serving, staying := able(s.Image, p, isr)
 	switch {
-	case vouched(p, p.Restarted): // the others were probably killed too; wait for a comparison of the logs
-	case len(staying) > 0 && !s.sessions.anyResponsive(staying, 0): // nobody is elected, and the ISR does not shrink
+	case vouched(p, p.Restarted):
+		// Several replicas have restarted, so the rest were probably killed too. Wait until their logs are compared.
+	case len(staying) > 0 && !s.sessions.anyResponsive(staying, 0):
+		// No candidate has been heard from recently, so elect no new leader and do not shrink the ISR to them.
 		if slices.Contains(serving, p.Leader) {
 			change.ISR, change.Leader = isr, p.Leader
 		}
 	case len(staying) > 0:
 		change.Leader, staying = s.relieveUnhealthy(p, staying)
 		change.ISR = s.keepStarting(isr, staying)
-	case len(serving) > 0: // all are shutting down, and one leads until it stops
+	case len(serving) > 0: // All online ISR members are shutting down. One of them leads until it stops.
 		change.ISR, change.Leader = s.keepStarting(isr, serving), leaderOf(p, serving)
 	default:
 		if _, others := able(s.Image, p, trusted.Eligible); len(others) > 0 {

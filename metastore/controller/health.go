@@ -10,49 +10,50 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// An unhealthy broker keeps running and sending heartbeats. It gives up only what a healthy in-sync replica
-// can take over, so this never leaves a partition without a leader, and never shrinks an ISR below min.insync.replicas.
+// An unhealthy broker keeps running and sending heartbeats. It loses a leadership or an ISR membership only where a
+// healthy in-sync replica can take over, so being unhealthy never leaves a partition without a leader or shrinks an ISR
+// below min.insync.replicas.
 
-// Status is what a broker reports while something is wrong with it or with a peer.
+// Status is the report that a broker sends to the controller while it has a problem, or sees one with another broker.
 type Status struct {
 	ID       kafka.BrokerID
 	Epoch    int64          // the broker epoch
 	Sickness image.Sickness // the health of the broker's own disks
-	// Unreachable are the brokers that do not respond to it.
+	// Unreachable lists the brokers that do not respond to the reporting broker.
 	Unreachable []Peer
-	// Silent are the leaders and in-sync followers that the broker has not heard from recently. The controller acts on
-	// this only if it does not hear them either.
+	// Silent lists the leaders and in-sync followers that the broker has not heard from recently. The controller acts on
+	// this only if it has not heard from them either.
 	Silent []kafka.BrokerID
-	// Led are the partitions that it believes it leads.
+	// Led lists the partitions that the broker believes it leads.
 	Led []Leadership
 }
 
-// Peer is one registration of a broker.
+// Peer identifies a broker registration by broker id and broker epoch.
 type Peer struct {
 	ID    kafka.BrokerID
 	Epoch int64
 }
 
-// Leadership says who leads a partition in a leader epoch.
+// Leadership identifies the leader of a partition in a leader epoch.
 type Leadership struct {
 	Partition kafka.TopicIDPartition
 	Leader    kafka.BrokerID
 	Epoch     kafka.LeaderEpoch
 }
 
-// Verdict is the response to a Status. It tells a broker what it cannot learn from the metadata log while its disk
-// hangs or the log does not reach it.
+// Verdict is the controller's response to a Status. It repeats information from the metadata log, which the broker
+// cannot apply if its disk hangs or the log does not reach it.
 type Verdict struct {
 	Sickness image.Sickness
 	Fenced   bool
-	// Needed says that an unhealthy broker has to go on serving, because the others are unhealthy too or have yet to take
-	// over.
+	// Needed is set if the broker must keep serving clients even if it is unhealthy, because no healthy broker can replace
+	// it, or the handover is not complete.
 	Needed bool
 	// Successors are the new leaders of the partitions in Status.Led that the broker no longer leads.
 	Successors []Leadership
 }
 
-// Judge returns the verdict on a status that the image already reflects.
+// Judge returns the response to a broker's Status. img must already reflect that status.
 func Judge(img *image.Image, status *Status) Verdict {
 	broker, known := img.Broker(status.ID)
 	if !known {
@@ -68,7 +69,8 @@ func Judge(img *image.Image, status *Status) Verdict {
 		case p.Leader == status.ID && len(p.Replicas) > 1 && len(healthy(img, p.Replicas)) == 0:
 			verdict.Needed = true
 		case p.Leader == status.ID && broker.Unhealthy() && len(healthy(img, p.ISR)) > 0:
-			verdict.Needed = true // the handover is pending, so disconnected clients would only come back
+			// The handover is pending. If the broker disconnected its clients now, they would only reconnect to it.
+			verdict.Needed = true
 		}
 	}
 	return verdict
@@ -97,9 +99,9 @@ func preferHealthy(img *image.Image, candidates []kafka.BrokerID) []kafka.Broker
 	return candidates
 }
 
-// relieveUnhealthy returns the leader and the ISR, given the in-sync replicas that stay. Unhealthy replicas keep their
-// roles until a healthy one has been heard from since the problem was reported, because the one that seems healthy may
-// have crashed.
+// relieveUnhealthy chooses the leader and the ISR from isr, the available in-sync replicas, preferring healthy brokers.
+// Unhealthy replicas keep their roles until a healthy one has been heard from since the problem was reported, because a
+// broker that seems healthy may have crashed.
 func (s *situation) relieveUnhealthy(p *image.Partition, isr []kafka.BrokerID) (kafka.BrokerID, []kafka.BrokerID) {
 	well := healthy(s.Image, isr)
 	switch {
@@ -113,7 +115,7 @@ func (s *situation) relieveUnhealthy(p *image.Partition, isr []kafka.BrokerID) (
 	return leaderOf(p, well), isr
 }
 
-// withoutUnhealthy takes unhealthy followers out of an ISR, as long as the rest can commit.
+// withoutUnhealthy returns isr without its unhealthy brokers, but does not shrink it below the partition's minimum.
 func withoutUnhealthy(img *image.Image, p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 	for _, id := range slices.Backward(isr) {
 		if len(isr) > p.Minimum() && isUnhealthy(img, id) {
@@ -182,8 +184,9 @@ func (s Statuses) Reachability(img *image.Image, sessions *Sessions, now int64) 
 	return nil
 }
 
-// lostByFollowers reports whether all healthy in-sync followers of a broker cannot reach it, and the controller has
-// heard from it since. A broker that the controller does not hear either is left to the session timeout.
+// lostByFollowers reports whether a broker has healthy in-sync followers that all report it as unreachable, although
+// the controller has heard from it since their reports began. A broker that has also lost contact with the controller
+// is not handled here.
 func (s Statuses) lostByFollowers(img *image.Image, sessions *Sessions, broker *image.Broker, now int64) bool {
 	confirmed := map[kafka.BrokerID]bool{}
 	for by := range s {

@@ -13,13 +13,15 @@ import (
 // ISRDecision is the controller's decision on a leader's ISR changes.
 type ISRDecision struct {
 	Changes []command.PartitionChange
-	// Offline are the partitions that have no leader after the changes, and whose log on this broker is offline.
+	// Offline lists the partitions whose log on the requesting broker is offline, and that have no leader after the
+	// changes.
 	Offline    []kafka.TopicIDPartition
 	requests   []int   // for each change, the index of its request
 	rejections []error // for each request, its error or nil
 }
 
-// ChangeISR decides on a broker's requests for ISR changes. epoch is its broker epoch.
+// ChangeISR accepts or rejects each of a broker's requests for ISR changes. It fails as a whole if epoch is not the
+// broker's current broker epoch.
 func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, requests []command.ISRChange,
 ) (ISRDecision, error) {
 	registered, known := img.Broker(broker)
@@ -45,8 +47,9 @@ func ChangeISR(img *image.Image, broker kafka.BrokerID, epoch int64, requests []
 	return decision, nil
 }
 
-// grant returns the change for a request. A request with an empty ISR, from any replica, means that it cannot use its
-// log. A negative partition epoch in it is the bitwise complement of the only epoch in which it is valid.
+// grant validates an ISR request and returns the resulting change. An empty ISR is a resignation, which any replica
+// sends if it cannot use its log. A resignation with a negative PartitionEpoch is conditional: it applies only if the
+// current partition epoch is ^PartitionEpoch.
 func grant(img *image.Image, broker kafka.BrokerID, request *command.ISRChange) (command.PartitionChange, error) {
 	if len(request.ISR) == 0 {
 		if p, found := img.PartitionByID(request.Partition); found && request.PartitionEpoch < 0 &&
@@ -130,8 +133,8 @@ func checkMembers(p *image.Partition, isr []command.ISRMember) error {
 	return nil
 }
 
-// checkEntry rejects a new ISR member that is fenced or shutting down (KIP-841), or has registered again since it
-// caught up (KIP-903). Existing members are not checked.
+// checkEntry rejects a new ISR member that is fenced or shutting down (KIP-841), has registered again since it caught
+// up (KIP-903), has lost its log directory, or is barred as unhealthy. Existing members are not checked.
 func checkEntry(img *image.Image, p *image.Partition, member command.ISRMember) error {
 	if slices.Contains(p.ISR, member.ID) {
 		return nil

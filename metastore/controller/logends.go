@@ -56,7 +56,8 @@ func MustReportLogEnd(p *image.Partition, broker kafka.BrokerID) bool {
 	return p.Leader == kafka.NoBroker && slices.Contains(p.Witnesses, broker)
 }
 
-// ElectWitnesses finds leaders for the partitions for which enough witnesses have reported their logs.
+// ElectWitnesses returns changes that elect the witness with the longest log, for each leaderless partition for which
+// enough witnesses have reported their log ends.
 func (t LogEndReports) ElectWitnesses(img *image.Image, sessions *Sessions, now int64) []command.PartitionChange {
 	var changes []command.PartitionChange
 	for tp, given := range t {
@@ -74,8 +75,8 @@ func (t LogEndReports) ElectWitnesses(img *image.Image, sessions *Sessions, now 
 				heard, latest = append(heard, id), max(latest, said.since)
 			}
 		}
-		// A witness that is about to report makes the election safer and stays in the ISR. One whose log cannot be opened
-		// never reports, so the wait ends after a session.
+		// Wait for live witnesses that have not reported yet: they make the election safer, and can stay in the ISR. A
+		// witness that cannot open its log never reports, so wait at most one session timeout.
 		expected := func(id kafka.BrokerID) bool {
 			broker, known := img.Broker(id)
 			return known && !broker.Stopping && broker.Serves(p.Directory(id)) && sessions.Alive(id, now) &&
@@ -113,8 +114,8 @@ func longest(p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerI
 	return best
 }
 
-// electLongest elects the witness with the longest log. Other in-sync, eligible or restarted witnesses join the ISR if
-// their logs end at the same place.
+// electLongest returns the change that elects the witness with the longest log. Other in-sync, eligible or restarted
+// witnesses join the ISR if their logs end at the same offset and leader epoch.
 func electLongest(
 	tp kafka.TopicIDPartition, p *image.Partition, heard []kafka.BrokerID, given map[kafka.BrokerID]logEndReport,
 ) command.PartitionChange {

@@ -9,11 +9,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// A replica may be lost while its broker runs, if the disk was replaced or the log is corrupt. It must be neither in
-// sync nor eligible, and its broker copies it again from the leader.
+// A running broker can lose a replica, if its disk was replaced or the log is corrupt. The replica is then removed from
+// the ISR and the eligible replicas, and the broker copies it again from the leader.
 
-// Replace moves replicas from a lost log directory to another one on the same broker. It skips leaderless partitions,
-// whose only copy may be in the lost directory. Call Follow first.
+// Replace returns changes that reassign replicas from a lost log directory to another directory on the same broker. It
+// skips leaderless partitions, whose only copy may be in the lost directory. Apply the changes from Follow first,
+// because in-sync replicas are skipped too.
 func Replace(img *image.Image, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	var changes []command.PartitionChange
 	directories := newDirectories(img)
@@ -44,9 +45,9 @@ func replaceable(img *image.Image, p *image.Partition) kafka.BrokerID {
 	return kafka.NoBroker
 }
 
-// resign removes a replica that cannot use its log from the ISR and the eligible replicas. It always bumps the leader
-// epoch, so that the leader forgets the replica's progress, even if the replica has not joined the ISR yet. The last
-// complete replica stays, because it may be repaired.
+// resign returns the change that removes a replica that cannot use its log from the ISR and the eligible replicas. The
+// change bumps the leader epoch even if the replica is in neither, so that the leader forgets the replica's progress.
+// resign fails for the last in-sync or eligible replica, whose log may yet be repaired.
 func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
 	p, found := img.PartitionByID(tp)
 	if found && p.Leader != kafka.NoBroker && !p.CountsOn(broker) && slices.Contains(p.Replicas, broker) {
@@ -69,14 +70,16 @@ func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) 
 	return change, nil
 }
 
-// strands reports whether no other replica can lead a partition while its log on a broker is offline.
+// strands reports whether a replicated partition is left without a leader if its log on broker is offline: it already
+// has none, or broker is the leader and the only in-sync or eligible replica. It returns false if the whole log
+// directory is offline.
 func strands(p *image.Partition, broker *image.Broker) bool {
 	return len(p.Replicas) > 1 && slices.Contains(p.Replicas, broker.ID) && broker.Serves(p.Directory(broker.ID)) &&
 		(p.Leader == kafka.NoBroker || p.Leader == broker.ID && !p.CanSpare(broker.ID))
 }
 
-// stepDown takes the leadership from the last in-sync replica, whose log is offline. The replica stays in Witnesses, so
-// it is elected again once it reports its log end.
+// stepDown returns the change that leaves a partition without a leader, because the log of its last in-sync replica is
+// offline. That replica becomes a witness, so it can be elected again once it reports its log end.
 func stepDown(p *image.Partition, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
 	if p.Leader == kafka.NoBroker {
 		return command.PartitionChange{}, fmt.Errorf("%s has no leader from which its offline log could be re-replicated: %w",
@@ -88,7 +91,8 @@ func stepDown(p *image.Partition, tp kafka.TopicIDPartition) (command.PartitionC
 	}, nil
 }
 
-// steppedDown reports whether the metadata shows that stepDown was applied to a replica.
+// steppedDown reports whether a replica is in the state that stepDown leaves: the only witness, but neither in sync nor
+// eligible.
 func steppedDown(p *image.Partition, id kafka.BrokerID) bool {
 	return !p.CountsOn(id) && slices.Equal(p.Witnesses, []kafka.BrokerID{id})
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Move decides on each reassignment request independently (KIP-455). Reassign completes them later. If two requests
-// change the same partition, the second is stale when it is applied.
+// Move accepts or rejects each reassignment request independently (KIP-455). Reassignments that cannot complete at once
+// are completed later by Reassign. If two requests change the same partition, the second change is skipped as stale
+// when it is applied.
 func (Placement) Move(img *image.Image, moves []command.Move) command.MoveDecision {
 	m := mover{
 		situation: situation{Image: img, doubtful: kafka.NoBroker}, directories: newDirectories(img),
@@ -24,7 +25,7 @@ func (Placement) Move(img *image.Image, moves []command.Move) command.MoveDecisi
 	return m.decision
 }
 
-// mover gathers the decision about several moves.
+// mover builds the MoveDecision for a list of reassignment requests.
 type mover struct {
 	situation
 	decision    command.MoveDecision
@@ -71,7 +72,8 @@ func (m *mover) wantAtMost(topic image.TopicInfo, count int16) {
 	m.decision.Wants = append(m.decision.Wants, command.WantReplicas{TopicID: topic.ID, ReplicationFactor: count})
 }
 
-// aim returns the partition with the reassignment started or completed, or p itself if nothing changes.
+// aim validates a reassignment, and returns a copy of p in which it is started or, if possible, already completed. It
+// returns p itself if the target replicas are unchanged.
 func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, error) {
 	if err := checkReplicas(m.Image, move.Replicas); err != nil {
 		return nil, fmt.Errorf("the replicas of %s: %w", move.Partition, err)
@@ -94,14 +96,14 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 	if end, can := m.stateAfterMove(next); can && !m.narrows(next, end) {
 		return end, nil
 	} else if can {
-		next.Witnesses = m.witnesses(next) // makes Unheard the index of this change; see completeMove
+		next.Witnesses = m.witnesses(next) // records this change's index in Unheard, for completeMove to wait on
 	}
 	return next, nil
 }
 
-// towards returns p with a reassignment to target started. It lists the target replicas first, followed by those to
-// remove. A replica that only an earlier reassignment was adding is dropped now, unless it may be needed. In that case
-// it is dropped on completion or cancellation.
+// towards returns a copy of p with a reassignment to target started. Its Replicas list the target first, followed by
+// the replicas to remove. A replica that an earlier reassignment was adding, and that is not in target, is dropped at
+// once unless the partition may need its log. It is then dropped on completion or cancellation.
 func (m *mover) towards(p *image.Partition, target []kafka.BrokerID) *image.Partition {
 	next := *p
 	if len(p.Replicas) == 1 {

@@ -10,17 +10,17 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// MaxPartitionsPerRequest bounds what one request may add to a topic, as in Kafka: each partition costs descriptors and
-// memory on every replica, and a mistyped number must not take the cluster down.
+// MaxPartitionsPerRequest limits the partitions that one request can add to a topic, as in Kafka. Each partition costs
+// file descriptors and memory on every replica, and a mistyped number must not take the cluster down.
 const MaxPartitionsPerRequest = 10_000
 
 // Placement assigns replicas for new topics and partitions. It is stateless.
 type Placement struct{}
 
-// Place assigns the replicas of a topic's new partitions, numbered from first. Leaders go round robin over the
-// available brokers, from a different start for each topic. Followers rotate too, shifted by one after each round of
-// leaders. A rack gets a second replica only when every rack has one. A fenced or stopping broker is expected back, and
-// becomes a follower if no other broker can.
+// Place assigns the replicas of a topic's new partitions, numbered from first. Leaders are assigned round robin over
+// the available brokers, from a different start for each topic. Followers rotate too, shifted by one after each round
+// of leaders. A rack gets a second replica only when every rack has one. A fenced or stopping broker is expected back,
+// and becomes a follower if it is needed to reach the replication factor or to cover a rack.
 func (Placement) Place(
 	img *image.Image, first, partitions int32, replicationFactor int16,
 ) ([]command.NewPartition, error) {
@@ -146,7 +146,8 @@ func rackOf(broker *image.Broker) string {
 	return *broker.Rack
 }
 
-// pickReplicas chooses the brokers of one partition, the leader first. turn counts partitions over all topics.
+// pickReplicas chooses count brokers for one partition, the leader first. The leader comes from brokers; followers may
+// also come from away, the unavailable brokers. turn is the round-robin position.
 func pickReplicas(brokers, away []*image.Broker, turn, count int) []kafka.BrokerID {
 	leader := brokers[turn%len(brokers)]
 	others := make([]*image.Broker, 0, len(brokers)-1+len(away))
@@ -177,7 +178,8 @@ func spread(replicas []kafka.BrokerID, racks map[string]int, others []*image.Bro
 	return replicas
 }
 
-// directories chooses each replica's log directory: the one of its broker with the fewest replicas.
+// directories assigns new replicas to log directories. On each broker it picks the uncordoned directory with the fewest
+// replicas.
 type directories struct {
 	image *image.Image
 	added map[kafka.UUID]int // replicas assigned to each directory, in addition to those in the image
@@ -194,7 +196,7 @@ func (d *directories) assign(replicas []kafka.BrokerID) command.NewPartition {
 	for i, replica := range replicas {
 		broker, _ := d.image.Broker(replica)
 		choice := d.image.OpenDirectories(broker)
-		if len(choice) == 0 { // all are cordoned, but a replica that starts over here still needs one
+		if len(choice) == 0 { // All directories are cordoned, but a replica that is rebuilt on this broker still needs one.
 			choice = broker.Directories
 		}
 		if len(choice) > 0 {

@@ -8,10 +8,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// maxBalanced bounds how many leaders move at once to balance the cluster, as in Kafka: clients must find them again.
+// maxBalanced limits the leader changes in one round of Balance, as in Kafka, because clients must rediscover each
+// leader that moves.
 const maxBalanced = 1000
 
-// ElectPreferred elects the preferred replicas. It skips partitions where that replica already leads, or cannot.
+// ElectPreferred returns changes that make the preferred replica the leader of each partition in wanted. It skips a
+// partition that has no leader, or whose preferred replica already leads or cannot lead.
 func (Placement) ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
 	s := &situation{Image: img, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
@@ -37,7 +39,8 @@ func Balance(img *image.Image, sessions *Sessions) []command.PartitionChange {
 	return changes
 }
 
-// canPrefer reports whether a partition has a leader that can be replaced by its first replica.
+// canPrefer reports whether a partition is led by a replica other than its preferred one, and the preferred replica is
+// in sync, online, healthy and not shutting down.
 func (s *situation) canPrefer(p *image.Partition) bool {
 	if p.Leader == kafka.NoBroker || p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) {
 		return false

@@ -38,7 +38,9 @@ func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartiti
 			change = keep(p)
 			change.Adding, change.Replicas = added, slices.Concat(p.Replicas, added)
 			change.Directories = slices.Concat(p.Directories, placed.Directories)
-			if len(p.Replicas) == 1 { // after a restore, or on a single node, one broker is every preferred leader
+			// After a restore, or when a single node grows into a cluster, one broker is the preferred leader of every
+			// partition, so spread the preferred leaders.
+			if len(p.Replicas) == 1 {
 				leaders.choose(at.ID.ID, &change)
 			}
 		}
@@ -78,8 +80,9 @@ type topicBroker struct {
 	broker kafka.BrokerID
 }
 
-// choose puts first the replica that is preferred for the fewest partitions of the topic, and then of all topics. The
-// leader stays until the next preferred leader election.
+// choose makes one of the replicas in change the preferred leader, by moving it to the front. It picks the broker
+// chosen least often for this topic, with ties broken by the count over all topics. The current leader stays until the
+// next preferred leader election.
 func (l preferredLeaders) choose(topic kafka.TopicID, change *command.PartitionChange) {
 	chosen := slices.MinFunc(change.Replicas, func(a, b kafka.BrokerID) int {
 		return cmp.Or(l[topicBroker{topic, a}]-l[topicBroker{topic, b}], l[topicBroker{broker: a}]-l[topicBroker{broker: b}])

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// InternalTopic holds the replication settings of a coordinator's topic.
+// InternalTopic holds the configured replication settings of an internal topic, such as __consumer_offsets.
 type InternalTopic struct {
 	Name              string
 	ReplicationFactor int16
@@ -16,9 +16,10 @@ type InternalTopic struct {
 
 const minInsyncReplicas = "min.insync.replicas"
 
-// RecallReplicas restores the configured replication factor and min.insync.replicas of internal topics. A standalone
-// node creates them with 1 for both, and the first release's format cannot store the intended factor. Other topics
-// already have the replicas that were requested.
+// RecallReplicas returns commands that give internal topics their configured replication factor and
+// min.insync.replicas, once a standalone node has become part of a cluster. A standalone node creates these topics with
+// 1 for both, and the first release's format cannot store the intended factor. Other topics already have the replicas
+// that were requested.
 func RecallReplicas(img *image.Image, topics []InternalTopic) []command.Command {
 	if img.Alone() {
 		return nil

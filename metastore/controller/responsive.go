@@ -6,14 +6,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// A broker that has crashed stays unfenced until its session expires. An ISR that shrinks to such brokers loses the
-// replicas that could lead, so the controller first needs a sign of life from one of those that remain.
+// A broker that has crashed stays unfenced until its session expires. Shrinking an ISR to such brokers would drop the
+// replicas that are able to lead, so the controller first waits to hear from one of the remaining members.
 
-// SetTime sets the current time, which decides whether a broker is overdue.
+// SetTime sets the current time, in milliseconds, against which the age of heartbeats is measured.
 func (s *Sessions) SetTime(now int64) { s.now = now }
 
 // responsive reports whether a broker has applied the metadata up to index, and has been heard from within half a
-// session. Brokers that crash together are all overdue when the first of their sessions expires.
+// session timeout. With this limit, brokers that crash together are all unresponsive by the time the first of their
+// sessions expires.
 func (s *Sessions) responsive(id kafka.BrokerID, index uint64) bool {
 	return (id == s.self || s.now < s.heard[id]+s.timeout/2) && s.heardSince(id, index)
 }
@@ -32,8 +33,8 @@ func (s *Sessions) anyResponsive(ids []kafka.BrokerID, index uint64) bool {
 	return false
 }
 
-// Responded reports whether a broker that a postponed decision of Follow waits for has become responsive. Each such
-// broker is reported only once.
+// Responded reports whether Follow should run again, because a broker for which it postponed a decision has become
+// responsive. Each such broker is reported only once.
 func (s *Sessions) Responded() (some bool) {
 	for id, index := range s.missed {
 		if s.responsive(id, index) {

@@ -15,24 +15,27 @@ type Sessions struct {
 	self    kafka.BrokerID
 	timeout int64
 	heard   map[kafka.BrokerID]int64
-	// follows is the last applied index that each broker has reported.
+	// follows maps each broker to the highest metadata index that it has reported as applied.
 	follows map[kafka.BrokerID]uint64
 	// starting holds the brokers that registered again with complete logs, and are still catching up with the metadata.
 	starting map[kafka.BrokerID]bool
-	// leaving holds, for each stopping broker, an index at or after the commands that moved its partitions.
+	// leaving maps each stopping broker to the metadata index that the other brokers must apply before it may exit. See
+	// LetGo.
 	leaving map[kafka.BrokerID]uint64
 	// awaited holds, by partition, the broker and index that a pending decision waits for.
 	awaited map[kafka.TopicIDPartition]awaiting
-	// missed are the brokers that an election or an ISR change waits for, with the index that each has to apply.
+	// missed maps each unresponsive broker that an election or an ISR change is waiting for to the metadata index that it
+	// must apply.
 	missed map[kafka.BrokerID]uint64
 	now    int64
-	// healthChangeIndex is a metadata index. A broker that reports it was alive after the last change of any broker's
-	// health.
+	// healthChangeIndex is the metadata index as of the last change of any broker's health. A broker that reports having
+	// applied it was alive after that change.
 	healthChangeIndex uint64
 }
 
-// NewSessions gives every registered broker a full session from now. The previous controller's broker may have stopped
-// with it, so its session counts from lastContact.
+// NewSessions returns the sessions of a new controller, in which every registered broker's session starts at now. The
+// exception is predecessor, the broker on the previous controller's node: it may have stopped with that controller, so
+// its session starts at lastContact.
 func NewSessions(
 	img *image.Image, self kafka.BrokerID, timeout, now int64, predecessor kafka.BrokerID, lastContact int64,
 ) *Sessions {
@@ -50,7 +53,7 @@ func NewSessions(
 	return s
 }
 
-// SetOwn names the controller's own broker; kafka.NoBroker if none is running.
+// SetOwn sets the id of the broker on the controller's own node, or kafka.NoBroker if none is running.
 func (s *Sessions) SetOwn(id kafka.BrokerID) { s.self = id }
 
 // Hear renews a broker's session.
@@ -66,13 +69,14 @@ func (s *Sessions) heardSince(id kafka.BrokerID, index uint64) bool {
 	return s != nil && s.follows[id] >= index
 }
 
-// awaiting is an index that a broker has to apply.
+// awaiting describes a wait for a broker to apply the metadata up to index.
 type awaiting struct {
 	broker kafka.BrokerID
 	index  uint64
 }
 
-// await is like heardSince, but on false it remembers the partition, which Unblocked returns later.
+// await reports whether a broker has applied the metadata up to index. If not, it records the wait, so that Unblocked
+// returns partition once the broker has.
 func (s *Sessions) await(partition kafka.TopicIDPartition, id kafka.BrokerID, index uint64) bool {
 	if index == 0 || s.heardSince(id, index) {
 		return true
@@ -98,7 +102,8 @@ func (s *Sessions) Unblocked() (partitions []kafka.TopicIDPartition) {
 func (s *Sessions) starts(id kafka.BrokerID) bool { return s != nil && s.starting[id] }
 
 // LetGo returns nil if a stopping broker may exit: all other live brokers have applied the changes that moved its
-// partitions. Until then, they may not have flushed everything that it acknowledged.
+// partitions. Until then, the remaining replicas may not have flushed all records that the stopping broker
+// acknowledged.
 func (s *Sessions) LetGo(img *image.Image, id kafka.BrokerID) error {
 	broker, known := img.Broker(id)
 	if !known || !broker.Stopping {
@@ -132,7 +137,7 @@ func (s *Sessions) Expired(img *image.Image, now int64) []kafka.BrokerID {
 	return expired
 }
 
-// NextExpiry is when the next session ends if nothing more is heard; ok is false if there is none.
+// NextExpiry returns when the next session expires if no more heartbeats arrive. ok is false if no session can expire.
 func (s *Sessions) NextExpiry(img *image.Image) (at int64, ok bool) {
 	var ends []int64
 	for _, broker := range img.Brokers {

@@ -8,11 +8,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// An unclean election loses acknowledged records, so it requires an operator's request or
-// unclean.leader.election.enable. It elects an out-of-sync replica or, failing that, one whose log directory is lost.
-// The latter starts a new log in another directory, at the remote end.
+// An unclean election can lose acknowledged records. Except in FollowLost, it therefore requires an operator's request
+// or unclean.leader.election.enable. It elects an out-of-sync replica or, failing that, a replica whose log directory
+// is lost. The latter starts a new log in another directory, at the remote end.
 
-// OfflineLogs lists the brokers whose log of a partition without a leader is offline. No unclean election chooses them.
+// OfflineLogs maps leaderless partitions to the brokers on which their log is offline. An unclean election does not
+// choose such a log.
 type OfflineLogs map[kafka.TopicIDPartition][]kafka.BrokerID
 
 // ElectUnclean is OfflineLogs.ElectUnclean for a caller that does not know which logs are offline.
@@ -20,10 +21,11 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 	return OfflineLogs(nil).ElectUnclean(img, wanted)
 }
 
-// ElectUnclean elects leaders for leaderless partitions. It skips those without any candidate.
+// ElectUnclean returns changes that elect leaders for the leaderless partitions in wanted, cleanly if possible and
+// otherwise uncleanly. It skips partitions without any candidate, and does nothing on a standalone node.
 func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
 	if img.Alone() {
-		return nil // a single node never discards a log, and level 0 cannot store such a change
+		return nil // the election would empty a single node's only log, and feature level 0 cannot store it
 	}
 	s := situation{Image: img, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
@@ -52,7 +54,9 @@ func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartit
 	return changes
 }
 
-// FollowUnclean is ElectUnclean for all partitions of the topics that allow it. Call Follow first.
+// FollowUnclean runs ElectUnclean for the leaderless partitions of topics for which allowed returns true, unless a
+// clean election among the witnesses is imminent. If only is not empty, it checks just those partitions. Call Follow
+// first.
 func (o OfflineLogs) FollowUnclean(
 	img *image.Image, sessions *Sessions, allowed func(image.TopicInfo) bool, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
@@ -67,8 +71,9 @@ func (o OfflineLogs) FollowUnclean(
 	return o.ElectUnclean(img, wanted)
 }
 
-// FollowLost is ElectUnclean for a topic's partitions whose last in-sync replicas have returned without their logs. It
-// waits while any in-sync replica, eligible replica or witness is offline or still has its log, which may be complete.
+// FollowLost runs ElectUnclean for the leaderless partitions of the named topic whose last in-sync replicas have
+// returned without their logs. It skips a partition while any in-sync replica, eligible replica or witness is offline
+// or still has its log, because that log may be complete.
 func (o OfflineLogs) FollowLost(img *image.Image, name string) []command.PartitionChange {
 	topic, found := img.Topic(name)
 	if !found {

@@ -9,20 +9,23 @@ import (
 )
 
 // After a power loss, a broker may lack records that it has acknowledged. A broker that cannot prove that its logs are
-// complete leaves the ISR and the eligible replicas. If both become empty, the election falls to the witnesses: the
-// replicas that were in either when a leader was last heard from. Once all are back, the longest log wins. Two
-// witnesses are enough if their operating systems kept running.
+// complete leaves the ISR and the eligible replicas. If both sets become empty, the leader is chosen from the
+// witnesses: the replicas that were in either set when a leader was last heard from. Once all witnesses are back, the
+// one with the longest log is elected. Two witnesses can be enough if their machines did not reboot; see vouched.
 
 // evidence is how certain it is that a registering broker has lost no records.
 type evidence uint8
 
 const (
-	// incomplete: writes may be lost, as after a reboot, or are lost although the operating system kept running.
+	// incomplete means that the broker may have lost writes: it has rebooted, or recovery found more damage than a killed
+	// process leaves.
 	incomplete evidence = iota
-	// likely: nothing acknowledged is lost unless the disk has failed too. A killed process cannot be told from a
-	// remounted volume, nor a torn write from a corrupt one, so one such replica never makes others truncate.
+	// likely means that no acknowledged record is lost unless the disk has also failed. A killed process is
+	// indistinguishable from a remounted volume, and a torn write from corruption, so a single such replica is not trusted
+	// to lead and make the other replicas truncate.
 	likely
-	// proven: the process is still running, shut down cleanly, or flushes everything that it acknowledges.
+	// proven means that the process has not restarted, that it shut down cleanly, or that it flushes before every
+	// acknowledgement and has truncated no log.
 	proven
 )
 
@@ -43,8 +46,9 @@ func evidenceOf(before *image.Broker, r *Registration) evidence {
 	return incomplete
 }
 
-// withoutStaleMarks removes the ISR members from Restarted if the partition has a leader. A controller of release 0.3
-// leaves a replica in Restarted when it elects it, but the other replicas have followed its log since.
+// withoutStaleMarks returns p with its ISR members removed from Restarted, if it has a leader. A controller of release
+// 0.3 leaves a replica in Restarted when it elects it. That entry is stale, because the other replicas have since
+// followed its log.
 func withoutStaleMarks(p *image.Partition) *image.Partition {
 	if p.Leader == kafka.NoBroker || len(common(p.Restarted, p.ISR)) == 0 {
 		return p
@@ -54,8 +58,9 @@ func withoutStaleMarks(p *image.Partition) *image.Partition {
 	return &next
 }
 
-// withdraw returns a partition that does not rely on a replica that may have lost something: the replica is marked as
-// restarted, or removed from the ISR and the eligible replicas, which may leave both empty.
+// withdraw returns a copy of p that does not rely on s.doubtful, a broker that may have lost records. If its log is
+// likely complete, the broker is added to Restarted. Otherwise it is removed from the ISR and the eligible replicas,
+// which may leave both empty. withdraw returns p itself if p does not rely on the broker, or has no other witness.
 func (s *situation) withdraw(p *image.Partition) *image.Partition {
 	id := s.doubtful
 	if id == kafka.NoBroker || len(p.Replicas) == 1 {
@@ -80,7 +85,8 @@ func (s *situation) withdraw(p *image.Partition) *image.Partition {
 	return next
 }
 
-// witnessesAfter returns the witnesses of a change from before, where p is the result of withdraw.
+// witnessesAfter returns the witnesses to store with a partition change. before is the partition's current state, and p
+// is that state after withdraw.
 func (s *situation) witnessesAfter(before, p *image.Partition) []kafka.BrokerID {
 	witnesses := s.witnesses(before)
 	switch {
@@ -92,8 +98,9 @@ func (s *situation) witnessesAfter(before, p *image.Partition) []kafka.BrokerID 
 	return witnesses
 }
 
-// vouched reports whether the longest log among the replicas in restarted may lead. One of them must have missed no
-// commit, so that killed processes lose nothing, and there must be a second one in case its volume has dropped writes.
+// vouched reports whether it is safe to elect the replica with the longest log among restarted. One of them must be in
+// sync or eligible, so that no committed record is lost if the processes were merely killed. A second is required in
+// case the first one's volume has dropped writes.
 func vouched(p *image.Partition, restarted []kafka.BrokerID) bool {
 	return len(restarted) > 1 && slices.ContainsFunc(restarted, p.CountsOn)
 }
@@ -113,7 +120,8 @@ func (s *situation) witnesses(p *image.Partition) []kafka.BrokerID {
 	switch {
 	case len(p.Witnesses) > 0 && p.Leader == kafka.NoBroker:
 		return p.Witnesses
-	case len(p.Witnesses) > 0 && !s.sessions.heardSince(p.Leader, p.Unheard): // it may not know yet that it leads
+	case len(p.Witnesses) > 0 && !s.sessions.heardSince(p.Leader, p.Unheard):
+		// The leader may not have applied the change that set the witnesses yet.
 		return union(p.Witnesses, p.ISR, p.Eligible)
 	case s.waitsForDisk(p):
 		return []kafka.BrokerID{p.Leader}

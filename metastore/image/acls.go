@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// aclIndex indexes every ACL by resource and by principal, in nested trees. Their leaves are the ACLs of one principal
-// on one pattern.
+// aclIndex indexes every ACL both by resource and by principal, in nested trees. Each innermost value lists the ACLs of
+// one principal for one resource pattern.
 type aclIndex struct {
 	count  int
 	byType [access.User + 1]struct {
@@ -39,7 +39,7 @@ func eachOfList(visit func(access.ACL) bool) func([]access.ACL) bool {
 	}
 }
 
-// ACLVersion is equal in two images only if their ACLs are.
+// ACLVersion is a comparable token for an image's ACLs. Two images with equal versions have the same ACLs.
 type ACLVersion struct{ index *aclIndex }
 
 // ACLVersion returns a value that changes only when the ACLs change.
@@ -57,7 +57,7 @@ func (x *aclIndex) knows(kind access.ResourceType) bool {
 	return x != nil && kind >= access.Topic && kind <= access.User
 }
 
-// RulesOn appends the rules of each pattern that covers a resource.
+// RulesOn appends to dst the Rules of each literal, wildcard or prefixed pattern that matches resource.
 func (i *Image) RulesOn(dst []Rules, resource access.Resource) []Rules {
 	if !i.acls.knows(resource.Type) {
 		return dst
@@ -89,7 +89,7 @@ func (i *Image) ACLsOf(principal string, kind access.ResourceType) iter.Seq[acce
 	}
 }
 
-// FindACLs yields the ACLs that a filter selects. Those of one pattern follow each other.
+// FindACLs yields the ACLs that match filter, grouped by resource pattern.
 func (i *Image) FindACLs(filter access.Filter) iter.Seq[access.ACL] {
 	return func(yield func(access.ACL) bool) {
 		visit := eachOfList(func(acl access.ACL) bool { return !filter.Matches(acl) || yield(acl) })
@@ -101,7 +101,8 @@ func (i *Image) FindACLs(filter access.Filter) iter.Seq[access.ACL] {
 	}
 }
 
-// eachCandidate visits the lists that may match a filter, using the best index for it.
+// eachCandidate calls visit for the ACL lists of one resource type that may match filter, using the best index for it.
+// It stops and returns false if visit does.
 func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, visit func([]access.ACL) bool) bool {
 	visitAll := func(rules Rules) bool {
 		if filter.Principal != nil {
@@ -124,7 +125,7 @@ func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, vi
 	return trees.literal.each(visitAll) && trees.prefixed.each(visitAll)
 }
 
-// WithACL adds a valid ACL. If it is there already, the result is the same image.
+// WithACL returns an image with acl added, or i itself if acl already exists. acl must be valid.
 func (i *Image) WithACL(acl access.ACL) *Image {
 	list, at, found := i.acls.find(acl)
 	if found {
@@ -133,7 +134,7 @@ func (i *Image) WithACL(acl access.ACL) *Image {
 	return i.withList(acl, slices.Concat(list[:at], []access.ACL{acl}, list[at:]), 1)
 }
 
-// WithoutACL removes an ACL. If it is not there, the result is the same image.
+// WithoutACL returns an image with acl removed, or i itself if acl does not exist.
 func (i *Image) WithoutACL(acl access.ACL) *Image {
 	list, at, found := i.acls.find(acl)
 	if !found {
@@ -142,7 +143,8 @@ func (i *Image) WithoutACL(acl access.ACL) *Image {
 	return i.withList(acl, slices.Concat(list[:at], list[at+1:]), -1)
 }
 
-// find gives the list that an ACL belongs in, and its place there.
+// find returns the sorted list of ACLs with the same principal and resource pattern as acl, the index at which acl is
+// or would be inserted, and whether it is present.
 func (x *aclIndex) find(acl access.ACL) (list []access.ACL, at int, found bool) {
 	if x.knows(acl.Resource.Type) {
 		list = x.byType[acl.Resource.Type].principals.get(acl.Principal).get(patternKey(acl))
@@ -156,8 +158,9 @@ func (x *aclIndex) find(acl access.ACL) (list []access.ACL, at int, found bool) 
 
 func patternKey(acl access.ACL) string { return string(rune(acl.Pattern)) + acl.Resource.Name }
 
-// withList replaces the list that an ACL belongs in. It removes empty entries, because Rules without an ACL would deny
-// all access to their resource.
+// withList returns an image in which list replaces the ACLs with the same principal and resource pattern as acl. growth
+// is the change in the number of ACLs. Empty entries are removed, because Rules without an ACL would deny all access to
+// their resource.
 func (i *Image) withList(acl access.ACL, list []access.ACL, growth int) *Image {
 	var index aclIndex
 	if i.acls != nil {

@@ -2,11 +2,13 @@ package image
 
 import "github.com/firnlog/firn/internal/feature"
 
-// Alone reports whether the metadata is that of a single node. Such a node has no sessions and no elections: its
-// leaders follow from its registration. Alone affects only behaviour; stored formats depend on the feature level.
+// Alone reports whether the metadata belongs to a standalone node. Such a node has no broker sessions and no elections:
+// its registration determines which partitions it leads. Alone affects only behaviour; stored formats depend on the
+// feature level.
 //
-// A node at level 0 counts as alone until the level is raised. A node at level 1 was part of a cluster or was raised by
-// hand. From level 2 on, a node is alone until the metadata lists voters or it registers as a member of a cluster.
+// At feature level 0, Alone is always true. At level 1 it is always false, because the node was part of a cluster or
+// the level was raised by hand. From level 2 on, it is true until the metadata lists voters or the node registers as a
+// member of a cluster.
 func (i *Image) Alone() bool {
 	switch level := i.FeatureLevel(feature.Name); {
 	case level <= 1:

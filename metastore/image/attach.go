@@ -15,7 +15,8 @@ type Attachment struct {
 	Topics  string     // a regular expression for whole topic names; empty matches all
 	Prefix  string     // prepended to the source's topic names in this cluster
 
-	// Current is the cluster that is followed: Cluster, or the last one that was restored from it.
+	// Current is the id of the cluster whose checkpoints are followed: Cluster, or the latest cluster that was restored
+	// from it.
 	Current kafka.UUID
 	// Checkpoint is the key of the newest checkpoint that was applied, at least in part, or empty. CheckpointAt is when
 	// the source wrote it, in Unix milliseconds.
@@ -25,10 +26,10 @@ type Attachment struct {
 	Revision uint64
 }
 
-// SchemasTopic returns the name under which the source's _schemas is attached.
+// SchemasTopic returns the name that the source's _schemas topic has in this cluster.
 func (a *Attachment) SchemasTopic() string { return settings.RegistryTopic + "." + a.Cluster.Hex() }
 
-// LocalName returns the name in this cluster of a topic of the source.
+// LocalName returns the name that a topic of the source has in this cluster.
 func (a *Attachment) LocalName(source string) string {
 	if source == settings.RegistryTopic {
 		return a.SchemasTopic()
@@ -44,10 +45,10 @@ func (a *Attachment) SourceName(local string) string {
 	return strings.TrimPrefix(local, a.Prefix)
 }
 
-// Attached reports whether the topic belongs to another cluster.
+// Attached reports whether this cluster serves the topic as a read replica, from another cluster's bucket.
 func (t *Topic) Attached() bool { return !t.Source.IsZero() }
 
-// Attached reports whether the topic belongs to another cluster.
+// Attached reports whether this cluster serves the topic as a read replica, from another cluster's bucket.
 func (h TopicInfo) Attached() bool { return !h.Source.IsZero() }
 
 // Attachments returns the attachments, ordered by cluster id. The caller must not change them.
@@ -63,7 +64,8 @@ func (i *Image) Attachment(cluster kafka.UUID) (*Attachment, bool) {
 	return nil, false
 }
 
-// WithAttachment adds an attachment, or replaces that of the same cluster. It must not be changed afterwards.
+// WithAttachment returns an image that contains added, in place of any attachment of the same cluster. The caller must
+// not modify added afterwards.
 func (i *Image) WithAttachment(added *Attachment) *Image {
 	next := i.WithoutAttachment(added.Cluster)
 	next.attachments = append(next.attachments, added)
@@ -83,8 +85,8 @@ func (i *Image) WithoutAttachment(cluster kafka.UUID) *Image {
 	return &next
 }
 
-// AttachedTopics returns the topics of an attachment, and those that are suspended: deleted topics that return if the
-// source brings them back.
+// AttachedTopics returns the live and the suspended topics of an attachment. A suspended topic was deleted at the
+// source, and returns if the source undoes the deletion.
 func (i *Image) AttachedTopics(cluster kafka.UUID) (live, suspended []TopicInfo) {
 	for topic := range i.TopicInfos() {
 		if topic.Source == cluster {

@@ -16,13 +16,13 @@ func (i *Image) Check(topic TopicInfo, op Operation) error { return i.States(top
 // Forbids reports whether Check would reject an operation.
 func (i *Image) Forbids(topic TopicInfo, op Operation) bool { return i.States(topic).Forbid(op) }
 
-// States returns the states of a topic.
+// States returns the set of states, such as Attached or Held, that restrict the operations on a topic.
 func (i *Image) States(topic TopicInfo) States {
 	return topic.Link.States() | Attached.If(topic.Attached()) | Held.If(settings.IsHeld(topic.Configs)) |
 		Erasing.If(i.Erasing(topic.ID)) | Registry.If(settings.IsRegistryManaged(topic.Configs))
 }
 
-// States returns the states that a link, which may be nil, gives its topic.
+// States returns the topic states that result from the link. l may be nil.
 func (l *TopicLink) States() States {
 	if l == nil {
 		return 0
@@ -32,7 +32,7 @@ func (l *TopicLink) States() States {
 		Erased.If(l.Erased)
 }
 
-// If returns the states if a condition is true, and otherwise none.
+// If returns s if condition is true, and otherwise the empty set.
 func (s States) If(condition bool) States {
 	if condition {
 		return s
@@ -60,14 +60,14 @@ func (s States) firstRule(op Operation) *rule {
 	return nil
 }
 
-// CheckOnly is Check for a caller that enforces only some states.
+// CheckOnly is like Check, but ignores the topic's states that are not in enforced.
 func (i *Image) CheckOnly(enforced States, topic TopicInfo, op Operation) error {
 	return (i.States(topic) & enforced).Check(topic, op)
 }
 
-// CheckSettings rejects a change of a topic's overrides to after if an enforced state forbids an operation that the
-// change implies. Except for UnsetHold, it uses the states after the change, so that one change can both end a state
-// and do what it forbade.
+// CheckSettings checks whether a topic's settings may be changed to after. It fails if the change implies an operation
+// that one of the topic's states in enforced forbids. Except for UnsetHold, it uses the states after the change, so
+// that one change can both end a state and do what that state forbade.
 func (i *Image) CheckSettings(enforced States, topic TopicInfo, after map[string]string) error {
 	before, changed := topic.Configs, topic
 	changed.Configs = after
@@ -77,7 +77,7 @@ func (i *Image) CheckSettings(enforced States, topic TopicInfo, after map[string
 	compacts := slices.Equal(settings.ParseList(after["cleanup.policy"]), []string{"compact"})
 	untiered := !settings.IsTiered(after)
 	disables := untiered && settings.IsTiered(before)
-	return cmp.Or( // ordered by state, like the errors of a single operation
+	return cmp.Or( // The checks are ordered by state, so that errors have the same precedence as in Check.
 		states.If(overrides).Check(topic, OverrideSource),
 		i.CheckOnly(enforced.If(!setsHold), topic, UnsetHold),
 		(states&Held).If(disables).Check(topic, DisableTiering),
@@ -88,7 +88,8 @@ func (i *Image) CheckSettings(enforced States, topic TopicInfo, after map[string
 	)
 }
 
-// CheckErasable is Check for Erase, which also requires a tiered topic that is not internal.
+// CheckErasable returns an error unless records can be erased from a topic: it must be tiered, not internal, and in no
+// state that forbids Erase.
 func (i *Image) CheckErasable(topic TopicInfo) error {
 	if !topic.Attached() && (kafka.IsInternalTopic(topic.Name) || topic.Name == settings.RegistryTopic) {
 		return fmt.Errorf("cannot erase records from the internal topic %q: %w", topic.Name, policy)

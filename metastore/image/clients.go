@@ -7,13 +7,13 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// table is a tree that knows its size.
+// table is an immutable sorted map that tracks its number of rows.
 type table[V any] struct {
 	rows  *tree[*V]
 	count int
 }
 
-// with sets a row, or removes it if it is nil.
+// with returns a table in which key maps to row, or is absent if row is nil.
 func (t table[V]) with(key string, row *V) table[V] {
 	if t.rows.get(key) != nil {
 		t.count--
@@ -39,13 +39,13 @@ func (i *Image) Credential(user string, mechanism access.Mechanism) (access.Cred
 	return access.Credential{}, false
 }
 
-// Credentials yields all SCRAM credentials, by user and mechanism.
+// Credentials yields all SCRAM credentials, sorted by user and then by mechanism.
 func (i *Image) Credentials() iter.Seq[access.Credential] { return i.credentials.all }
 
 // CredentialCount is the number of SCRAM credentials.
 func (i *Image) CredentialCount() int { return i.credentials.count }
 
-// WithCredential adds or replaces a credential. The image keeps its bytes.
+// WithCredential returns an image with c added or replaced. The caller must not modify c's byte slices afterwards.
 func (i *Image) WithCredential(c access.Credential) *Image {
 	return i.With(func(next *Image) { next.credentials = i.credentials.with(credentialKey(c.ID()), &c) })
 }
@@ -71,7 +71,7 @@ func (i *Image) Quota(entity access.Entity, key access.QuotaKey) float64 {
 	return 0
 }
 
-// Quotas yields all quotas. Those of one entity follow each other.
+// Quotas yields all quotas, grouped by entity.
 func (i *Image) Quotas() iter.Seq[access.Quota] { return i.quotas.all }
 
 // QuotaCount is the number of quotas.
@@ -89,7 +89,8 @@ func (i *Image) WithQuota(quota access.Quota) *Image {
 // HasAccessRules reports whether there is any ACL, credential or quota.
 func (i *Image) HasAccessRules() bool { return i.ACLCount()+i.CredentialCount()+i.QuotaCount() > 0 }
 
-// AccessVersion is equal in two images only if their ACLs, credentials and quotas are.
+// AccessVersion is a comparable token for an image's ACLs, credentials and quotas. They are the same in two images with
+// equal versions.
 type AccessVersion struct {
 	acls        *aclIndex
 	credentials table[access.Credential]

@@ -10,20 +10,24 @@ import (
 
 // DeletedTopic is a deleted topic that can still be brought back. Clients do not see it, and its name is free.
 type DeletedTopic struct {
-	// Topic is the topic as it was. Its partitions have no leader, and all have a tier state. Their ISR lists the brokers
-	// that had every acknowledged record, the leader first: one of them uploads what the bucket lacks.
+	// Topic is the topic as of its deletion. Its partitions have no leader, and all have a tier state. Each ISR lists the
+	// brokers that had every acknowledged record, the former leader first. One of them uploads the records that are not
+	// yet in the bucket.
 	Topic   *Topic
 	Uploads []LastUpload // by partition
 	Index   uint64       // the metadata log index of the deletion
-	// DeletedAt is the time of the deletion in Unix milliseconds, and ElapsedMs the same as elapsed time.
+	// DeletedAt is the time of the deletion in Unix milliseconds. ElapsedMs is the same moment in the cluster's elapsed
+	// time.
 	DeletedAt, ElapsedMs int64
-	// WaitMs is how long after the deletion the topic can be brought back, based on its oldest known record. A last upload
-	// can raise it, up to MaxWaitMs, so that at least MinWaitMs is left after that upload.
+	// WaitMs is how long after the deletion the topic can be brought back. It depends on the age of the oldest known
+	// record. A partition's last upload can raise it, up to MaxWaitMs, so that at least MinWaitMs remains after that
+	// upload.
 	WaitMs, MinWaitMs, MaxWaitMs int64
 	Kept                         bool // the deletion can be undone indefinitely (firn.remote.delete=false)
 }
 
-// LastUpload is the state of the upload of the records that only brokers had when a topic was deleted.
+// LastUpload is the state of a deleted partition's final upload, which copies to the bucket the records that were only
+// on brokers at the deletion.
 type LastUpload struct {
 	Done bool
 	// Unsure reports that records from the remote end offset on may be missing even though the upload is done.
@@ -40,8 +44,8 @@ func (d *DeletedTopic) Pending() bool {
 	return slices.ContainsFunc(d.Uploads, func(upload LastUpload) bool { return !upload.Done })
 }
 
-// DueMs returns the elapsed time from which the topic cannot be brought back. While a last upload is pending, the age
-// of the oldest record is not known, so the longest wait applies.
+// DueMs returns the deadline for undoing the deletion, in the cluster's elapsed time, or math.MaxInt64 if Kept is set.
+// While a last upload is pending, the age of the oldest record is not known, so MaxWaitMs applies.
 func (d *DeletedTopic) DueMs() int64 {
 	switch {
 	case d.Kept:
@@ -52,8 +56,8 @@ func (d *DeletedTopic) DueMs() int64 {
 	return d.ElapsedMs + d.WaitMs
 }
 
-// Awaits reports whether a broker may still upload the rest of a partition, and in which leader epoch. Each broker has
-// its own epoch, because each may append transaction markers.
+// Awaits reports whether a partition's last upload is pending and broker may perform it, and returns the leader epoch
+// that the broker must use. Each broker gets a different epoch, because each may append its own transaction markers.
 func (d *DeletedTopic) Awaits(partition int32, broker kafka.BrokerID) (kafka.LeaderEpoch, bool) {
 	if partition < 0 || int(partition) >= len(d.Uploads) || d.Uploads[partition].Done {
 		return 0, false
@@ -63,7 +67,7 @@ func (d *DeletedTopic) Awaits(partition int32, broker kafka.BrokerID) (kafka.Lea
 	return p.Epoch + 1 + kafka.LeaderEpoch(rank), rank >= 0
 }
 
-// NextEpoch returns a leader epoch above all that the topic and its last uploads can have used.
+// NextEpoch returns a leader epoch higher than any that the topic or its last uploads can have used.
 func (d *DeletedTopic) NextEpoch() kafka.LeaderEpoch {
 	next := kafka.LeaderEpoch(0)
 	for _, p := range d.Topic.Partitions {
@@ -95,7 +99,8 @@ func (i *Image) DeletedTopics() iter.Seq[*DeletedTopic] {
 	}
 }
 
-// WithDeleted adds a deleted topic, or replaces the one of the same id. It must not be changed afterwards.
+// WithDeleted returns an image that contains topic, in place of any deleted topic with the same id. The caller must not
+// modify topic afterwards.
 func (i *Image) WithDeleted(topic *DeletedTopic) *Image {
 	next, id := *i, topic.Topic.ID
 	next.deleted, _, _ = i.deleted.Insert(id[:], topic)
@@ -109,9 +114,9 @@ func (i *Image) WithoutDeleted(id kafka.TopicID) *Image {
 	return &next
 }
 
-// PastRemoteEnd reports whether a group's committed offset is above the remote end offset of a partition, and returns
-// the remote end offset. It is false for a group that stores an import's position, which is not an offset of this
-// topic.
+// PastRemoteEnd returns a partition's remote end offset, and whether a group's committed offset is above it. past is
+// false for an untiered partition, and for a group in which an import stores its progress, since that value is not an
+// offset of this topic.
 func (t *Topic) PastRemoteEnd(group string, partition int32, offset int64) (end int64, past bool) {
 	if partition < 0 || int(partition) >= len(t.Partitions) || t.Partitions[partition].Tier == nil {
 		return 0, false

@@ -11,11 +11,12 @@ type ConfigResource struct {
 	Name  string
 }
 
-// Delta describes what one command changed. It is complete for a watcher that has seen every earlier image. After a
-// Reset, the watcher must compare the whole image with its own state.
+// Delta describes what one command or controller change altered in the image. A watcher that has seen every earlier
+// image can rely on it alone. If Reset is set, the watcher must instead compare the whole image with its own state.
 type Delta struct {
 	Index uint64
-	// Reset: the image was loaded, at the start or from a snapshot, and anything may differ. The lists are empty.
+	// Reset is set if anything may have changed: on a watcher's first call, after a snapshot was installed, or after
+	// updates were dropped for a slow watcher. The lists are then empty.
 	Reset bool
 
 	TopicsCreated     []*Topic

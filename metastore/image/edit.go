@@ -14,11 +14,11 @@ func (i *Image) With(change func(next *Image)) *Image {
 	return &next
 }
 
-// WithTopic adds a topic, or replaces the one of the same id, which must have the same name. The image keeps topic: it
-// must not be changed afterwards.
+// WithTopic returns an image that contains topic, in place of any topic with the same id, which must have the same
+// name. The caller must not modify topic afterwards.
 func (i *Image) WithTopic(topic *Topic) *Image { return i.WithTopics(topic) }
 
-// WithTopics is WithTopic for several different topics, and cheaper than one after the other.
+// WithTopics is like WithTopic for several distinct topics. It is cheaper than repeated calls to WithTopic.
 func (i *Image) WithTopics(topics ...*Topic) *Image {
 	entries, moved := make([]*entry, len(topics)), shifts{}
 	for at, topic := range topics {
@@ -28,8 +28,8 @@ func (i *Image) WithTopics(topics ...*Topic) *Image {
 	return i.withEntries(moved, entries...)
 }
 
-// WithChanged replaces existing partitions of a topic, by partition number. Its cost does not depend on the topic's
-// partition count. The image retains the partitions, but not the map.
+// WithChanged returns an image in which existing partitions of a topic are replaced, by partition number. Its amortized
+// cost stays small even for a topic with many partitions. The image retains the partitions, but not the map.
 func (i *Image) WithChanged(id kafka.TopicID, changed map[int32]*Partition) *Image {
 	before, moved := i.withID(id), shifts{}
 	for number, partition := range changed {
@@ -62,7 +62,7 @@ func (i *Image) WithoutTopic(topic *Topic) *Image {
 	return &next
 }
 
-// WithBroker adds a broker, or replaces the one of the same id.
+// WithBroker returns an image that contains broker, in place of any broker with the same id.
 func (i *Image) WithBroker(broker *Broker) *Image {
 	next := *i
 	at, found := slices.BinarySearchFunc(i.Brokers, broker.ID, compareBroker)
@@ -96,7 +96,8 @@ func (i *Image) WithFeatureLevel(name string, level int16) *Image {
 	return &next
 }
 
-// WithBrokerConfig replaces the dynamic settings of one broker or, under "", of all. An empty map removes them.
+// WithBrokerConfig returns an image with new dynamic settings for one broker or, if name is "", new cluster-wide
+// defaults. An empty map removes the settings.
 func (i *Image) WithBrokerConfig(name string, configs map[string]string) *Image {
 	next := *i
 	next.brokerConfigs = withConfigs(i.brokerConfigs, name, configs)

@@ -8,16 +8,18 @@ import (
 // entry is a topic in an image. Copying a large topic's partition list for each change would be too slow, so changed
 // partitions are kept as patches. They are merged on demand, or when there are many.
 type entry struct {
-	base    *Topic // current except for the patched partitions
+	base    *Topic // the topic before patches are applied
 	patches *patch
 	patched int                   // number of changes since base
 	listed  atomic.Pointer[Topic] // base with the patches merged; built on demand
 }
 
 const (
-	// shortList is the partition count up to which copying the list is as cheap as updating the topic trees.
+	// shortList is the partition count up to which an entry uses no patches. Copying a list of that size is as cheap as
+	// updating the image's topic trees.
 	shortList = 256
-	// partitionsPerPatch merges the patches after one change per 16 partitions, an amortized 128 bytes per change.
+	// partitionsPerPatch sets when patches are merged: after one change per this many partitions. The amortized cost of
+	// copying the list is then 128 bytes per change.
 	partitionsPerPatch = 16
 )
 
@@ -66,7 +68,8 @@ func (e *entry) with(changed map[int32]*Partition) *entry {
 	return &entry{base: base, patches: patches, patched: patched}
 }
 
-// patch is an immutable trie of partitions, keyed by the digits of the partition number, lowest first. Nil is empty.
+// patch is an immutable trie of changed partitions, keyed by the base-4 digits of the partition number, least
+// significant first. A nil patch is empty.
 type patch struct {
 	number    int32
 	partition *Partition
@@ -84,7 +87,8 @@ func (p *patch) get(number int32) *Partition {
 	return nil
 }
 
-// with returns a trie with a partition set. rest holds the digits of number that are not consumed yet.
+// with returns a copy of the trie in which number maps to partition. rest holds the digits of number that the path to p
+// has not consumed.
 func (p *patch) with(number, rest int32, partition *Partition) *patch {
 	if p == nil {
 		return &patch{number: number, partition: partition}

@@ -8,23 +8,26 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ErasureStage is the step that an erasure is at. The numbers are stored.
+// ErasureStage is a step of an erasure. Its values are persisted and must not change.
 type ErasureStage uint8
 
 // The stages, in order. Only a restore or a quorum recovery moves an erasure back.
 const (
-	// ErasureRewriting has the leaders upload their local records, and rewrite the remote segments that contain records to
-	// erase.
+	// ErasureRewriting is the stage in which partition leaders upload their local records, and rewrite the remote segments
+	// that contain records to erase.
 	ErasureRewriting ErasureStage = iota
-	// ErasureDropping has every broker delete its local copies.
+	// ErasureDropping is the stage in which every broker deletes its local copies of the records.
 	ErasureDropping
-	// ErasureVerifying has the leaders read the new remote segments, to check that no matching record is left.
+	// ErasureVerifying is the stage in which partition leaders read the new remote segments, to check that no matching
+	// record is left.
 	ErasureVerifying
-	// ErasureCollecting has the controller delete the old objects. No broker or new pin returns an erased record.
+	// ErasureCollecting is the stage in which the controller deletes the old objects. By now, erased records cannot be
+	// read from a broker or through a new pin.
 	ErasureCollecting
-	// ErasureConfirming has every broker check its disks again, and waits for the topic's table.
+	// ErasureConfirming is the stage in which every broker checks its disks again. It also waits until the records are
+	// removed from the topic's exported table.
 	ErasureConfirming
-	// ErasureFinishing has the controller delete the key list and write the receipt.
+	// ErasureFinishing is the stage in which the controller deletes Erasure.KeyList and writes the erasure's receipt.
 	ErasureFinishing
 	// ErasureDone is final.
 	ErasureDone
@@ -41,8 +44,8 @@ func (s ErasureStage) OnLeaders() bool { return s == ErasureRewriting || s == Er
 // OnBrokers reports whether the stage ends when each registered broker has confirmed it.
 func (s ErasureStage) OnBrokers() bool { return s == ErasureDropping || s == ErasureConfirming }
 
-// Erasure is a request to remove some records of a topic, with its progress. It holds no keys. Times named At are Unix
-// milliseconds.
+// Erasure is a request to remove some records of a topic, with its progress. The record keys are in the KeyList object,
+// not in the metadata. Fields whose names end in At are Unix milliseconds.
 type Erasure struct {
 	ID        kafka.UUID
 	TopicID   kafka.TopicID
@@ -52,10 +55,10 @@ type Erasure struct {
 	KeyList   string // the object in the bucket that lists the records to erase
 	ByOffset  bool   // KeyList contains offsets instead of keys
 	Entries   int64  // the number of entries in KeyList
-	Digest    string // a hash of the caller's input, with a salt that only the caller has
-	// Origins are the clusters that have written objects of the topic, this one at the end.
+	Digest    string // a hash of the requester's input, with a salt that only the requester knows
+	// Origins lists the clusters that have written objects of the topic, ending with this cluster.
 	Origins []kafka.UUID
-	// Namesakes are the deleted topics that had the same name, and objects in the bucket, at the time of the request.
+	// Namesakes lists the deleted topics of the same name that still had objects in the bucket at the time of the request.
 	Namesakes  []Namesake
 	Partitions []ErasedPartition
 
@@ -63,8 +66,8 @@ type Erasure struct {
 	// StageIndex and StageMs are the index of the metadata log and the elapsed time at which the stage started.
 	StageIndex uint64
 	StageMs    int64
-	Nodes      []ErasureNode // by id
-	// Table is the table that the cluster maintains for the topic, if any. TableRows counts the rows erased from it.
+	Nodes      []ErasureNode // the nodes' reports, sorted by node id
+	// Table is the table to which the topic is exported, if any. TableRows counts the rows erased from it.
 	Table       string
 	TableErased bool
 	TableRows   int64
@@ -72,7 +75,7 @@ type Erasure struct {
 	FinishedAt  int64
 }
 
-// Namesake is a deleted topic with the name of an erased one.
+// Namesake is a deleted topic that had the same name as the topic of an erasure.
 type Namesake struct {
 	ID      kafka.TopicID
 	Origins []kafka.UUID
@@ -84,7 +87,7 @@ type ErasedPartition struct {
 	// not covered: after a loss of records, they reuse offsets below End.
 	End   int64
 	Epoch kafka.LeaderEpoch
-	// Next is the offset at which the current or last pass continues.
+	// Next is the offset up to which the leader has scanned in the current or most recent pass.
 	Next int64
 	// Records counts the removed records, and Objects the rewritten objects.
 	Records, Objects int64
@@ -121,7 +124,8 @@ func (e *Erasure) Unconfirmed(img *Image) (brokers []kafka.BrokerID) {
 	return brokers
 }
 
-// Unread returns the partitions that the current stage waits for. A topic that is gone for good has none.
+// Unread returns the partitions that their leaders have yet to finish scanning in the current stage. It returns nil if
+// the stage has no scan, or if the topic is permanently deleted.
 func (e *Erasure) Unread(img *Image) (partitions []int32) {
 	if !e.Stage.OnLeaders() || !img.Retains(e.TopicID) {
 		return nil
@@ -146,7 +150,7 @@ func (i *Image) Retains(id kafka.TopicID) bool {
 	return deleted || i.withID(id) != nil
 }
 
-// Erasure finds an erasure.
+// Erasure returns the erasure with the given id.
 func (i *Image) Erasure(id kafka.UUID) (*Erasure, bool) {
 	if at := slices.IndexFunc(i.Erasures, func(e *Erasure) bool { return e.ID == id }); at >= 0 {
 		return i.Erasures[at], true
@@ -169,7 +173,8 @@ func (i *Image) ErasedBelow(tp kafka.TopicIDPartition) (end int64) {
 	return end
 }
 
-// WithErasure adds an erasure, or replaces the one of the same id. It must not be changed afterwards.
+// WithErasure returns an image that contains e, in place of any erasure with the same id. The caller must not modify e
+// afterwards.
 func (i *Image) WithErasure(e *Erasure) *Image {
 	next := i.WithoutErasure(e.ID)
 	at, _ := slices.BinarySearchFunc(next.Erasures, e, func(a, b *Erasure) int {

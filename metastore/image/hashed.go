@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// hashed is an immutable hash trie. Unlike tree, it has no prefix search and must sort to iterate, but a lookup takes
-// only one memory load per factor of 16 in size. The zero value is empty.
+// hashed is an immutable hash trie with a fan-out of 16. Unlike tree, it has no prefix search and must sort to iterate,
+// but a lookup takes only one memory load per level. The zero value is empty.
 type hashed[V any] struct {
-	entries []hashEntry[V]        // in a leaf: sorted by key
-	sieve   uint64                // a one-word Bloom filter of entries
-	parts   *[hashParts]hashed[V] // in an inner node: children by the next hash bits; not all empty
+	entries []hashEntry[V] // in a leaf: sorted by key
+	sieve   uint64         // a one-word Bloom filter of entries
+	// In an inner node: the children, indexed by the next bits of the hash; at least one is non-empty.
+	parts *[hashParts]hashed[V]
 }
 
 type hashEntry[V any] struct {
@@ -30,7 +31,8 @@ type Key struct {
 	text string
 }
 
-// KeyOf hashes by FNV-1a, and mixes the last bytes into all bits. It needs no seed: only administrators add keys.
+// KeyOf returns the Key for text. The hash is FNV-1a with a final mixing step. It needs no random seed against hash
+// flooding, because untrusted clients cannot add keys.
 func KeyOf(text string) Key {
 	const basis, prime, golden = 0xcbf29ce484222325, 0x100000001b3, 0x9e3779b97f4a7c15
 	hash := uint64(basis)
@@ -53,7 +55,7 @@ func hashedOf[V any](entries []hashEntry[V]) hashed[V] {
 
 func (h *hashed[V]) empty() bool { return h.parts == nil && len(h.entries) == 0 }
 
-// get gives the value of a key; the zero value if it has none.
+// get returns the value for key, or the zero value if key is absent.
 func (h *hashed[V]) get(key Key) (value V) {
 	for rest := key.hash; h.parts != nil; rest >>= hashBits {
 		h = &h.parts[rest%hashParts]
@@ -93,12 +95,12 @@ func (h *hashed[V]) appendTo(dst []hashEntry[V]) []hashEntry[V] {
 	return dst
 }
 
-// put sets a key if keep is true, and else removes it.
+// put returns a copy of h in which key maps to value, or is removed if keep is false.
 func (h *hashed[V]) put(key string, value V, keep bool) hashed[V] {
 	return h.putBelow(0, hashEntry[V]{KeyOf(key), value}, keep)
 }
 
-// putBelow is put for a node at a depth of the given number of hash bits.
+// putBelow implements put. bits is the number of hash bits consumed on the path to h.
 func (h *hashed[V]) putBelow(bits int, entry hashEntry[V], keep bool) hashed[V] {
 	if h.parts != nil {
 		parts := *h.parts

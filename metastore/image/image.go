@@ -19,17 +19,17 @@ type Image struct {
 	ClusterID      kafka.UUID
 	Controller     kafka.BrokerID // the node that leads the metadata quorum, as far as this node knows
 	ControllerTerm uint64         // the term in which this node is the controller, or 0; see command.InTerm
-	Brokers        []*Broker      // by id
+	Brokers        []*Broker      // sorted by id
 	NextProducerID int64
-	ElapsedMs      int64   // the highest elapsed time that a command carried: running time, not wall time
-	Voters         []Voter // configured voters, by id; empty if the cluster has always been a single node
+	ElapsedMs      int64   // the highest elapsed time in any command; counts the cluster's running time, not wall time
+	Voters         []Voter // the desired voters, sorted by id; empty if the cluster has always been a single node
 
 	Erasures []*Erasure // the running and the most recently finished erasures, oldest first
 
 	byName        *radix.Tree // normalised name → *entry
 	byID          *radix.Tree // topic id → *entry
 	deleted       *radix.Tree // topic id → *DeletedTopic
-	usage         hashed[int] // id of a log directory → replicas in it
+	usage         hashed[int] // log directory id → number of replicas in it
 	brokerConfigs map[string]map[string]string
 	groupConfigs  map[string]map[string]string
 	features      map[string]int16
@@ -57,7 +57,7 @@ type Voter struct {
 // Broker is a registered broker.
 type Broker struct {
 	ID          kafka.BrokerID
-	Epoch       int64 // grows with each start of the broker
+	Epoch       int64 // the broker epoch, which increases with each registration
 	Incarnation kafka.UUID
 	Rack        *string
 	Listeners   []Endpoint
@@ -93,7 +93,7 @@ type Topic struct {
 	ID         kafka.TopicID
 	Name       string
 	Internal   bool
-	Configs    map[string]string // only what was set for this topic
+	Configs    map[string]string // the topic-level overrides, without defaults
 	Partitions []*Partition
 	// Origins are the clusters that have written objects of the topic, with this one last: a restored topic keeps using
 	// the objects of its predecessors. Empty means only this cluster.
@@ -111,8 +111,8 @@ type Topic struct {
 	Link *TopicLink
 }
 
-// WantedReplicas returns the target replica count of each partition. A partition has fewer replicas if there were too
-// few brokers when it was created.
+// WantedReplicas returns the target replica count of each partition. A partition may have fewer replicas, for example
+// if there were too few brokers when it was created.
 func (t *Topic) WantedReplicas() int {
 	if len(t.Partitions) > 0 {
 		return max(int(t.ReplicationFactor), len(t.Partitions[0].Target())) // a reassignment may have added replicas
@@ -149,8 +149,9 @@ type Partition struct {
 	// the metadata index of the change that set the list, which the leader may not have applied yet.
 	Witnesses []kafka.BrokerID
 	Unheard   uint64
-	// Restarted are the witnesses that came back from an unclean shutdown with the same boot id. Their logs are complete
-	// unless a volume dropped unflushed writes. They are in the ISR or eligible only while there is no leader.
+	// Restarted lists the witnesses that returned from an unclean shutdown with logs that are probably complete, typically
+	// because the machine did not reboot. Their volumes may still have dropped unflushed writes. They are in the ISR or
+	// eligible only while there is no leader.
 	Restarted []kafka.BrokerID
 	// Adding and Removing describe a reassignment: the Removing replicas leave once the Adding ones are in sync. A replica
 	// that one reassignment added and a second one drops can be in both.
@@ -161,8 +162,9 @@ type Partition struct {
 	Deleted Deletion
 }
 
-// Deletion says that the records below Offset are deleted, if they were written in Epoch or earlier. Later ones can
-// have the same offsets after an unclean election. The zero value deletes nothing.
+// Deletion records that a partition's records below Offset are deleted, if they were written in leader epoch Epoch or
+// earlier. Records of later epochs are exempt, because they can reuse those offsets after an unclean election. The zero
+// value deletes nothing.
 type Deletion struct {
 	Offset int64
 	Epoch  kafka.LeaderEpoch
@@ -187,7 +189,8 @@ func (p *Partition) CanSpare(broker kafka.BrokerID) bool {
 	return len(p.ISR)+len(p.Eligible) > 1 && p.CountsOn(broker)
 }
 
-// Directory is the log directory of the partition's replica on a broker; zero if it has none there.
+// Directory returns the id of the log directory that holds a broker's replica, or zero if the broker has no replica or
+// the directory is unknown.
 func (p *Partition) Directory(broker kafka.BrokerID) kafka.UUID {
 	if i := slices.Index(p.Replicas, broker); i >= 0 && i < len(p.Directories) {
 		return p.Directories[i]
@@ -201,17 +204,18 @@ type TierState struct {
 	Start       int64
 	End         int64
 	LeaderEpoch kafka.LeaderEpoch // the leader epoch of the last command that changed the state
-	Version     int64             // grows with every change, except by TierCleaned and DelayCleaner
+	Version     int64             // incremented by every change, except those of TierCleaned and DelayCleaner
 	Bytes       int64             // total size of the remote segments that are part of the log
 	Segments    int64
-	Cleaned     Cleaned // zero at feature level 0, and until progress is first reported
+	Cleaned     Cleaned // compaction progress; zero at feature level 0, and until it is first reported
 	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at level 0 and after a restore,
 	// unless EndsInEpochZero is set: see HasEndEpoch.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 	Undo            Undo
-	// Ceiling is the lowest offset for a new record. Clients may have seen lost records below it. It is 0 if there is
-	// none, has no effect once the log has reached it, and is cleared once End has reached it.
+	// Ceiling is the lowest offset for a new record after a data loss, or 0. It prevents the reuse of offsets at which
+	// clients may have seen records that are now lost. It has no effect once the log has reached it, and is cleared once
+	// End has reached it.
 	Ceiling int64
 }
 
@@ -229,11 +233,12 @@ func (t *TierState) LastEpoch() kafka.LeaderEpoch {
 // Cleaned is the log cleaner's progress in the remote segments.
 type Cleaned struct {
 	Offset int64 // the first dirty offset
-	// FirstDue, LastDue and Held describe the tombstones and markers that a later pass removes; see storage.Leftovers.
+	// FirstDue, LastDue and Held describe the tombstones and transaction markers left for a later compaction to remove;
+	// see storage.Leftovers.
 	FirstDue, LastDue, Held int64
 }
 
-// Empty is the image before the first command.
+// Empty returns the image of a cluster that has applied no commands.
 func Empty() *Image {
 	return &Image{Controller: kafka.NoBroker, byName: radix.New(), byID: radix.New(), deleted: radix.New()}
 }
@@ -273,8 +278,8 @@ func (i *Image) Topic(name string) (*Topic, bool) { return topicOf(i.named(name)
 // TopicByID finds a topic by its id.
 func (i *Image) TopicByID(id kafka.TopicID) (*Topic, bool) { return topicOf(i.withID(id)) }
 
-// Collision finds the topic with another name that only differs by '.' and '_': metric names cannot tell the two
-// apart, so Kafka allows only one of them.
+// Collision returns the topic whose name differs from name only in its use of '.' and '_'. Kafka does not allow two
+// such topics, because their metric names would be the same.
 func (i *Image) Collision(name string) (*Topic, bool) {
 	found := i.collision(name)
 	if found == nil || found.base.Name == name {
@@ -349,7 +354,8 @@ func (i *Image) PartitionByID(tp kafka.TopicIDPartition) (*Partition, bool) {
 // defaults. The map is nil if there are none, and must not be modified.
 func (i *Image) BrokerConfig(name string) map[string]string { return i.brokerConfigs[name] }
 
-// BrokerConfigNames returns the sorted names that have dynamic settings, except those of StaticConfigName.
+// BrokerConfigNames returns the sorted names for which BrokerConfig has dynamic settings: broker ids, and "" for the
+// defaults. It omits the names produced by StaticConfigName.
 func (i *Image) BrokerConfigNames() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.brokerConfigs)), isStaticConfigName)
 }
@@ -363,7 +369,7 @@ func (i *Image) GroupConfigNames() []string { return slices.Sorted(maps.Keys(i.g
 // FeatureLevel is the finalized level of a feature, 0 if it has none.
 func (i *Image) FeatureLevel(name string) int16 { return i.features[name] }
 
-// Supports reports whether the cluster has reached a level, which is a constant of package feature.
+// Supports reports whether the cluster's feature level is at least level, a constant of package feature.
 func (i *Image) Supports(level int16) bool { return i.FeatureLevel(feature.Name) >= level }
 
 // Features returns the sorted names of the finalized features.

@@ -16,27 +16,29 @@ type Link struct {
 	// Topics, Exclude and Groups are regular expressions for whole names. Empty Topics and Groups match all names.
 	Topics, Exclude, Groups string
 	ACLs, Quotas            bool  // whether ACLs and quotas are copied too
-	Keep                    bool  // topics keep what the source deletes
+	Keep                    bool  // the copies keep records that the source deletes
 	Chain                   bool  // topics that the source itself copies through a link are copied too
 	Rate                    int64 // bytes per second for the whole cluster; 0 is unlimited
 	CreatedAt               int64 // Unix milliseconds
 
-	// Paused and Promoted are set by a pause or a promotion of the whole link, which then takes no new topics, ACLs or
-	// quotas. Whether an existing topic is copied depends only on its TopicLink.
+	// Paused and Promoted are set when the whole link is paused or promoted. It then copies no new topics, ACLs or quotas.
+	// Whether an existing topic is copied depends only on its TopicLink.
 	Paused, Promoted bool
-	// Deleted are the sorted names of its topics that were deleted here. The link does not create them again.
+	// Deleted is the sorted list of the link's topics that were deleted in this cluster. The link does not create them
+	// again.
 	Deleted []string
 	// Revision is the index of the last command that changed the link.
 	Revision uint64
 }
 
-// Active reports whether the link takes new topics, ACLs and quotas.
+// Active reports whether the link is neither paused nor promoted, and so copies new topics, ACLs and quotas.
 func (l *Link) Active() bool { return !l.Paused && !l.Promoted }
 
-// LinkState is the stored state of a topic of a link. Every change starts a new leader epoch in all its partitions.
+// LinkState is the state of a linked topic. Every change of state starts a new leader epoch in all the topic's
+// partitions.
 type LinkState uint8
 
-// The states. The numbers are stored.
+// The link states. Their values are persisted and must not change.
 const (
 	LinkNone    LinkState = iota // the topic has no link
 	LinkCopying                  // the only state in which batches of the source are appended
@@ -47,7 +49,7 @@ const (
 	LinkOpen                     // promoted: an ordinary topic
 )
 
-// Why a topic or a partition is stopped. The values are stored.
+// The reasons why a link stops copying a topic or a partition. Their values are persisted and must not change.
 const (
 	StopGone        = "gone"       // the source's topic was deleted or recreated
 	StopDiverged    = "diverged"   // the copy has records that the source lacks, and cannot drop them
@@ -70,13 +72,13 @@ type TopicLink struct {
 	Continued     bool  // the topic had records when it was linked
 	Erased        bool  // an erasure was requested for the topic
 	State         LinkState
-	Before        LinkState // the state to return to from LinkSealed, or from a stop for StopGone
+	Before        LinkState // the state to resume after LinkSealed, or after LinkStopped with the reason StopGone
 	Reason        string    // why the state is LinkStopped: one of the Stop constants
 	// Configs are the settings that were last taken from the source; see FollowConfigs.
 	Configs map[string]string
 
-	// PromotedAt is the time of the last promotion in Unix milliseconds, and Cuts are its results by partition. They stay
-	// when copying resumes for a promoted topic.
+	// PromotedAt is the time of the last promotion in Unix milliseconds. Cuts records where that promotion ended the copy
+	// of each partition. Both are kept if copying later resumes.
 	PromotedAt int64
 	Forced     bool // the promotion did not wait for the source
 	Cuts       []LinkCut
@@ -86,10 +88,11 @@ type TopicLink struct {
 
 // LinkCut is where a promotion ended the copy of a partition.
 type LinkCut struct {
-	Offset    int64             // the end offset of the records copied from the source
-	Epoch     kafka.LeaderEpoch // batches at Offset with at least this leader epoch were written here
-	SourceEnd int64             // the source's end offset, as far as it was known
-	Commit    []int64           // ids of the producers whose open transaction is committed; all others are aborted
+	Offset int64 // the end offset of the records copied from the source
+	// A batch at Offset with at least this leader epoch was written by this cluster, not copied.
+	Epoch     kafka.LeaderEpoch
+	SourceEnd int64   // the source's end offset, as far as it was known
+	Commit    []int64 // ids of the producers whose open transaction is committed; all others are aborted
 }
 
 // Is reports whether the link, which may be nil, is in the given state.
@@ -97,7 +100,8 @@ func (l *TopicLink) Is(state LinkState) bool {
 	return l == nil && state == LinkNone || l != nil && l.State == state
 }
 
-// EmptyAt returns when the topic is known to have had no records, in Unix milliseconds, or 0.
+// EmptyAt returns a time at which the topic is known to have been empty, in Unix milliseconds. That is LinkedAt, or 0
+// if the topic already had records when it was linked.
 func (l *TopicLink) EmptyAt() int64 {
 	if l.Continued {
 		return 0
@@ -105,7 +109,8 @@ func (l *TopicLink) EmptyAt() int64 {
 	return l.LinkedAt
 }
 
-// Unsealed returns a copy of a link, which may be nil, in the state before LinkSealed.
+// Unsealed returns a copy of l in which the state LinkSealed is reverted to l.Before. It returns nil if l is nil, or if
+// the topic had no link before it was sealed.
 func (l *TopicLink) Unsealed() *TopicLink {
 	if l == nil || l.State == LinkSealed && l.Before == LinkNone {
 		return nil
@@ -132,9 +137,9 @@ func (t *Topic) Linked() bool { return t.Link != nil && t.Link.State != LinkOpen
 // Linked reports whether the topic has a link and is not promoted. Clients cannot write to it.
 func (h TopicInfo) Linked() bool { return h.Link != nil && h.Link.State != LinkOpen }
 
-// FollowConfigs returns a topic's overrides after the source's settings have changed from before to after. An override
-// in own that differs from the source's old value was changed in this cluster, and is kept. The state machine depends
-// on this rule.
+// FollowConfigs returns a linked topic's overrides after the source's settings have changed from before to after. own
+// holds the current overrides. A value in own that differs from before was set in this cluster, and is kept. The state
+// machine calls FollowConfigs, so its result must be the same in every release.
 func FollowConfigs(own, before, after map[string]string) map[string]string {
 	next := map[string]string{}
 	maps.Copy(next, own)
@@ -167,7 +172,8 @@ func (i *Image) Link(name string) (*Link, bool) {
 	return nil, false
 }
 
-// WithLink adds a link, or replaces that of the same name. It must not be changed afterwards.
+// WithLink returns an image that contains added, in place of any link with the same name. The caller must not modify
+// added afterwards.
 func (i *Image) WithLink(added *Link) *Image {
 	next := i.WithoutLink(added.Name)
 	next.links = append(next.links, added)
@@ -197,6 +203,6 @@ func (i *Image) LinkTopics(name string) (topics []TopicInfo) {
 	return topics
 }
 
-// ProducerIDRange returns the index of the range of 2^32 producer ids that contains id. Each cluster uses a range of
-// its own. Range 0 is that of Apache Kafka, and of clusters that an early release has created.
+// ProducerIDRange returns the index of the range of 2^32 producer ids that contains id. A new cluster picks its range
+// at random. Apache Kafka, and clusters created by early firn releases, use range 0.
 func ProducerIDRange(id int64) int64 { return id >> 32 }

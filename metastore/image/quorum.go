@@ -7,14 +7,14 @@ type Quorum struct {
 	Leader kafka.BrokerID // kafka.NoBroker if no leader responded; the other fields are then this node's view
 	Term   uint64         // raft's term: the epoch of the leader
 	Index  uint64         // the index of the last committed log entry
-	Nodes  []QuorumNode   // by id
+	Nodes  []QuorumNode   // sorted by id
 }
 
 // QuorumNode is a node that replicates the metadata log, or a configured voter that has not joined.
 type QuorumNode struct {
 	ID        kafka.BrokerID
 	Directory kafka.UUID // its metadata directory id; zero if it has not joined, or has always been a single node
-	Address   string     // host:port of its controller listener; empty if it has none
+	Address   string     // host:port of its controller listener; set only if Wanted is
 	Votes     bool
 	Wanted    bool // it is a configured voter, and votes once it has caught up
 	// LastIndex is the index of the node's last entry, or 0 if it is unknown.

@@ -8,17 +8,17 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// States is a set of the states of a topic that forbid operations. There is no state for a deleted topic, because
-// lookups do not find it.
+// States is a bit set of the topic states that forbid some operations. There is no state for a deleted topic, because
+// topic lookups do not return one.
 type States uint16
 
-// The states. The numbers are not stored.
+// The topic states. Their values are not persisted.
 const (
 	Attached States = 1 << iota // served from another cluster's bucket
 	Linked                      // a link's copy that is not promoted
 	Mirror                      // Linked, but not Archive
 	Sealed                      // Linked, while the controller examines its logs
-	Archive                     // its link keeps what the source deletes; outlasts a promotion
+	Archive                     // its link keeps records that the source deletes; still applies after a promotion
 	Erased                      // it has a link, and an erasure was requested for it; outlasts a promotion
 	Held                        // under a legal hold
 	Erasing                     // an erasure is running
@@ -27,10 +27,10 @@ const (
 	AllStates States = 1<<iota - 1
 )
 
-// Operation is something that a topic's state can forbid.
+// Operation is an action on a topic that one of the topic's States can forbid.
 type Operation uint8
 
-// The operations. The numbers are not stored.
+// The operations. Their values are not persisted.
 const (
 	Produce Operation = iota
 	Append            // append any records, including the broker's own
@@ -39,8 +39,8 @@ const (
 	AddPartitions
 	SetReplicationFactor
 	DeleteTopic
-	DeleteKeepingObjects // delete without an undo, leaving the objects unreferenced
-	DeleteRecords        // a client's request
+	DeleteKeepingObjects // delete the topic with no undo, but leave its objects in the bucket
+	DeleteRecords        // a client's DeleteRecords request
 	RemoveRecords        // by retention, compaction, a running erasure or any move of the log start offset
 	BringBack            // undo the deletion of a topic or of hidden records
 	DropDeleted
@@ -51,9 +51,9 @@ const (
 
 	// Changes of settings: see CheckSettings.
 	OverrideSource
-	UnsetHold // remove a legal hold other than by an explicit false
+	UnsetHold // remove firn.hold instead of setting it to false
 	DisableTiering
-	DecodeKeys // decode keys in the topic's table
+	DecodeKeys // decode record keys in the topic's exported table
 	ChangeCleanupPolicy
 
 	// Operations of a link.
@@ -74,18 +74,18 @@ type rule struct {
 	reject func(TopicInfo) error
 }
 
-// rules lists the states that forbid each operation. The first that applies gives the error. The state machine replays
-// old commands with this table, so a change to a row that it uses requires a new feature level.
+// rules lists the states that forbid each operation. The first matching rule determines the error. The state machine
+// replays old commands with this table, so a change to a row that it uses requires a new feature level.
 var rules = [operationCount][]rule{
 	Produce: {
 		attached(kafka.InvalidTopic),
-		readOnlyCopy(Linked, kafka.NotEnoughReplicas), // every client retries this
+		readOnlyCopy(Linked, kafka.NotEnoughReplicas), // all clients retry this error
 		registry("write to", kafka.InvalidTopic),
 	},
 	Append:          {attached(kafka.InvalidTopic), readOnlyCopy(Linked, kafka.NotEnoughReplicas)},
 	JoinTransaction: {readOnlyCopy(Linked, kafka.NotEnoughReplicas)},
 	EndTransaction: {
-		readOnlyCopy(Sealed, kafka.NotEnoughReplicas), // the topic may open again, so the coordinator must retry
+		readOnlyCopy(Sealed, kafka.NotEnoughReplicas), // the topic may become writable again, so the coordinator must retry
 		readOnlyCopy(Linked, policy),
 	},
 	AddPartitions:        {attached(policy), readOnlyCopy(Linked, policy), registry("add partitions to", policy)},

@@ -5,7 +5,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// SchemasTopic returns the topic with the schemas of an attached cluster, or with the cluster's own for a zero id.
+// SchemasTopic returns the schema registry topic of the attached cluster source, or this cluster's own if source is
+// zero.
 func (i *Image) SchemasTopic(source kafka.UUID) (*Topic, bool) {
 	name := settings.RegistryTopic
 	if attachment, found := i.Attachment(source); found {
@@ -17,7 +18,9 @@ func (i *Image) SchemasTopic(source kafka.UUID) (*Topic, bool) {
 	return nil, false
 }
 
-// DefaultSchemas returns the attached cluster whose schemas the registry serves by default, or zero for its own.
+// DefaultSchemas returns the cluster whose schemas the registry serves by default. If exactly one cluster is attached,
+// with its schemas, and this cluster has no schemas topic, that is the attached cluster. Otherwise the result is zero,
+// for this cluster.
 func (i *Image) DefaultSchemas() (source kafka.UUID) {
 	if all := i.Attachments(); len(all) == 1 {
 		_, own := i.SchemasTopic(source)

@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// StaticConfigName is the broker resource under which a node stores the cluster-wide settings from its configuration
-// file. No broker has a negative id, so older releases keep these settings and never read them.
+// StaticConfigName returns the name of the broker config resource under which a node publishes the cluster-wide
+// settings from its configuration file. The name is a negative number, which no broker has as its id, so older releases
+// preserve these settings but never read them.
 func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
 
 // CordonedDirectoriesKey is the setting, under StaticConfigName, that lists the ids of a broker's log directories that
@@ -51,8 +52,8 @@ func (i *Image) StaticConfigNodes() []kafka.BrokerID {
 	return nodes
 }
 
-// PublishesSettings reports whether a node belongs to the cluster and keeps its stored settings current. A broker that
-// was downgraded does not.
+// PublishesSettings reports whether a node is a member of a multi-node cluster and keeps its settings under
+// StaticConfigName up to date. A broker that was downgraded to a release without feature.PublishedSettings does not.
 func (i *Image) PublishesSettings(node kafka.BrokerID) bool {
 	if broker, registered := i.Broker(node); registered {
 		return len(i.Voters) > 0 &&
@@ -61,8 +62,8 @@ func (i *Image) PublishesSettings(node kafka.BrokerID) bool {
 	return slices.ContainsFunc(i.Voters, func(voter Voter) bool { return voter.ID == node })
 }
 
-// SameSettings returns true only if Settings and BrokerConfig return the same for both images. Brokers and their
-// settings are replaced, never modified, so it compares them by identity.
+// SameSettings reports whether Settings and BrokerConfig are certain to return the same values for both images. It
+// compares brokers and their settings by pointer, since they are immutable, so it may return false for equal settings.
 func (i *Image) SameSettings(other *Image) bool {
 	return reflect.ValueOf(i.brokerConfigs).UnsafePointer() == reflect.ValueOf(other.brokerConfigs).UnsafePointer() &&
 		slices.Equal(i.Brokers, other.Brokers) && slices.Equal(i.Voters, other.Voters)

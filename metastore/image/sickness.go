@@ -1,16 +1,17 @@
 package image
 
-// Sickness is why a running broker must not lead or be in an ISR while others can. The numbers are stored.
+// Sickness is the reason why a running broker is unhealthy. Such a broker does not lead or stay in an ISR where healthy
+// brokers can replace it. The values are persisted and must not change.
 type Sickness uint8
 
 // The values of Sickness.
 const (
 	Healthy Sickness = iota
-	// SlowDisk: an operation on one of its disks has exceeded firn.disk.timeout.ms.
+	// SlowDisk means that an operation on one of the broker's disks has exceeded firn.disk.timeout.ms.
 	SlowDisk
-	// FullDisk: one of its disks has no space beyond the reserve.
+	// FullDisk means that one of the broker's disks has no free space beyond its reserve.
 	FullDisk
-	// Unreachable: its heartbeats arrive, but its followers cannot reach it.
+	// Unreachable means that the broker's heartbeats reach the controller, but its followers cannot reach the broker.
 	Unreachable
 )
 
@@ -32,6 +33,6 @@ func (s Sickness) String() string {
 // Unhealthy reports whether the broker is unhealthy. It is false for nil.
 func (b *Broker) Unhealthy() bool { return b != nil && b.Sickness != Healthy }
 
-// BarsUnhealthy reports whether unhealthy replicas must stay out of the ISR. They may join one that is too small to
-// commit.
+// BarsUnhealthy reports whether unhealthy replicas must stay out of the ISR. They may join only while the ISR is below
+// its minimum size.
 func (p *Partition) BarsUnhealthy() bool { return len(p.ISR) >= p.Minimum() }

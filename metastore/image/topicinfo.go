@@ -34,10 +34,11 @@ func (t *Topic) TopicInfo() TopicInfo {
 // Has reports whether the topic has a partition of that number.
 func (h TopicInfo) Has(partition int32) bool { return partition >= 0 && partition < h.PartitionCount }
 
-// Origin returns the index in Origins for the objects that this cluster writes.
+// Origin returns this cluster's index in Origins, which it records in the manifest items of the objects it writes.
 func (h TopicInfo) Origin() int { return max(len(h.Origins)-1, 0) }
 
-// OriginID is the cluster that has written an object of the given origin; own is the id of this cluster.
+// OriginID returns the id of the cluster at index origin in Origins. If there is no such entry, it returns own, the id
+// of this cluster.
 func (h TopicInfo) OriginID(own kafka.UUID, origin int) kafka.UUID {
 	if origin < 0 || origin >= len(h.Origins) {
 		return own

@@ -15,7 +15,7 @@ type tree[V any] struct {
 	has      bool
 }
 
-// get gives the value of a key; the zero value if it has none.
+// get returns the value for key, or the zero value if key is absent.
 func (t *tree[V]) get(key string) (value V) {
 	for t != nil && strings.HasPrefix(key, t.edge) {
 		if key = key[len(t.edge):]; key == "" {
@@ -26,7 +26,7 @@ func (t *tree[V]) get(key string) (value V) {
 	return value
 }
 
-// appendPrefixes appends the values of all keys that key begins with, the shortest first.
+// appendPrefixes appends to dst the values of all keys that are prefixes of key, shortest first.
 func (t *tree[V]) appendPrefixes(dst []V, key string) []V {
 	for t != nil && strings.HasPrefix(key, t.edge) {
 		if t.has {
@@ -63,7 +63,7 @@ func (t *tree[V]) each(visit func(V) bool) bool {
 	return true
 }
 
-// put sets a key if keep is true, and else removes it.
+// put returns a copy of t in which key maps to value, or is removed if keep is false.
 func (t *tree[V]) put(key string, value V, keep bool) *tree[V] {
 	if keep {
 		return t.with(key, value)
@@ -115,7 +115,8 @@ func (t *tree[V]) without(key string) *tree[V] {
 	return &next
 }
 
-// setChild modifies t in place, so t must not be shared yet. A nil child removes the entry.
+// setChild sets the child whose edge starts with first, or removes it if child is nil. It modifies t in place, so t
+// must not be shared yet.
 func (t *tree[V]) setChild(first byte, child *tree[V]) {
 	at := 0
 	for at < len(t.firsts) && t.firsts[at] < first {

@@ -3,19 +3,22 @@ package image
 // MaxHiddenRanges bounds the hidden ranges of a partition, and so the size of its tier state.
 const MaxHiddenRanges = 8
 
-// HiddenRange is a run of records that clients do not see and that can still be brought back. It starts where the
-// range before it ends, or at TierState.Start. From DueMs on, in elapsed time, its records may be removed.
+// HiddenRange is a range of records that clients do not see, but that an undo can still bring back. It runs from the
+// end of the previous range, or from TierState.Start, up to End. Its records may be removed once the cluster's elapsed
+// time reaches DueMs.
 type HiddenRange = struct{ End, DueMs int64 }
 
-// NotCompacted is the CleanAfterMs of a partition whose cleanup.policy does not include compact. The cleaner leaves
-// such a partition alone until its leader has seen the policy change, and has set a time.
+// NotCompacted is the CleanAfterMs of a partition whose cleanup.policy does not include compact. If compaction is then
+// enabled, the cleaner skips the partition until its leader has seen the change and replaced this value with a start
+// time.
 const NotCompacted = -1
 
 // Undo is the part of a tier state that delays the removal of records. It is zero below feature level 3.
 type Undo struct {
 	// Hidden is sorted by End, and its due times never decrease. Unused entries are zero, and come last.
 	Hidden [MaxHiddenRanges]HiddenRange
-	// CleanAfterMs is the elapsed time until which the log cleaner must wait. It is 0 for no wait, or NotCompacted.
+	// CleanAfterMs is the cluster's elapsed time before which the log cleaner must not compact the partition. 0 means no
+	// wait, and NotCompacted an indefinite one.
 	CleanAfterMs int64
 }
 
@@ -52,7 +55,7 @@ func (u *Undo) DueEnd(elapsedMs int64) (end int64) {
 	return end
 }
 
-// CleanerWaits reports whether the log cleaner has to leave the partition alone at an elapsed time.
+// CleanerWaits reports whether CleanAfterMs still forbids compacting the partition at elapsedMs.
 func (u *Undo) CleanerWaits(elapsedMs int64) bool {
 	return u.CleanAfterMs == NotCompacted || u.CleanAfterMs > elapsedMs
 }
@@ -86,7 +89,7 @@ func (u Undo) WithHidden(added HiddenRange) Undo {
 	return u.with(ranges)
 }
 
-// Within cuts the ranges to the offsets [start, end).
+// Within returns a copy of u with its hidden ranges clipped to the offsets [start, end).
 func (u Undo) Within(start, end int64) Undo {
 	var kept []HiddenRange
 	for _, hidden := range u.Ranges() {
@@ -105,8 +108,8 @@ func (u Undo) DueBy(elapsedMs int64) Undo {
 	return u
 }
 
-// Shifted returns a copy with byMs added to all times, clamped at 0. Each cluster has its own elapsed time, so
-// checkpoints and restores carry the time that is left.
+// Shifted returns a copy of u with byMs added to all times, clamped at 0. Elapsed times are not comparable between
+// clusters, so checkpoints and restores use it to convert deadlines to remaining durations and back.
 func (u Undo) Shifted(byMs int64) Undo {
 	for i := range u.Ranges() {
 		u.Hidden[i].DueMs = max(u.Hidden[i].DueMs+byMs, 0)

@@ -12,7 +12,7 @@ func (i *Image) ReplicasIn(directory kafka.UUID) int { return i.usage.get(KeyOf(
 // shifts holds the change in each log directory's replica count during an edit.
 type shifts map[kafka.UUID]int
 
-// replace counts the replacement of before by after. Either may be nil.
+// replace records the changes in replica counts when partition before is replaced by after. Either may be nil.
 func (s shifts) replace(before, after *Partition) {
 	var left, entered []kafka.UUID
 	if before != nil {
@@ -32,7 +32,8 @@ func (s shifts) replace(before, after *Partition) {
 	}
 }
 
-// replaceAll is replace for the partitions of a topic.
+// replaceAll records the changes in replica counts when a topic's partitions are replaced by after. before is nil for a
+// new topic.
 func (s shifts) replaceAll(before *entry, after []*Partition) {
 	var old []*Partition
 	if before != nil {
@@ -52,7 +53,8 @@ func (s shifts) replaceAll(before *entry, after []*Partition) {
 	}
 }
 
-// shift applies the changes in place, so the image must not be shared yet.
+// shift adds the changes in by to the replica counts of the log directories. It modifies i in place, so i must not be
+// shared yet.
 func (i *Image) shift(by shifts) {
 	for directory, more := range by {
 		count := i.ReplicasIn(directory) + more

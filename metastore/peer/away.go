@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// unreachableTimeout is how long AppendEntries blocks for an unreachable node. The whole wait counts as one failure.
-// Otherwise raft's backoff would grow to ten seconds, and delay the node when it returns.
+// unreachableTimeout is the longest that AppendEntries waits for an unreachable node. Raft sees the whole wait as one
+// failure. Failing fast would grow raft's backoff to ten seconds, and delay replication when the node returns.
 const unreachableTimeout = 5 * time.Minute
 
 // awaitContact waits until one of raft's heartbeats reaches a node, for at most unreachableTimeout.

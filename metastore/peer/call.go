@@ -15,14 +15,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// A connection for calls carries requests in one direction and responses, in any order, back; numbers are big
-// endian:
+// The framing of calls. A call connection carries requests in one direction, and responses, in any order, in the other.
+// Numbers are big endian:
 //
-//	4 bytes  length of all that follows
-//	4 bytes  number of the call, which its response repeats
-//	1 byte   request: its kind; response: 0, or 1 if the rest is an error message
-//	4 bytes  request only: milliseconds that the caller waits
-//	the rest is the body
+//	4 bytes  length of the rest of the frame
+//	4 bytes  call number, which the response echoes
+//	1 byte   request: the kind of call; response: 0, or 1 if the body is an error message
+//	4 bytes  request only: the caller's timeout in milliseconds
+//	rest     the body
 const (
 	callHeadSize     = 4 + 1 + 4
 	responseHeadSize = 4 + 1
@@ -30,19 +30,23 @@ const (
 	responseOK     = 0
 	responseFailed = 1
 
-	// maxMessage bounds a request and a response: the largest are commands that create many topics with their settings.
+	// maxMessage is the maximum size of a request or response. The largest messages are commands that create many topics
+	// with their settings.
 	maxMessage = 64 << 20
-	// maxCalls bounds the calls of one connection that are under way; the next ones wait on the connection.
+	// maxCalls limits the calls handled concurrently for one connection. At the limit, the node stops reading from the
+	// connection.
 	maxCalls = 256
-	// maxCallTime bounds what a caller may ask a node to spend on a call.
+	// maxCallTime caps the timeout that a caller can request for a call.
 	maxCallTime = 10 * time.Minute
 	// writeTimeout bounds the time for writing a request or a response.
 	writeTimeout = 10 * time.Second
-	// silence is how long a connection may receive nothing before an abandoned call also closes it.
+	// silence is how long a connection may receive nothing before a waiting call pings the other node, and before an
+	// abandoned call closes the connection.
 	silence = 2 * time.Second
-	// addressLife limits the reuse of a connection that targets only an address, since another node may take the address.
+	// addressLife is how long a connection is reused if its target is only an address, with no node or directory id.
+	// Another node may take over the address.
 	addressLife = 5 * time.Second
-	// callBuffer is the read buffer of a connection: enough for most calls.
+	// callBuffer is the size of a connection's read buffer, which is enough for most calls.
 	callBuffer = 512
 )
 
@@ -52,19 +56,21 @@ var ErrNotSent = errors.New("the request was not sent")
 // target is the destination of a call.
 type target struct {
 	address   string
-	directory kafka.UUID     // zero: any
-	node      kafka.BrokerID // kafka.NoBroker: any
+	directory kafka.UUID     // the required metadata directory id, or zero for any
+	node      kafka.BrokerID // the required node id, or kafka.NoBroker for any
 }
 
-// Call sends a request to the node at an address, which must have the given directory unless that is zero. After any
-// error but ErrNotSent, the request may or may not have been executed.
+// Call sends a request to the node at address, and returns that node's identity and response. Unless directory is zero,
+// it must be the id of the node's metadata directory. After any error but ErrNotSent, the request may or may not have
+// been executed.
 func (n *Node) Call(
 	ctx context.Context, address string, directory kafka.UUID, kind byte, request []byte,
 ) (by Identity, response []byte, err error) {
 	return n.call(ctx, target{address: address, directory: directory, node: kafka.NoBroker}, kind, request)
 }
 
-// CallNode is Call for the node with an id. If another node responds at the address, the call is not sent.
+// CallNode is like Call, but identifies the target by its node id. If a different node is at the address, it fails with
+// ErrNotSent.
 func (n *Node) CallNode(
 	ctx context.Context, node kafka.BrokerID, address string, kind byte, request []byte,
 ) ([]byte, error) {
@@ -84,7 +90,7 @@ func (n *Node) call(ctx context.Context, to target, kind byte, request []byte,
 	return conn.by, response, err
 }
 
-// connection gives the connection to a target, a new one if there is none that works.
+// connection returns the cached connection to a target, or dials a new one if none is usable.
 func (n *Node) connection(ctx context.Context, to target) (*callConn, Identity, error) {
 	self := n.options.Self()
 	n.mu.Lock()
@@ -114,7 +120,8 @@ func (n *Node) connection(ctx context.Context, to target) (*callConn, Identity, 
 	n.calls[to] = c
 	n.mu.Unlock()
 	if other != nil {
-		_ = other.conn.Close() // it may have been opened when this node belonged to no cluster
+		// The replaced connection may still be open, for example if it predates this node's joining a cluster.
+		_ = other.conn.Close()
 	}
 	if !n.spawn(conn, func() bool { c.read(); return false }) {
 		close(c.broken)
@@ -138,7 +145,8 @@ type callConn struct {
 	next     uint32
 	waiting  map[uint32]chan callResult
 	lastRead time.Time
-	// abandonedSince is the start of the first call that was given up since lastRead; zero if there is none.
+	// abandonedSince is the start time of the earliest call that began after lastRead and was abandoned by its caller;
+	// zero if there is none.
 	abandonedSince time.Time
 }
 
@@ -217,7 +225,7 @@ func (c *callConn) pingIfSilent(ctx context.Context) {
 	if silent && ctx.Err() == nil {
 		ctx, cancel := context.WithTimeout(ctx, silence+time.Second)
 		defer cancel()
-		_, _ = c.call(ctx, c.ping, nil, false) // any response will do, also an error
+		_, _ = c.call(ctx, c.ping, nil, false) // any response, even an error, shows that the node is alive
 	}
 }
 
@@ -254,7 +262,7 @@ func (c *callConn) send(ctx context.Context, number uint32, kind byte, request [
 	frame = binary.BigEndian.AppendUint32(frame, uint32(max(0, timeout.Milliseconds())))
 	_ = c.conn.SetWriteDeadline(time.Now().Add(min(timeout, writeTimeout)))
 	if _, err := c.conn.Write(append(frame, request...)); err != nil {
-		_ = c.conn.Close() // the rest of the frame is missing
+		_ = c.conn.Close() // a partly written frame makes the connection unusable
 		return fmt.Errorf("%w to %s: %w", ErrNotSent, c.by, err)
 	}
 	return nil

@@ -7,10 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// admitCandidate lets a node without a leader vote for a candidate whose promotion it has missed. Raft requires that
-// (section 4.1 of Ongaro's dissertation), or a running majority may never elect a leader. The library rejects such a
-// candidate by its id, so the request gets the id of a known voter. The library uses that id for nothing else: it
-// records a vote by the candidate's address, and still compares terms and logs.
+// admitCandidate rewrites a vote request so that a node without a leader can vote for a candidate that it does not yet
+// know as a voter. The Raft algorithm requires this (section 4.1 of Ongaro's dissertation), or a running majority may
+// never elect a leader. hashicorp/raft rejects such a candidate by its id, so the id is replaced with that of a known
+// voter. This is safe because the library uses the id for nothing else: it records a vote by the candidate's address,
+// and still compares terms and logs.
 func (t *Transport) admitCandidate(request any) {
 	var header *raft.RPCHeader
 	switch vote := request.(type) {
@@ -36,7 +37,8 @@ func (t *Transport) admitCandidate(request any) {
 
 var errNoVoter = errors.New("this node is not a voter, and cannot take over the leadership")
 
-// isLateTransfer reports whether a request would make a demoted node stand for election, which the library allows.
+// isLateTransfer reports whether request is a leadership transfer to this node after it has lost its vote.
+// hashicorp/raft would start an election regardless.
 func (t *Transport) isLateTransfer(request any) bool {
 	local := t.local.Load()
 	if _, transfers := request.(*raft.TimeoutNowRequest); !transfers || local == nil {
@@ -47,8 +49,9 @@ func (t *Transport) isLateTransfer(request any) bool {
 	})
 }
 
-// StandWithoutVote makes this node a candidate although its newest configuration gives it no vote. That configuration
-// must not be known as committed: the library ends such a leadership only when it commits it.
+// StandWithoutVote makes this node start an election although its latest raft configuration gives it no vote. Do not
+// call it if that configuration is known to be committed: hashicorp/raft makes a non-voting leader step down only at
+// the moment it commits the configuration.
 func (t *Transport) StandWithoutVote() error {
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 	_, err := t.deliver(raft.RPC{Command: request})

@@ -15,10 +15,10 @@ type Acks struct {
 	changed chan struct{} // closed at the next ack; nil while nobody waits
 }
 
-// ack is a node's response to a request that was sent in a term and a round.
+// ack records the term and the round (see Acks.NewRound) in which an acknowledged request was sent.
 type ack struct{ term, round uint64 }
 
-// Acks returns the responses to the requests that the transport has sent as the leader.
+// Acks returns the record of which nodes have acknowledged this node as their leader.
 func (t *Transport) Acks() *Acks { return &t.acks }
 
 // callAppend sends an AppendEntries request and records the response.
@@ -33,7 +33,8 @@ func (t *Transport) callAppend(
 	return err
 }
 
-// NewRound starts a round. Requests that were sent before do not count for it.
+// NewRound starts a round of acknowledgements, and returns its number to pass to Count. Only requests sent after the
+// call count toward it.
 func (a *Acks) NewRound() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -63,8 +64,8 @@ func (a *Acks) record(from raft.ServerAddress, next ack) {
 	}
 }
 
-// Count returns how many of the nodes have responded in a term to a request of a round or a later one, and a channel
-// that is closed when the number may have changed.
+// Count returns how many of nodes have acknowledged a request that was sent in term, during round or later. It also
+// returns a channel that is closed when the count may have changed.
 func (a *Acks) Count(nodes []raft.ServerAddress, term, round uint64) (count int, changed <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 type Contact struct {
 	// Heard is when the node last sent something; zero if it never has.
 	Heard time.Time
-	// Connected says that a connection opened by the node is still open. These close when its process ends, but not when
-	// a proxy in front of its listeners does.
+	// Connected is set if a connection that the node opened to this node is still open. Such connections close when its
+	// process exits, and are not affected by a failed proxy in front of its listeners.
 	Connected bool
 }
 
@@ -25,7 +25,7 @@ type Contact struct {
 type contact struct {
 	first time.Time
 	heard atomic.Int64 // nanoseconds since first
-	open  int          // connections; guarded by Node.mu
+	open  int          // number of open incoming connections; guarded by Node.mu
 }
 
 func (c *contact) hear() {
@@ -52,7 +52,8 @@ func (n *Node) Disconnected() <-chan struct{} {
 	return n.disconnected
 }
 
-// meet records a completed handshake. incoming is the connection if the other node has opened it, otherwise nil.
+// meet records a completed handshake and returns the other node's contact, or nil if that node is not in this cluster.
+// incoming is the connection if the other node opened it, and otherwise nil.
 func (n *Node) meet(other Identity, incoming net.Conn) *contact {
 	if other.Cluster.IsZero() || other.Cluster != n.options.Self().Cluster {
 		return nil
@@ -72,7 +73,8 @@ func (n *Node) meet(other Identity, incoming net.Conn) *contact {
 	return c
 }
 
-// uncount stops counting a connection as open, and returns the contact that it counted for, if any.
+// uncount removes an incoming connection from its contact's count of open connections. It returns that contact, or nil
+// if conn was not counted.
 func (n *Node) uncount(conn net.Conn) *contact {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -88,8 +90,9 @@ func (n *Node) uncount(conn net.Conn) *contact {
 	return c
 }
 
-// Refused reports whether the error of a new connection shows that no process serves its address. A proxy without a
-// backend accepts the connection and then closes it. A timeout shows nothing, since the process may be busy.
+// Refused reports whether an error from opening a connection shows that no process serves the address. An immediate
+// close counts, because a proxy without a backend accepts connections and then closes them. A timeout does not, since
+// the process may just be busy.
 func Refused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

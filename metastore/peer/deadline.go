@@ -7,11 +7,12 @@ import (
 	"time"
 )
 
-// stallTimeout is how long a snapshot may make no progress at its receiver, whose raft does nothing else meanwhile.
+// stallTimeout is how long the receiver of a snapshot waits for more data before it gives up. Its raft instance is
+// blocked during the transfer.
 const stallTimeout = 5 * time.Second
 
-// awaitMessage waits for the first byte of the next message, and sets a deadline for the rest. An idle connection
-// blocks nobody, and TCP's keep-alive ends it if the other machine has vanished.
+// awaitMessage waits indefinitely for the first byte of the next message, and then sets a deadline for the rest. An
+// idle connection needs no deadline: it blocks nothing, and TCP keep-alive closes it if the other machine is gone.
 func awaitMessage(conn net.Conn, reader *bufio.Reader) error {
 	_ = conn.SetReadDeadline(time.Time{})
 	if _, err := reader.Peek(1); err != nil {
@@ -36,7 +37,7 @@ func (r *snapshotReader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-// snapshotSource is the content of a snapshot that is being sent. The connection's deadline counts from the last read.
+// snapshotSource reads a snapshot that is being sent, and extends the connection's deadline on each read.
 type snapshotSource struct {
 	conn    net.Conn
 	content io.Reader

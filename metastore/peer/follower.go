@@ -35,7 +35,8 @@ func (f *follower) begin() {
 	f.sends = true
 }
 
-// end records how far the node's log matches the leader's. After a failure, that is unknown.
+// end records the completion of an AppendEntries request. If good is set, the follower's log matches the leader's up to
+// the end of the request. Otherwise its position becomes unknown.
 func (f *follower) end(args *raft.AppendEntriesRequest, good bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,9 +54,10 @@ func (f *follower) end(args *raft.AppendEntriesRequest, good bool) {
 	f.told = min(args.LeaderCommitIndex, f.position.PrevLogEntry)
 }
 
-// commitUpdate returns a request with the new commit index, capped at the node's matched entries, or false if there is
-// nothing to send. It never sends a commit from a later term than the one in which the node got its entries: this node
-// was deposed, and other entries may have been committed at those indexes.
+// commitUpdate returns an empty AppendEntries request with the new commit index, capped at the follower's last matching
+// entry. It returns false, and clears f.tells, if there is nothing to send or a raft request is in flight. A commit
+// from a later term than the follower's last request is not sent, because another leader may since have committed
+// different entries at those indexes.
 func (f *follower) commitUpdate(committed place) (raft.AppendEntriesRequest, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -69,7 +71,8 @@ func (f *follower) commitUpdate(committed place) (raft.AppendEntriesRequest, boo
 	return news, true
 }
 
-// mayTell lets only one goroutine at a time send the commit index.
+// mayTell reports whether the caller may send the commit index, and if so sets f.tells. It returns false while another
+// goroutine is doing so, or a raft request is in flight.
 func (f *follower) mayTell() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -83,7 +86,8 @@ func (f *follower) mayTell() bool {
 // place is the position of a log entry.
 type place struct{ index, term uint64 }
 
-// Committed sends a new commit index to all followers. A former leader may still have followers on record.
+// Committed records the last committed entry, and sends its index to the followers in the background. It is safe to
+// call on a former leader, which may still have follower state; see commitUpdate.
 func (t *Transport) Committed(index, term uint64) {
 	t.committed.Store(&place{index: index, term: term})
 	t.mu.Lock()

@@ -9,14 +9,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A connection of raft carries requests in one direction and a response to each, in order, in the other:
+// The framing of raft messages. A raft connection carries requests in one direction, and their responses, in order, in
+// the other:
 //
-//	1 byte   request: its kind; response: 0, or 1 if the rest is an error message
-//	4 bytes  length of the rest, big endian
-//	the rest: the fields of raft's message in the order of form.message, without those that the header has replaced.
-//	Numbers are uvarints, bytes have their length before them.
+//	1 byte   request: its kind; response: 0, or 1 if the body is an error message
+//	4 bytes  length of the body, big endian
+//	rest     the body
 //
-// The content of a snapshot follows its request.
+// The body holds the message's fields in the order of fieldCodec.message, which omits those that raft.RPCHeader
+// supersedes. Numbers are uvarints, and byte slices are prefixed with their length. The contents of a snapshot follow
+// its request.
 const (
 	raftAppend   = 'a'
 	raftVote     = 'v'
@@ -25,7 +27,7 @@ const (
 	raftElect    = 't'
 
 	raftHeadSize = 1 + 4
-	// maxRaftMessage bounds a request: a batch of entries, each of which may be as large as a call.
+	// maxRaftMessage is the maximum size of a raft message. It must fit a batch of entries of up to maxMessage bytes each.
 	maxRaftMessage = 1<<32 - 1
 )
 
@@ -62,7 +64,7 @@ func encodeMessage(dst []byte, kind byte, message any) ([]byte, error) {
 	return f.data, nil
 }
 
-// decodeMessage fills a message, which then aliases data.
+// decodeMessage decodes data into message, whose byte slices then alias data.
 func decodeMessage(data []byte, message any) error {
 	f := fieldCodec{data: data}
 	f.message(message)

@@ -27,11 +27,12 @@ type Handler func(ctx context.Context, from Identity, kind byte, request []byte)
 // Options configure a Node.
 type Options struct {
 	Network  network.Network
-	Listener net.Listener    // gives connections that begin with Magic; nil: the node has no controller listener
-	Self     func() Identity // asked for each connection, since a node learns its cluster while it runs
+	Listener net.Listener    // yields connections that begin with Magic; nil if the node has no controller listener
+	Self     func() Identity // returns this node's current identity, which changes when it joins a cluster
 	Handle   Handler
 	Ping     byte // the call kind for pings, which have no body and are handled at once
-	// Address returns the address of the node with a metadata directory, or "" if it only offers reverse connections.
+	// Address returns the address of the node that owns a metadata directory, or "" if that node can only be reached over
+	// the reverse connections it opens.
 	Address func(directory kafka.UUID) string
 	// Unreachable is called when raft fails to connect to a node at its address; it may be nil.
 	Unreachable func()
@@ -54,11 +55,11 @@ type Node struct {
 	calls  map[target]*callConn
 
 	contacts     map[kafka.BrokerID]*contact
-	incoming     map[net.Conn]*contact // the connections that count as open
+	incoming     map[net.Conn]*contact // the incoming connections that are counted in contact.open
 	disconnected chan struct{}         // closed and replaced when a node's last incoming connection ends
 }
 
-// New makes a node that neither listens nor dials yet.
+// New returns a Node. It accepts no connections until Run is called.
 func New(options Options) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
@@ -98,7 +99,7 @@ func (n *Node) Run() {
 	}
 }
 
-// Close ends the listener, every connection and, with them, Run.
+// Close closes the listener and all connections, which makes Run return.
 func (n *Node) Close() {
 	n.cancel()
 	n.mu.Lock()
@@ -152,7 +153,8 @@ func (n *Node) drop(conn net.Conn) {
 	_ = conn.Close()
 }
 
-// owned is a connection handed to raft. The node closes it at shutdown if raft has not.
+// owned wraps a connection that the Node tracks, and closes at shutdown if it is still open. Each read records that the
+// other node was heard from.
 type owned struct {
 	net.Conn
 	node  *Node
@@ -174,7 +176,8 @@ func (o owned) Close() error {
 	return nil
 }
 
-// receive finds out what a connection is for and serves it, or hands it to raft.
+// receive performs the handshake on an incoming connection. It then serves calls on it, hands it to raft, or holds it
+// as a reverse connection. It returns true if raft now owns the connection.
 func (n *Node) receive(conn net.Conn) (handedOver bool) {
 	_ = conn.SetDeadline(time.Now().Add(greetingTimeout))
 	p, err := readPreamble(conn)
@@ -206,7 +209,8 @@ func (n *Node) receive(conn net.Conn) (handedOver bool) {
 	return false
 }
 
-// Identify returns the identity of the node at an address. It dials anew, because an open connection may be outdated.
+// Identify returns the identity of the node at an address. It always opens a new connection, because an existing one
+// may lead to a node that no longer has that address.
 func (n *Node) Identify(ctx context.Context, address string) (Identity, error) {
 	conn, by, err := n.dial(ctx, address, preamble{purpose: purposeCall, from: n.options.Self()})
 	if err == nil {
@@ -215,7 +219,7 @@ func (n *Node) Identify(ctx context.Context, address string) (Identity, error) {
 	return by, err
 }
 
-// dial connects to another node and greets it.
+// dial connects to another node and performs the handshake. It returns the connection and that node's identity.
 func (n *Node) dial(ctx context.Context, address string, p preamble) (net.Conn, Identity, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
@@ -234,7 +238,7 @@ func (n *Node) dial(ctx context.Context, address string, p preamble) (net.Conn, 
 func greet(ctx context.Context, conn net.Conn, p preamble) (Identity, error) {
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
-	// The context may also end before its deadline.
+	// Interrupt the handshake if ctx is canceled before its deadline.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if _, err := conn.Write(p.encode()); err != nil {

@@ -14,7 +14,7 @@ import (
 const (
 	// noticeInterval limits how often a message is logged for one host, since rejected peers retry immediately.
 	noticeInterval = time.Minute
-	// maxNotices limits the log lines in one noticeInterval.
+	// maxNotices limits the Info-level log lines in one noticeInterval.
 	maxNotices = 1000
 )
 

@@ -20,31 +20,33 @@ const (
 	maxHeldOffers = 8
 	// offerRetry is the backoff after an offered connection was rejected or broke.
 	offerRetry = time.Second
-	// offerLife is how long an unused connection is kept: nothing else shows that the voter has lost power since. It is
-	// shorter than a broker's session.
+	// offerLife is how long an unused reverse connection is kept before it is replaced, since an idle connection does not
+	// reveal that the voter has lost power. It is shorter than a broker's session timeout.
 	offerLife = 5 * time.Second
 	// taken is the byte that the voter sends when it begins to use an offered connection.
 	taken byte = 1
 )
 
-// offers are the connections that nodes without a listener have opened, until raft uses them.
+// offers holds unused reverse connections until raft needs them. A node without a controller listener opens such
+// connections so that the leader can reach it.
 type offers struct {
 	mu    sync.Mutex                  // guards the fields below
-	held  map[kafka.UUID][]*heldOffer // by directory, the newest last
-	added chan struct{}               // closed and replaced when one is added
+	held  map[kafka.UUID][]*heldOffer // by the offering node's metadata directory id, newest last
+	added chan struct{}               // closed and replaced when an offer is added
 }
 
 type heldOffer struct {
 	conn     net.Conn
 	taken    bool          // guarded by offers.mu
-	released chan struct{} // closed when its goroutine reads no more
+	released chan struct{} // closed when hold has stopped reading from conn
 }
 
 func newOffers() *offers {
 	return &offers{held: map[kafka.UUID][]*heldOffer{}, added: make(chan struct{})}
 }
 
-// hold keeps a connection until raft takes it or the other end closes it. The other end sends nothing until then.
+// hold keeps a reverse connection available until raft takes it, it is closed, or it expires, and reports whether raft
+// took it. The other end sends nothing in the meantime.
 func (o *offers) hold(directory kafka.UUID, conn net.Conn) (handedOver bool) {
 	offer := &heldOffer{conn: conn, released: make(chan struct{})}
 	defer close(offer.released)
@@ -52,7 +54,7 @@ func (o *offers) hold(directory kafka.UUID, conn net.Conn) (handedOver bool) {
 	o.mu.Lock()
 	o.held[directory] = append(o.held[directory], offer)
 	if all := o.held[directory]; len(all) > maxHeldOffers {
-		_ = all[0].conn.Close() // its goroutine removes it from held
+		_ = all[0].conn.Close() // the oldest offer's hold call then removes it from held
 	}
 	close(o.added)
 	o.added = make(chan struct{})
@@ -65,7 +67,7 @@ func (o *offers) hold(directory kafka.UUID, conn net.Conn) (handedOver bool) {
 	return offer.taken
 }
 
-// remove takes an offer out. Called with mu held.
+// remove deletes offer from o.held. o.mu must be held.
 func (o *offers) remove(directory kafka.UUID, offer *heldOffer) {
 	var rest []*heldOffer
 	for _, other := range o.held[directory] {
@@ -78,7 +80,8 @@ func (o *offers) remove(directory kafka.UUID, offer *heldOffer) {
 	}
 }
 
-// take waits for a connection that a node has offered and begins to use it.
+// take waits for a reverse connection from the node that owns directory, tells that node that it is now in use, and
+// returns it.
 func (o *offers) take(ctx context.Context, node *Node, directory kafka.UUID) (net.Conn, error) {
 	for {
 		offer, added := o.newest(directory)
@@ -109,7 +112,8 @@ func (o *offers) take(ctx context.Context, node *Node, directory kafka.UUID) (ne
 	}
 }
 
-// newest marks the newest offer as taken, or gives a channel that is closed when there is another.
+// newest removes and returns a node's newest offer, marked as taken. If there is none, it returns a channel that is
+// closed when an offer is added.
 func (o *offers) newest(directory kafka.UUID) (*heldOffer, <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,7 +127,8 @@ func (o *offers) newest(directory kafka.UUID) (*heldOffer, <-chan struct{}) {
 	return offer, nil
 }
 
-// Offer keeps connections open that the node at an address may use to reach this one, until ctx ends.
+// Offer maintains spare reverse connections to the node at address, which that node can use to send raft messages to
+// this one. It returns when ctx ends or the Node is closed.
 func (n *Node) Offer(ctx context.Context, address string) {
 	var slots sync.WaitGroup
 	for range spareOffers {

@@ -13,21 +13,21 @@ import (
 // listener can tell the protocols apart.
 const Magic = "firn"
 
-// A connection begins with a preamble of the node that opened it:
+// The handshake. The node that opens a connection first sends a preamble:
 //
 //	4 bytes   "firn"
 //	1 byte    version, 1
-//	1 byte    purpose: 'r' raft, 'c' calls, 'o' an offered connection
-//	36 bytes  identity: cluster id, node id (big endian), id of the metadata directory
-//	16 bytes  id of the directory that it is meant for; zero: any
+//	1 byte    purpose: 'r' raft, 'c' calls, 'o' an offered reverse connection
+//	36 bytes  identity: cluster id, node id (big endian), metadata directory id
+//	16 bytes  metadata directory id of the intended destination, or zero for any
 //
-// and the response of the other node:
+// The other node responds with:
 //
 //	4 bytes   "firn"
 //	1 byte    version, 1
-//	1 byte    rejection reason; 0: the connection is open
+//	1 byte    rejection reason, or 0 if the connection is accepted
 //	36 bytes  identity
-//	2 bytes   length of a text, big endian, and the text: the rejection message
+//	2 bytes   length of the rejection message, big endian, followed by the message
 const (
 	version               = 1
 	identitySize          = 16 + 4 + 16
@@ -45,14 +45,14 @@ const (
 	purposeOffer purpose = 'o'
 )
 
-// Identity says which node of which cluster is at an end of a connection.
+// Identity identifies the node at one end of a connection, and its cluster.
 type Identity struct {
-	Cluster   kafka.UUID // zero: the node belongs to none yet
+	Cluster   kafka.UUID // zero if the node has not joined a cluster yet
 	Node      kafka.BrokerID
 	Directory kafka.UUID // the id of its metadata directory, which changes if the node loses its disk
 }
 
-// String names the node as an operator knows it.
+// String returns the node id and directory id, for use in messages.
 func (i Identity) String() string { return fmt.Sprintf("node %d (directory %s)", i.Node, i.Directory) }
 
 func (i Identity) append(dst []byte) []byte {
@@ -69,7 +69,7 @@ func parseIdentity(data []byte) Identity {
 	}
 }
 
-// preamble is what the node that opens a connection says first.
+// preamble is the first message on a connection, sent by the node that opened it.
 type preamble struct {
 	purpose purpose
 	from    Identity
@@ -96,7 +96,8 @@ func readPreamble(source io.Reader) (preamble, error) {
 	}, nil
 }
 
-// readHead fills data. It checks the magic and the version first, so that another protocol fails without a wait.
+// readHead reads the fixed-size part of a handshake message into data. It checks the magic and the version before
+// reading the rest, so that a client of another protocol fails at once instead of timing out.
 func readHead(source io.Reader, data []byte) error {
 	head := len(Magic) + 1
 	if _, err := io.ReadFull(source, data[:head]); err != nil {
@@ -121,16 +122,18 @@ func readHead(source io.Reader, data []byte) error {
 // Reason is why a node rejects a connection.
 type Reason byte
 
-// The reasons, as they are on the wire.
+// The rejection reasons. Their values are sent in the handshake response.
 const (
 	accepted Reason = 0
-	// AnotherDirectory: the node has another metadata directory than the one that was meant.
+	// AnotherDirectory means that the connection was not addressed to the receiving node's metadata directory.
 	AnotherDirectory Reason = 1
-	// AnotherCluster: the two nodes belong to different clusters, or one of them to none yet.
+	// AnotherCluster means that the two nodes belong to different clusters, or that one of them has not joined a cluster
+	// yet.
 	AnotherCluster Reason = 2
 	// NotUnderstood: the node does not know the version or the purpose of the connection.
 	NotUnderstood Reason = 3
-	// NotNow: the node is stopping, or is at its connection limit.
+	// NotNow is reserved, and currently never sent. A node that is stopping or at its connection limit closes the
+	// connection without a response.
 	NotNow Reason = 4
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader repeats messages after a lost response, and for a moment replicates twice to a node that has rejoined. A
-// hashicorp/raft follower rejects repeated entries that directly follow its snapshot if it already has later entries,
-// and then installs that snapshot again. That discards acknowledged entries, and raft panics when it needs them. This
-// file filters out such repeats.
+// A leader can send a message twice: after a lost response, or when it briefly runs two replication loops for a node
+// that has rejoined. A hashicorp/raft follower rejects repeated entries that directly follow its snapshot if it already
+// has later entries, and then installs that snapshot again. That discards acknowledged entries, and raft panics when it
+// needs them. This file filters out such repeats.
 
 // history gives access to the local raft's log and snapshot position.
 type history struct {
@@ -20,11 +20,12 @@ type history struct {
 	log  Log
 }
 
-// Log is the log of the local raft.
+// Log is the part of this node's raft log store that the transport uses.
 type Log interface {
 	GetLog(index uint64, entry *raft.Log) error
 	LastIndex() (uint64, error)
-	// ConflictAt makes a missing entry look like one of another term, once. The index 0 cancels that.
+	// ConflictAt makes the next GetLog that finds no entry at index return an entry with a conflicting term instead. An
+	// index of 0 cancels this.
 	ConflictAt(index uint64)
 }
 
@@ -33,8 +34,9 @@ func (t *Transport) SetHistory(local *raft.Raft, log Log) {
 	t.history.Store(&history{local, log})
 }
 
-// skipRepeated removes from a message what this node already has. It returns a response if raft must not get the
-// message. Raft must not be handling another one.
+// skipRepeated trims the entries that this node's snapshot covers from an AppendEntries request. For an InstallSnapshot
+// whose contents the node already has, it returns the response itself, and the request must not be passed to raft. The
+// caller must hold t.turn.
 func (t *Transport) skipRepeated(rpc raft.RPC) (response any, err error) {
 	h := t.history.Load()
 	if h == nil {
@@ -55,7 +57,8 @@ func (t *Transport) skipRepeated(rpc raft.RPC) (response any, err error) {
 	return nil, nil
 }
 
-// has reports whether the log or the newest snapshot includes an entry, and thus all before it.
+// has reports whether the log or the newest snapshot includes the entry at index and term, and therefore all entries
+// before it.
 func (h *history) has(index, term uint64) (bool, error) {
 	var entry raft.Log
 	if h.log.GetLog(index, &entry) == nil && entry.Term == term {
@@ -65,10 +68,12 @@ func (h *history) has(index, term uint64) (bool, error) {
 	return end > 0, err
 }
 
-// snapshotWith returns the index of the newest snapshot if that includes the leader's entry at index and term, or 0. A
-// higher term at a lower index is that of a recovered quorum, whose history replaces this one.
+// snapshotWith returns the last index of the newest snapshot if that snapshot includes the leader's entry at index and
+// term, and otherwise 0. An entry with a lower index but a higher term is not included: it comes from a quorum
+// recovery, whose log replaces this node's.
 func (h *history) snapshotWith(index, term uint64) (uint64, error) {
-	stats := h.raft.Stats() // not the snapshot store, which may list a snapshot that raft failed to restore
+	// Ask raft instead of the snapshot store, which may list a snapshot that raft failed to restore.
+	stats := h.raft.Stats()
 	lastIndex, indexErr := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	lastTerm, termErr := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
 	if err := errors.Join(indexErr, termErr); err != nil || index > lastIndex || term > lastTerm {
@@ -88,13 +93,14 @@ func (h *history) trim(request *raft.AppendEntriesRequest) error {
 		return err
 	}
 	request.Entries = slices.DeleteFunc(request.Entries, func(entry *raft.Log) bool { return entry.Index <= end })
-	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // raft then compares only the entries
+	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // makes raft skip its check of the previous entry
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, end+uint64(len(request.Entries)))
 	return nil
 }
 
-// forgetReplacedLog lets raft append after a snapshot that has replaced a longer log. The library deletes that log but
-// remembers its end, and rejects every entry up to there because it cannot read it. A conflict resets that end.
+// forgetReplacedLog lets raft append entries after a snapshot has replaced a longer log. hashicorp/raft deletes that
+// log but keeps its last index cached, and then rejects new entries up to that index because it cannot read the old
+// ones. Simulating a conflict at the first new entry makes it accept them and reset the cached index.
 func (h *history) forgetReplacedLog(request *raft.AppendEntriesRequest) {
 	var first uint64
 	if last, err := h.log.LastIndex(); err == nil && last == 0 && len(request.Entries) > 0 && request.PrevLogEntry == 0 &&

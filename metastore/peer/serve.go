@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// accept takes connections until the stream is closed.
+// accept accepts and serves connections until the stream is closed.
 func (t *Transport) accept() {
 	for {
 		conn, err := t.stream.Accept()
@@ -25,7 +25,7 @@ func (t *Transport) accept() {
 	}
 }
 
-// serve hands raft the messages of a connection, one after the other.
+// serve reads requests from a connection one at a time, passes each to raft, and writes the response.
 func (t *Transport) serve(conn net.Conn) {
 	defer conn.Close()
 	reader, buffer := bufio.NewReaderSize(conn, keptBuffer), []byte(nil)
@@ -65,10 +65,10 @@ func (t *Transport) serve(conn net.Conn) {
 	}
 }
 
-// errBusy means that raft did not accept a message before its sender's timeout.
+// errBusy means that raft did not accept an incoming message within writeTimeout.
 var errBusy = errors.New("raft is not accepting messages: it may be waiting for its disk")
 
-// hand calls deliver, unless the message is a leadership transfer to a demoted node.
+// hand passes a message to raft like deliver, but rejects a leadership transfer if this node is no longer a voter.
 func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	if !t.suspended.Load() && t.isLateTransfer(rpc.Command) {
 		return nil, errNoVoter
@@ -76,9 +76,9 @@ func (t *Transport) hand(rpc raft.RPC) (any, error) {
 	return t.deliver(rpc)
 }
 
-// deliver passes a message to raft and returns the response. Heartbeats do not wait for raft's disk writes, unless they
-// change its term or role. Raft handles one heartbeat and one other message at a time, so at most two wait without a
-// deadline.
+// deliver passes a message to raft and returns the response. A heartbeat that changes neither raft's term nor its role
+// bypasses raft's main loop, and so does not wait for disk writes. Raft handles one such heartbeat and one other
+// message at a time. Further messages wait for up to writeTimeout, and then fail with errBusy.
 func (t *Transport) deliver(rpc raft.RPC) (any, error) {
 	if t.suspended.Load() {
 		return nil, errSuspended
@@ -116,7 +116,7 @@ func (t *Transport) deliver(rpc raft.RPC) (any, error) {
 	}
 }
 
-// send waits until a channel takes a value, the timeout expires or the transport closes.
+// send sends value on the channel to. It fails if the timeout expires or the transport closes first.
 func send[T any](t *Transport, to chan<- T, value T, timeout *time.Timer) error {
 	select {
 	case to <- value:
@@ -128,13 +128,13 @@ func send[T any](t *Transport, to chan<- T, value T, timeout *time.Timer) error 
 	}
 }
 
-// Busy reports whether raft has received a message that it has not responded to yet. Its role, term and last contact
-// may then show only a part of that message's effect.
+// Busy reports whether raft has received a message that it has not responded to yet. Raft's role, term and last contact
+// time may then be only partly updated.
 func (t *Transport) Busy() bool { return t.handling.Load() > 0 }
 
-// changesNothing reports whether a heartbeat leaves raft's term and role as they are. Only such a heartbeat may be
-// handled concurrently with raft's main loop, which does not expect them to change: a replaced leader would append its
-// next entry with the term of its successor, and then keep and apply it in place of the successor's entry.
+// changesNothing reports whether a heartbeat leaves raft's term and role unchanged. Only such a heartbeat may be
+// handled concurrently with raft's main loop. Otherwise a deposed leader could append an entry with its successor's
+// term, and later apply it in place of the successor's entry at that index.
 func (t *Transport) changesNothing(heartbeat *raft.AppendEntriesRequest) bool {
 	local := t.local.Load()
 	if local == nil {
@@ -144,7 +144,7 @@ func (t *Transport) changesNothing(heartbeat *raft.AppendEntriesRequest) bool {
 	return heartbeat.Term < term || heartbeat.Term == term && (*local).State() == raft.Follower
 }
 
-// Local is the raft that a transport serves.
+// Local is the part of this node's raft.Raft that the transport uses.
 type Local interface {
 	CurrentTerm() uint64
 	State() raft.RaftState

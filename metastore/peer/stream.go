@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// DirectoryAddress is how raft's configuration names the server with a metadata directory: a voter that lost its disk
-// is another server, whatever its node id and its host.
+// DirectoryAddress returns a node's address in raft's configuration, which is the id of its metadata directory. A voter
+// that lost its disk therefore counts as a different server, even with the same node id and host.
 func DirectoryAddress(directory kafka.UUID) raft.ServerAddress {
 	return raft.ServerAddress(directory.String())
 }
@@ -31,7 +31,8 @@ var _ raft.StreamLayer = (*stream)(nil)
 // Raft returns the stream layer for raft. It dials addresses from DirectoryAddress.
 func (n *Node) Raft() raft.StreamLayer { return n.raft }
 
-// deliver hands a connection to raft. It times out if raft is not running yet.
+// deliver queues a connection for Accept, and reports whether it was taken. It gives up after greetingTimeout, as
+// happens if raft is not running yet.
 func (s *stream) deliver(conn net.Conn, other *contact) (handedOver bool) {
 	timer := time.NewTimer(greetingTimeout)
 	defer timer.Stop()
@@ -70,7 +71,8 @@ type directoryAddr kafka.UUID
 func (directoryAddr) Network() string  { return "firn" }
 func (a directoryAddr) String() string { return kafka.UUID(a).String() }
 
-// Dial implements raft.StreamLayer. A node that does not listen is reached by a connection that it has offered.
+// Dial implements raft.StreamLayer. For a node without a known address, it uses a reverse connection that the node has
+// opened.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	directory, err := kafka.ParseUUID(string(address))
 	if err != nil {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 )
 
-// errSuspended rejects raft messages to and from a node whose metadata disk hangs. Nodes compare its text.
+// errSuspended rejects raft messages to and from a node whose metadata disk hangs. Other nodes recognize it by its
+// text, which must not change.
 var errSuspended = errors.New("the metadata disk of the node hangs")
 
-// Suspend rejects all raft messages in both directions, or passes them again. Raft sends heartbeats without touching
-// the disk, so a leader whose disk hangs would otherwise never be replaced. Incoming messages would pile up behind it.
+// Suspend sets whether raft messages to and from this node are rejected. It is used while the metadata disk hangs. Raft
+// sends heartbeats without touching the disk, so a leader in that state would otherwise never be replaced, and incoming
+// messages would pile up.
 func (t *Transport) Suspend(suspended bool) { t.suspended.Store(suspended) }
 
 // unreachableIfSuspended wraps errSuspended in errUnreachable, so that AppendEntries waits for a suspended node as it

@@ -26,12 +26,12 @@ const (
 	keptBuffer = 4 << 10
 )
 
-// Transport carries raft's messages. It differs from raft.NetworkTransport in what a leader of a hundred nodes needs: a
-// connection has buffers of a few kilobytes, and nodes are told at once what has been committed.
+// Transport implements raft.Transport. Unlike raft.NetworkTransport, it is designed for a leader with a hundred
+// followers: each connection's buffers take only a few kilobytes, and new commit indexes are sent immediately.
 type Transport struct {
 	stream   raft.StreamLayer
-	timeout  time.Duration // for a request and its response
-	requests chan raft.RPC // to raft
+	timeout  time.Duration // time limit for sending a request and receiving its response
+	requests chan raft.RPC // incoming requests, which raft reads through Consumer
 	sending  chan struct{} // semaphore of size maxSending
 	closed   chan struct{}
 	beating  chan struct{} // capacity 1; held while raft handles a heartbeat
@@ -47,13 +47,13 @@ type Transport struct {
 
 	mu        sync.Mutex // guards the fields below
 	ended     bool
-	wait      sync.WaitGroup // goroutines; added under mu, and only before Close
+	wait      sync.WaitGroup // the goroutines that End waits for; none is added after Close
 	pool      map[raft.ServerAddress][]*lane
 	followers map[raft.ServerAddress]*follower
-	away      map[raft.ServerID]chan struct{} // unreachable nodes; closed when a heartbeat gets through
+	away      map[raft.ServerID]chan struct{} // one channel per unreachable node, closed when a heartbeat reaches it
 }
 
-// errUnreachable says that there is no connection to a node.
+// errUnreachable means that a node could not be dialed, or that it or this node is suspended.
 var errUnreachable = errors.New("unreachable")
 
 var (
@@ -83,7 +83,7 @@ func (t *Transport) spawn(run func()) bool {
 	return !t.ended
 }
 
-// Close implements raft.WithClose. Connections end with those of the stream.
+// Close implements raft.WithClose. It closes the stream layer, but leaves open connections for Node.Close to close.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,15 +150,16 @@ func (t *Transport) call(target raft.ServerAddress, kind byte, request, response
 		return errors.Join(unreachableIfSuspended(err), t.put(target, l))
 	}
 	closeErr := l.conn.Close()
-	// Raft asks for a vote only once in an election. A duplicate request is harmless.
+	// Retry a vote request that failed on a pooled connection, which may have been stale. Raft asks only once per
+	// election, and a duplicate request is harmless.
 	if l.reused && (kind == raftVote || kind == raftPreVote) && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return t.call(target, kind, request, response)
 	}
 	return errors.Join(err, closeErr)
 }
 
-// exchange sends a request, followed by content if any, and reads the response. answered is true if one arrived, even
-// if it is an error.
+// exchange sends a request, followed by content if any, and reads the response. responded is true if a valid response
+// arrived, even if it reports an error.
 func (l *lane) exchange(kind byte, request any, content io.Reader, response any) (responded bool, err error) {
 	message, err := encodeMessage(l.buffer, kind, request)
 	if err != nil {
@@ -227,7 +228,8 @@ func (t *Transport) AppendEntries(
 	return err
 }
 
-// isHeartbeat reports whether a message only says that the leader is alive, as raft.NetworkTransport does.
+// isHeartbeat reports whether an AppendEntries request is a pure heartbeat, with no entries or log positions. The test
+// follows raft.NetworkTransport.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.Term != 0 && args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 &&
 		args.LeaderCommitIndex == 0

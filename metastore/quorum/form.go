@@ -24,9 +24,9 @@ type Status struct {
 	Owner  kafka.UUID
 	Listed []kafka.BrokerID // the voters in its settings
 	Wanted []kafka.BrokerID // the desired voters in its metadata
-	// Level is the highest feature level at which a new cluster with this node may start.
+	// Level is the highest initial feature level that the node accepts for a new cluster.
 	Level int16
-	// AutoJoin says that the node will make itself a voter. It is not sent to other nodes.
+	// AutoJoin is set if the node will add itself to the voters after joining. It is not sent to other nodes.
 	AutoJoin bool
 }
 
@@ -34,23 +34,23 @@ type Status struct {
 type Response struct {
 	Voter  Voter
 	Status Status
-	Err    error // the node could not be asked
+	Err    error // why the request failed, or nil
 }
 
 // Action is what a node without metadata does.
 type Action int
 
-// The actions.
+// The actions that Form can choose.
 const (
-	// Wait and ask the voters again.
+	// Wait means that the node asks the voters again later.
 	Wait Action = iota
 	// Found creates a cluster with this node as its first voter.
 	Found
-	// Join the cluster of Decision.Cluster.
+	// Join means that the node joins the existing cluster in Decision.Cluster.
 	Join
 )
 
-// Decision is an action and, if the node waits, the reason in words that an operator can act on.
+// Decision is the result of Form. If Action is Wait, Reason explains to the operator what the node is waiting for.
 type Decision struct {
 	Action  Action
 	Cluster kafka.UUID
@@ -97,8 +97,8 @@ func Form(self Status, responses []Response) Decision {
 	return Decision{Action: Found}
 }
 
-// join looks for an existing cluster in the responses. It returns true if there is one, even if this node must not
-// join.
+// join decides whether to join an existing cluster or to wait. It returns false if no responding voter belongs to a
+// cluster.
 func join(self Status, responses []Response) (Decision, bool) {
 	var member *Status
 	for _, status := range statuses(responses) {

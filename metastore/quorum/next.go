@@ -15,11 +15,11 @@ type Server struct {
 	Votes     bool
 }
 
-// Peer is what the leader knows of a node that has reported lately.
+// Peer is the leader's view of a node that has reported recently, or has not yet had time to report to a new leader.
 type Peer struct {
 	Directory kafka.UUID
 	CaughtUp  bool // it has reached a recent commit index
-	// Elsewhere says that the node's old directory still responds at its address: two processes have the same id.
+	// Elsewhere is set if a process with the same node id but the old metadata directory is still running.
 	Elsewhere bool
 }
 
@@ -30,11 +30,11 @@ type State struct {
 	Servers    []Server
 	Wanted     []kafka.BrokerID
 	Peers      map[kafka.BrokerID]Peer
-	Registered []kafka.BrokerID // brokers, which follow the log for as long as they are registered
+	Registered []kafka.BrokerID // the registered brokers, which stay in raft's configuration even when they are down
 	Resigned   bool             // the leader recently resigned in order to be removed, but leads again
 }
 
-// Kind is what a change does.
+// Kind is the type of a change to raft's configuration.
 type Kind int
 
 // The kinds of changes. Raft makes one at a time.
@@ -42,13 +42,13 @@ const (
 	Nothing Kind = iota
 	// Readdress sets the directory id in the leader's own entry.
 	Readdress
-	// Learn adds a server that follows the log and does not vote.
+	// Learn adds a server as an observer, which replicates the log but does not vote.
 	Learn
 	// Promote gives a server a vote.
 	Promote
-	// Demote takes the vote away; the server goes on following.
+	// Demote turns a voter into an observer.
 	Demote
-	// Remove takes a server out.
+	// Remove removes a server from raft's configuration.
 	Remove
 	// Resign transfers the leadership to the only other voter, which then demotes this one.
 	Resign
@@ -59,8 +59,8 @@ func (k Kind) String() string {
 	return [...]string{"nothing", "readdress", "learn", "promote", "demote", "remove", "resign"}[k]
 }
 
-// Change is one change of raft's configuration, with its reason. If there is nothing to change, the reason says what a
-// change waits for, if it is something that an operator should know.
+// Change is one change to raft's configuration, with its reason. If Kind is Nothing, Reason may tell the operator what
+// a pending change is waiting for.
 type Change struct {
 	Kind      Kind
 	ID        kafka.BrokerID
@@ -83,8 +83,8 @@ func Next(s State) Change {
 	return nothing
 }
 
-// replaceWiped removes a server whose node has returned with a new directory. The node has lost its log and its vote,
-// so it must not count until it has caught up under the new directory id.
+// replaceWiped removes a server whose node has returned with a new metadata directory. The node has lost its log and
+// its record of past votes, so it must not count toward a majority until it has caught up under the new directory id.
 func replaceWiped(s State) Change {
 	for _, server := range s.Servers {
 		peer, known := s.Peers[server.ID]
@@ -121,8 +121,9 @@ func learn(s State) Change {
 	return rejected
 }
 
-// promote gives a vote to a wanted voter that has caught up. Two voters are worse than one, as either can stop the
-// quorum: where more are wanted, a sole voter waits until two others can be promoted one right after the other.
+// promote gives a vote to a desired voter that has caught up. Two voters are less available than one, since losing
+// either stops the quorum. So if more than two are desired, a sole voter waits until two nodes are ready to be promoted
+// back to back.
 func promote(s State) Change {
 	var ready []Server
 	for _, server := range s.Servers {
@@ -140,9 +141,11 @@ func promote(s State) Change {
 	}
 }
 
-// demote demotes a voter that is no longer desired. The leader comes last, because its demotion makes it step down. The
-// leader of two voters resigns instead. If only its own log had its demotion, it could neither stand for election nor
-// vote for the other voter, whose log is shorter. It takes that risk if the other voter has failed to take over.
+// demote demotes a voter that is no longer desired. The leader comes last, because its demotion makes it step down.
+//
+// With two voters, the leader resigns instead of demoting itself. If the demotion reached only its own log, it could
+// neither stand for election nor vote for the other voter, whose log is shorter. It takes that risk only if the other
+// voter has failed to take over.
 func demote(s State) Change {
 	var last Change
 	for _, server := range s.Servers {
@@ -160,7 +163,7 @@ func demote(s State) Change {
 	return last
 }
 
-// forget takes out followers that are neither wanted nor registered and have not reported for a while.
+// forget removes an observer that is neither a desired voter nor a registered broker, and has stopped reporting.
 func forget(s State) Change {
 	for _, server := range s.Servers {
 		_, known := s.Peers[server.ID]
@@ -172,7 +175,8 @@ func forget(s State) Change {
 	return Change{}
 }
 
-// await says which wanted voters have never joined.
+// await never changes anything. Its result's Reason lists the desired voters that are missing from raft's
+// configuration, if any.
 func await(s State) Change {
 	var missing []kafka.BrokerID
 	for _, id := range s.Wanted {
@@ -209,5 +213,5 @@ func (s State) votes() int {
 	return votes
 }
 
-// known gives the nodes that have reported, in order.
+// known returns the sorted node ids in s.Peers.
 func (s State) known() []kafka.BrokerID { return slices.Sorted(maps.Keys(s.Peers)) }

@@ -31,12 +31,12 @@ func chunkKey(number uint64, chunk uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{chunkPrefix}, number), chunk)
 }
 
-// chunksOf is the range of a snapshot's chunks.
+// chunksOf returns the key range of a snapshot's chunks.
 func chunksOf(number uint64) state.Range {
 	return state.Range{Start: chunkKey(number, 0), End: chunkKey(number+1, 0)}
 }
 
-// castagnoli is the table of CRC32C; the crc32 package makes it once.
+// castagnoli returns the CRC32C table, which package crc32 caches.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
 // description is what is known about a snapshot besides its content:

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// End returns the term and index of the last entry in a raft database, be it in the log or in a snapshot; zero if there
-// is none. It writes nothing.
+// End returns the term and index of the last entry in a raft database, whether it is in the log or in a snapshot, or
+// zeros if there is none. It does not modify the database.
 func End(db *state.DB) (term, index uint64, err error) {
 	snapshots, err := (&Snapshots{keys: db.Space(state.SpaceRaftSnapshot)}).finished()
 	if err != nil {

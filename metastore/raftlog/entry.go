@@ -10,16 +10,17 @@ import (
 	"github.com/firnlog/firn/internal/buildinfo"
 )
 
-// An entry is stored under its index, 8 bytes big endian, so that keys sort as indexes do. Its value:
+// entryVersion is the version of the stored form of a log entry. The key is the entry's index, as 8 big-endian bytes so
+// that keys sort by index. The value is:
 //
 //	1 byte   version, 1
-//	1 byte   type, raft's numbers
+//	1 byte   raft.LogType
 //	uvarint  term
-//	varint   time of the append, Unix nanoseconds; 0 if raft gave none. Only for metrics.
-//	uvarint  length of the data, and the data: the encoded command
-//	uvarint  length of the extensions, and these
+//	varint   append time in Unix nanoseconds, or 0 if unset; used only for metrics
+//	uvarint  length of the data, followed by the data
+//	uvarint  length of the extensions, followed by the extensions
 //
-// It has no checksum of its own: Pebble keeps one for each record of its log and each block of its tables.
+// It needs no checksum, because Pebble checksums its write-ahead log records and table blocks.
 const entryVersion = 1
 
 func entryKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
@@ -62,7 +63,7 @@ func parseEntry(index uint64, value []byte, entry *raft.Log) error {
 	return nil
 }
 
-// cursor consumes an encoded value; after a failure everything reads as zero.
+// cursor decodes fields from a byte slice. Once failed is set, the values it returns must be ignored.
 type cursor struct {
 	data   []byte
 	failed bool

@@ -32,7 +32,7 @@ var (
 	_ raft.MonotonicLogStore = (*Log)(nil)
 )
 
-// NewLog finds the log that is in the database.
+// NewLog opens the raft log stored in db, which may be empty.
 func NewLog(db *state.DB) (*Log, error) {
 	l := &Log{db: db, entries: db.Space(state.SpaceRaftLog)}
 	for _, end := range []struct {
@@ -93,8 +93,8 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	return parseEntry(index, value, entry)
 }
 
-// ConflictAt makes the next GetLog of a missing entry return one of term 0, which conflicts with every real entry. The
-// index 0 cancels that.
+// ConflictAt makes the next GetLog that finds no entry at index return an entry of term 0 instead, which conflicts with
+// every real entry. An index of 0 cancels this.
 func (l *Log) ConflictAt(index uint64) { l.conflict.Store(index) }
 
 // StoreLog appends one entry.
@@ -151,6 +151,6 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	return nil
 }
 
-// IsMonotonic tells raft to remove the whole log, instead of leaving a gap, when a snapshot replaces it: this node
-// checks at its start that the log has no gap.
+// IsMonotonic implements raft.MonotonicLogStore. It makes raft delete the whole log when it installs a snapshot,
+// instead of leaving a gap, which the startup check does not allow.
 func (l *Log) IsMonotonic() bool { return true }

@@ -25,8 +25,8 @@ const (
 	retained = 2
 )
 
-// Snapshots stores raft's snapshots. Each has a number that is never used again; its description is written last, so
-// chunks without a description belong to an unfinished snapshot.
+// Snapshots stores raft's snapshots, each as numbered chunks plus a description, under a unique snapshot number. The
+// description is written last, so chunks without a description belong to an unfinished snapshot.
 type Snapshots struct {
 	db     *state.DB
 	keys   *state.Keyspace
@@ -38,7 +38,7 @@ type Snapshots struct {
 
 var _ raft.SnapshotStore = (*Snapshots)(nil)
 
-// NewSnapshots removes what unfinished snapshots left behind and finds the finished ones.
+// NewSnapshots opens the snapshot store in db, and deletes the chunks of unfinished snapshots.
 func NewSnapshots(db *state.DB, logger *slog.Logger) (*Snapshots, error) {
 	s := &Snapshots{db: db, keys: db.Space(state.SpaceRaftSnapshot), logger: logger, next: 1}
 	numbers, err := s.numbers()
@@ -54,7 +54,7 @@ func NewSnapshots(db *state.DB, logger *slog.Logger) (*Snapshots, error) {
 	return s, nil
 }
 
-// removeUnfinished deletes the chunks in the gaps between the finished snapshots' numbers.
+// removeUnfinished deletes the chunks of all snapshots whose numbers are not in finished, which must be sorted.
 func (s *Snapshots) removeUnfinished(finished []uint64) error {
 	batch := s.db.NewBatch()
 	defer batch.Close()
@@ -96,7 +96,7 @@ func (s *Snapshots) numbers() ([]uint64, error) {
 	return numbers, nil
 }
 
-// Create begins a snapshot. It exists once the sink is closed.
+// Create starts writing a snapshot, which becomes visible when the returned sink is closed.
 func (s *Snapshots) Create(
 	version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64,
 	_ raft.Transport,
@@ -137,7 +137,7 @@ func newestFirst(a, b numbered) int {
 	return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index, a.index), cmp.Compare(b.number, a.number))
 }
 
-// finished reads the descriptions, newest first.
+// finished returns the descriptions of the finished snapshots, newest first.
 func (s *Snapshots) finished() ([]numbered, error) {
 	var all []numbered
 	err := s.keys.Scan([]byte{descriptionPrefix}, func(key, value []byte) error {
@@ -169,8 +169,8 @@ func (s *Snapshots) describe(from getter, number uint64) (description, error) {
 	return parseDescription(number, value)
 }
 
-// Open opens a finished snapshot. The reader stays valid if the snapshot is deleted meanwhile. It returns an error
-// instead of io.EOF if the content is corrupt.
+// Open opens a finished snapshot. The reader stays valid if the snapshot is deleted meanwhile. If the content is
+// corrupt, reading ends with an error other than io.EOF.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	number, err := strconv.ParseUint(id, 10, 64)
 	if err != nil {
@@ -232,7 +232,8 @@ func (s *sink) take() []byte {
 	return key
 }
 
-// Close makes the snapshot durable and forgets the oldest ones. Raft and the state machine may both call it.
+// Close makes the snapshot durable, and deletes old snapshots beyond the number retained. It is idempotent, because
+// both raft and the state machine may call it.
 func (s *sink) Close() error {
 	if s.finished {
 		return nil
@@ -288,12 +289,12 @@ type reader struct {
 	frozen      *state.Snapshot
 	number      uint64
 	description description
-	chunk       uint32 // next one to read
+	chunk       uint32 // index of the next chunk to read
 	pending     []byte
 	checksum    uint32
 }
 
-// Get reads a key of the frozen space.
+// Get reads a key of the snapshot space, as it was when the reader was opened.
 func (r *reader) Get(key []byte) ([]byte, error) { return r.frozen.Get(state.SpaceRaftSnapshot, key) }
 
 func (r *reader) Read(dst []byte) (int, error) {

@@ -9,14 +9,15 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Stable keeps raft's current term and its vote. What was set is durable on return.
+// Stable implements raft.StableStore, which holds raft's current term and vote. Every write is synced before it
+// returns.
 type Stable struct {
 	db *state.DB
 }
 
 var _ raft.StableStore = (*Stable)(nil)
 
-// NewStable uses the database for raft's few values.
+// NewStable returns a Stable backed by db.
 func NewStable(db *state.DB) *Stable { return &Stable{db: db} }
 
 // Set stores a value.
@@ -30,7 +31,7 @@ func (s *Stable) Set(key, value []byte) error {
 	return nil
 }
 
-// Get reads a value; an absent one is empty.
+// Get returns the value for key, or nil if key is absent.
 func (s *Stable) Get(key []byte) ([]byte, error) {
 	value, err := s.db.Space(state.SpaceRaftStable).Get(key)
 	if err != nil {
@@ -62,8 +63,9 @@ func (s *Stable) SetUint64(key []byte, value uint64) error {
 	return nil
 }
 
-// ForRaft returns the store that a running raft uses. raft panics if it cannot store its term, so that error is hidden
-// once the database has failed. That is safe: the node is stopping, and can store neither a vote nor an entry any more.
+// ForRaft returns the stable store to pass to raft. Raft panics if it cannot store its term, so this store suppresses
+// that error once the database has failed. This is safe because the node is then stopping, and can no longer store a
+// vote or an entry.
 func (s *Stable) ForRaft() raft.StableStore { return runningStable{s} }
 
 type runningStable struct{ *Stable }
@@ -78,7 +80,7 @@ func (s runningStable) SetUint64(key []byte, value uint64) error {
 	return err
 }
 
-// GetUint64 reads a number; an absent one is 0.
+// GetUint64 returns the number stored under key, or 0 if key is absent.
 func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	value, err := s.Get(key)
 	switch {

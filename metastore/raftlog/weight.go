@@ -3,24 +3,25 @@ package raftlog
 import "sort"
 
 const (
-	// EntryWeight is the fixed cost, in bytes, that is added to an entry's size to get its weight: reading and applying it
-	// costs about as much as half a kilobyte of a snapshot.
+	// EntryWeight is added to a log entry's size in bytes to get its weight, an estimate of the cost of replaying it. The
+	// fixed cost of reading and applying an entry is about that of loading 512 bytes of a snapshot.
 	EntryWeight = 512
 	// guessedWeight is assumed for entries written before startup, whose sizes are not tracked.
 	guessedWeight = 2 * EntryWeight
-	// maxMarks limits the number of marks. In a log of 128 MiB, they are about 64 KiB apart.
+	// maxMarks limits the samples in weights.marks. In a log of 128 MiB, they are about 64 KiB apart.
 	maxMarks = 4096
 )
 
-// weights estimates the weight of ranges of the log. Truncation needs a precision of only megabytes.
+// weights estimates the total weight (see EntryWeight) of a range of log entries, from samples of the running total.
+// That suffices for log truncation, which only needs to be accurate to megabytes.
 type weights struct {
-	begun uint64 // index of the first entry that was weighed; 0: none
+	begun uint64 // index of the first entry appended since startup, or 0
 	total uint64 // the weight of all entries from begun on
 	step  uint64 // the minimum weight between two marks
 	marks []mark
 }
 
-// mark is the cumulative weight of the entries before an index.
+// mark is a sample of the running total: before is the weight of the tracked entries that precede index.
 type mark struct{ index, before uint64 }
 
 func (w *weights) add(index uint64, bytes int) {
@@ -40,7 +41,7 @@ func (w *weights) add(index uint64, bytes int) {
 	}
 }
 
-// cut drops the marks that are not needed for the entries from first on.
+// cut drops the samples that are no longer needed once the log starts at index first.
 func (w *weights) cut(first uint64) {
 	next := sort.Search(len(w.marks), func(i int) bool { return w.marks[i].index > first })
 	if next > 1 {
@@ -48,7 +49,8 @@ func (w *weights) cut(first uint64) {
 	}
 }
 
-// Weight estimates the total weight of the entries after an index.
+// Weight estimates the total weight of the entries with an index greater than after. An entry weighs its size plus
+// EntryWeight.
 func (l *Log) Weight(after uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +70,7 @@ func (l *Log) Weight(after uint64) uint64 {
 	return w.total - w.marks[next-1].before
 }
 
-// Newest estimates how many of the newest entries it takes to reach a weight.
+// Newest estimates how many entries at the end of the log add up to weight. See EntryWeight.
 func (l *Log) Newest(weight uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

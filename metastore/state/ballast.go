@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// BallastBytes is the space that both databases may need before the node stops accepting work: their memtables and
-// write-ahead logs.
+// BallastBytes is the size of the ballast file. It covers the memtables and write-ahead logs that the state and raft
+// databases may write before a node with a full disk stops accepting work.
 const BallastBytes = 32 << 20
 
 const (
@@ -48,13 +48,14 @@ func NewBallast(inner vfs.FS, path string, bytes int64, logger *slog.Logger, onF
 	return b
 }
 
-// FS is the file system that databases should be opened on.
+// FS returns the file system on which to open the databases. It releases the ballast when a write finds the disk full.
 func (b *Ballast) FS() vfs.FS { return b.outer }
 
-// Full reports whether the disk has been full, and there was no room for a new ballast since then.
+// Full reports whether the disk has filled up and the ballast file has not been recreated since.
 func (b *Ballast) Full() bool { return b.full.Load() }
 
-// release deletes the ballast file. It uses the inner file system, because the outer one blocks until it returns.
+// release deletes the ballast file and calls onFull. It must use b.inner, because writes through b.outer block until
+// release returns.
 func (b *Ballast) release() {
 	b.full.Store(true)
 	err := b.inner.Remove(b.path)

@@ -6,28 +6,30 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Durability says when Commit returns.
+// Durability selects whether Commit waits for the batch to be synced to disk.
 type Durability int
 
 const (
-	// Unsynced returns once the batch is visible; a crash may lose it, but never only a part of it, and never without
-	// everything that was written later.
+	// Unsynced makes Commit return once the batch is visible to readers. A crash may lose the batch, but only as a whole,
+	// and together with all later writes.
 	Unsynced Durability = iota
-	// Synced returns once the batch, and everything before it, is durable.
+	// Synced makes Commit return once the batch and all earlier writes are durable.
 	Synced
 )
 
-// Batch collects changes to any spaces of a database and applies them at once. It is used by one goroutine.
+// Batch collects changes to any key spaces of a database, and applies them atomically. It is not safe for concurrent
+// use.
 type Batch struct {
 	db    *DB
 	batch *pebble.Batch
 	err   error // the first failed change, reported by Commit
 }
 
-// NewBatch makes a batch that is only written to.
+// NewBatch returns a write-only batch.
 func (db *DB) NewBatch() *Batch { return &Batch{db: db, batch: db.pebble.NewBatch()} }
 
-// NewReadWriteBatch makes a batch whose reads see the database with the batch's own changes.
+// NewReadWriteBatch returns a batch that also supports Get and Scan, which see the database with the batch's changes
+// applied.
 func (db *DB) NewReadWriteBatch() *Batch { return &Batch{db: db, batch: db.pebble.NewIndexedBatch()} }
 
 // Set stores a value.
@@ -66,7 +68,7 @@ func (b *Batch) Bytes() int { return b.batch.Len() }
 // Empty reports whether there are no changes yet.
 func (b *Batch) Empty() bool { return b.batch.Empty() }
 
-// Commit applies the changes. The batch must be closed afterwards all the same.
+// Commit applies the changes atomically. The caller must still close the batch.
 func (b *Batch) Commit(durability Durability) error {
 	if b.err != nil {
 		return fmt.Errorf("collect changes for the state database: %w", b.err)
@@ -81,7 +83,7 @@ func (b *Batch) Commit(durability Durability) error {
 	return nil
 }
 
-// Close releases the batch; what was not committed is dropped.
+// Close releases the batch and discards uncommitted changes.
 func (b *Batch) Close() {
 	// Any error here comes from the commit, and Commit has already returned it.
 	_ = b.batch.Close()
@@ -92,7 +94,7 @@ type Snapshot struct {
 	snapshot *pebble.Snapshot
 }
 
-// Snapshot keeps the present content readable, whatever is written later.
+// Snapshot returns a point-in-time view of the database, which the caller must close.
 func (db *DB) Snapshot() *Snapshot { return &Snapshot{snapshot: db.pebble.NewSnapshot()} }
 
 // Get returns a copy of a value, nil if it is absent.

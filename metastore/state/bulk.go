@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// bulkSuffix is the suffix of the directory that holds uncommitted bulks.
+	// bulkSuffix is appended to a database's directory name to name the directory for the SSTables of uncommitted Bulk
+	// writes.
 	bulkSuffix = ".bulk"
 	// bulkSyncBytes is the number of bytes between syncs of a bulk, which bounds the delay for concurrent commits.
 	bulkSyncBytes = 512 << 10
@@ -45,8 +46,8 @@ func (b *Bulk) note(err error) {
 	}
 }
 
-// Replace makes the bulk replace the whole content of a space. Call it before the space's first Set, and in the order
-// of the spaces.
+// Replace makes Commit delete all existing keys of a space. Call it before the first Set for that space. Spaces must be
+// written in ascending order.
 func (b *Bulk) Replace(space Space) {
 	b.begin(space)
 	if b.err == nil {
@@ -55,7 +56,7 @@ func (b *Bulk) Replace(space Space) {
 	}
 }
 
-// begin starts the table of a space.
+// begin finishes the current SSTable, and starts a new one for space.
 func (b *Bulk) begin(space Space) {
 	b.finish()
 	if b.err != nil {
@@ -100,7 +101,8 @@ func (b *Bulk) Set(space Space, key, value []byte) error {
 	return b.err
 }
 
-// checkRoom keeps a bulk from filling the disk that the database needs to go on.
+// checkRoom returns ENOSPC if less than BallastBytes is free, so that a Bulk does not use up the space needed for
+// regular commits.
 func (b *Bulk) checkRoom() error {
 	usage, err := b.db.fs.GetDiskUsage(b.dir)
 	if err == nil && usage.AvailBytes < BallastBytes {
@@ -109,7 +111,7 @@ func (b *Bulk) checkRoom() error {
 	return nil // if the free space is unknown, a write will fail instead
 }
 
-// Commit makes everything a part of the database, durably: after a crash it is there as a whole or not at all.
+// Commit ingests the Bulk's SSTables into the database, atomically and durably.
 func (b *Bulk) Commit() error {
 	b.finish()
 	if b.err == nil && len(b.paths) > 0 {
@@ -121,7 +123,7 @@ func (b *Bulk) Commit() error {
 	return b.db.Flush()
 }
 
-// Close drops what was not committed.
+// Close removes the Bulk's temporary files, discarding its data unless it was committed.
 func (b *Bulk) Close() error {
 	if b.table != nil {
 		_ = b.table.Close() // the file is removed with the directory

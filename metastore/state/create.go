@@ -30,9 +30,9 @@ func createMissing(options Options) error {
 	return create(options)
 }
 
-// create creates an empty database. Pebble upgrades a new one format by format, with a file and several syncs for each,
-// which would dominate the first startup. So it is built in memory, copied to a temporary directory, and renamed. The
-// next attempt removes the leftovers of a crash.
+// create creates an empty database. Pebble upgrades a new database through each format version, with a file and several
+// syncs per step, which would dominate the first startup. So unless the directory already exists, the database is built
+// in memory, copied to a temporary directory, and renamed. The next attempt removes the leftovers of a crash.
 //
 // Opening and closing it here also keeps data out of the first write-ahead log, whose old format cannot distinguish
 // corruption from a torn tail (see wal.go).
@@ -65,8 +65,8 @@ func create(options Options) error {
 	return syncDir(fsys, parent)
 }
 
-// isMadeByOpen reports whether Pebble recreates a file whenever it opens a database. Copying such files would cost
-// syncs, and the empty write-ahead log also a flush and a new manifest.
+// isMadeByOpen reports whether Pebble recreates a file whenever it opens a database, so that create need not copy it.
+// Each copy would cost a sync, and an empty write-ahead log would also cause a flush and a new manifest.
 func isMadeByOpen(file string) bool {
 	name := path.Base(file)
 	return name == "LOCK" || strings.HasPrefix(name, "OPTIONS-") || strings.HasSuffix(name, ".log")

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/stall"
 )
 
-// Sizes that keep an idle node small: a memtable starts at a fraction of its bound, and the cache fills on demand.
+// Pebble's resource limits. An idle node uses less memory than this, because memtables start small and the cache fills
+// on demand.
 const (
 	memTableBytes    = 4 << 20
 	blockCacheBytes  = 4 << 20
@@ -31,14 +32,15 @@ type Options struct {
 	FS     vfs.FS
 	Dir    string
 	Logger *slog.Logger
-	// OnFatal is called, from any goroutine and possibly more than once, when a write has failed. The database is
-	// unusable from then on and the node must stop: what was written may or may not be there after a restart.
+	// OnFatal is called when a write fails irrecoverably or corruption is found. It may be called from any goroutine, and
+	// more than once. The database is then unusable and the node must stop. The failed write may or may not be present
+	// after a restart.
 	OnFatal func(error)
 	// ReadOnly opens a database that exists, and changes none of its files. It still takes the directory's lock.
 	ReadOnly bool
 }
 
-// ErrClosed is the error of a read after Close, as by a request that has outlasted the shutdown.
+// ErrClosed is returned by a read after Close, for example from a request that outlasts the shutdown.
 var ErrClosed = errors.New("the state database is closed")
 
 // DB is one Pebble database. Its methods may be called concurrently. After Close, only the read methods of a Keyspace
@@ -48,7 +50,7 @@ type DB struct {
 	fs      vfs.FS
 	fatal   *fatalError
 	trouble *trouble
-	bulks   atomic.Int64 // numbers the directories of bulks
+	bulks   atomic.Int64 // counter that gives each Bulk a unique directory name
 	writes  stall.Watch
 	closed  atomic.Bool
 }
@@ -81,8 +83,8 @@ func open(options Options) (*DB, error) {
 	return openPebble(options)
 }
 
-// checkWritable fails the start on a disk that rejects writes. After a failed write of its manifest, pebble.Open would
-// repeat its first flush in a busy loop and never return.
+// checkWritable writes and removes a test file, so that Open fails on a disk that rejects writes. If pebble.Open cannot
+// write its manifest, it retries its first flush in a busy loop and never returns.
 func checkWritable(options Options) error {
 	name := options.FS.PathJoin(options.Dir, "write-test")
 	file, err := options.FS.Create(name, "")
@@ -132,7 +134,8 @@ func openPebble(options Options) (*DB, error) {
 	return &DB{pebble: db, fs: options.FS, fatal: fatal, trouble: trouble}, nil
 }
 
-// Close writes out what is in memory and releases the directory. After a failed write it only releases what it can.
+// Close closes the database and unlocks its directory, and returns any earlier fatal error. If Pebble panicked during a
+// write, Close only returns that error.
 func (db *DB) Close() error {
 	db.closed.Store(true)
 	if db.fatal.wedged.Load() {
@@ -147,21 +150,22 @@ func (db *DB) Close() error {
 
 // Flush makes everything written so far durable, whichever space it is in.
 func (db *DB) Flush() error {
-	// An empty record forces the write-ahead log, with all before it, to disk.
+	// Syncing an empty record makes all earlier records of the write-ahead log durable.
 	return db.write(func() error { return db.pebble.LogData(nil, pebble.Sync) })
 }
 
-// Writes tracks the writes in progress, whatever they wait for: a sync, space, or a flush of the memtables.
+// Writes returns the tracker of the writes in progress. It detects a stalled write, whether that waits for a sync, for
+// disk space or for a memtable flush.
 func (db *DB) Writes() *stall.Watch { return &db.writes }
 
 // Space gives access to one key space.
 func (db *DB) Space(space Space) *Keyspace { return &Keyspace{db: db, space: space} }
 
-// Failed reports whether a write has failed, after which the database rejects all others.
+// Failed reports whether the database has had a fatal error, after which it rejects all writes.
 func (db *DB) Failed() bool { return db.fatal.err() != nil }
 
-// write runs a write and finds out about the failures that Pebble does not return: those that it hands to its logger's
-// Fatalf, expecting the process to end there, and those that it panics with.
+// write runs a Pebble write operation. It also turns into errors the failures that Pebble does not return: calls to the
+// logger's Fatalf, and panics. After a fatal error, it fails without running the operation.
 func (db *DB) write(write func() error) (err error) {
 	if err := db.fatal.err(); err != nil {
 		return err
@@ -203,7 +207,7 @@ func (f *fatalError) err() error {
 	return nil
 }
 
-// get copies a value out of a reader; nil if the key is absent.
+// get returns a copy of the value for key, or nil if key is absent.
 func get(reader pebble.Reader, space Space, key []byte) ([]byte, error) {
 	value, closer, err := reader.Get(space.key(key))
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -216,7 +220,7 @@ func get(reader pebble.Reader, space Space, key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// Range is a part of a space: the keys from Start on (from the first one if nil), before End (to the last one if nil).
+// Range is the key range [Start, End) within a space. A nil Start or End leaves that side unbounded.
 type Range struct {
 	Start, End []byte
 }
@@ -232,7 +236,8 @@ func (r Range) bounds(space Space) (lower, upper []byte) {
 	return lower, space.key(r.End)
 }
 
-// scan visits keys in order. Key and value are valid during the call only; the key comes without its space.
+// scan calls visit for each key in a range, in order, without the space's prefix byte. The key and value are valid only
+// during the call.
 func scan(reader pebble.Reader, space Space, part Range, visit func(key, value []byte) error) (err error) {
 	lower, upper := part.bounds(space)
 	iterator, err := reader.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})

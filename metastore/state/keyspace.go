@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Keyspace is one space of a database. Keys are given and returned without the space's byte. Nothing is synced: see
-// DB.Flush.
+// Keyspace gives access to one key space of a database. Keys are passed and returned without the space's prefix byte.
+// Writes are not synced; see DB.Flush.
 type Keyspace struct {
 	db    *DB
 	space Space
@@ -27,7 +27,7 @@ func (k *Keyspace) Set(key, value []byte) error {
 	return k.db.write(func() error { return k.db.pebble.Set(k.space.key(key), value, pebble.NoSync) })
 }
 
-// Delete removes a key; an absent one is no error.
+// Delete removes a key. It is not an error if the key is absent.
 func (k *Keyspace) Delete(key []byte) error {
 	return k.db.write(func() error { return k.db.pebble.Delete(k.space.key(key), pebble.NoSync) })
 }
@@ -75,7 +75,7 @@ func (k *Keyspace) seek(part Range, move func(*pebble.Iterator) bool) (key, valu
 	return append([]byte{}, iterator.Key()[1:]...), append([]byte{}, stored...), nil
 }
 
-// Any reports whether a range has a key at all.
+// Any reports whether the range contains at least one key.
 func (k *Keyspace) Any(part Range) (found bool, err error) {
 	iterator, err := k.iterate(part)
 	if err != nil {
@@ -97,7 +97,7 @@ func (k *Keyspace) iterate(part Range) (*pebble.Iterator, error) {
 	return iterator, nil
 }
 
-// Update makes several changes to the space at once: after a crash all of them are there or none.
+// Update calls change, and applies its writes atomically unless it returns an error. The writes are not synced.
 func (k *Keyspace) Update(change func(Writer) error) error {
 	batch := k.db.NewBatch()
 	defer batch.Close()

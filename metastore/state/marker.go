@@ -9,8 +9,9 @@ import (
 // manifestMarker is the name prefix of the empty file that points to Pebble's current manifest.
 const manifestMarker = "marker.manifest."
 
-// markerLastFS makes the name of a new manifest durable before a marker points to it. Pebble syncs the directory only
-// after it has made both, so a power cut could keep the marker alone, and the database would not open.
+// markerLastFS syncs the directory before Pebble creates the marker file that points to a new MANIFEST. Pebble itself
+// syncs the directory only after creating both files, so a power loss could leave the marker without the MANIFEST, and
+// the database would not open.
 type markerLastFS struct{ vfs.FS }
 
 // Create implements vfs.FS.

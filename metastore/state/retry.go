@@ -10,15 +10,16 @@ import (
 )
 
 // retryingFS is a database's file system, with retries. It waits when file descriptors or memory run out, because
-// Pebble would panic without a write-ahead log, or retry a flush in a busy loop. It also backs off after a failed table
-// write. On a full disk, writes to all other files wait, because Pebble cannot retry them.
+// Pebble would otherwise panic on failing to create a write-ahead log, or retry a flush in a busy loop. After a
+// failure, it backs off before creating the next SSTable. On a full disk, writes to files other than SSTables wait for
+// space, because Pebble cannot retry them.
 type retryingFS struct {
 	pebblevfs.FS
 	trouble *trouble
 	opened  atomic.Bool // the database is open
 }
 
-// tableSuffix ends the names of the files that flushes and compactions write.
+// tableSuffix is the file name extension of SSTables.
 const tableSuffix = ".sst"
 
 // retry repeats an operation for as long as it fails with a transient error.

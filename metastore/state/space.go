@@ -3,8 +3,8 @@ package state
 // Space is the first byte of every key, and identifies its owner. The values never change.
 type Space byte
 
-// The spaces of the state database. The replicated ones are the state machine's alone: they are the same on every
-// broker at the same applied index, a snapshot of raft carries them, and restoring one replaces them and nothing else.
+// The key spaces of the state database. Only the metadata state machine owns those in ReplicatedSpaces. They are
+// identical on all nodes at the same applied index, and are the only spaces that a raft snapshot contains or replaces.
 const (
 	// SpaceApplied holds the index of the last applied command, under the empty key. It is written in the same batch as
 	// what the command changed.
@@ -16,16 +16,17 @@ const (
 
 	// SpaceStorage is local to the broker: flushed offsets, high watermarks, producer checkpoints, append times.
 	SpaceStorage Space = 's'
-	// SpaceCoordinator is local to the broker: the coordinators' views of their journals.
+	// SpaceCoordinator is local to the broker. It holds the coordinator state that was read from the partitions of
+	// internal topics.
 	SpaceCoordinator Space = 'c'
-	// SpaceVerify is local to the broker: how far the verification of the object store is, and which store was proved to
-	// be the cluster's.
+	// SpaceVerify is local to the node. It holds the progress and findings of bucket verification, the results of the
+	// checks that the bucket belongs to this cluster, and flags about the node's first start.
 	SpaceVerify Space = 'v'
-	// SpaceCache is local to the broker: what the disk cache of the object store has.
+	// SpaceCache is local to the broker. It records the contents of the disk cache for remote reads.
 	SpaceCache Space = 'k'
 )
 
-// The spaces of the raft database, which is a separate one in a directory of its own.
+// The key spaces of the raft database, which is separate from the state database.
 const (
 	// SpaceRaftLog holds the entries of the raft log by index.
 	SpaceRaftLog Space = 'l'
@@ -43,7 +44,7 @@ func (s Space) key(key []byte) []byte {
 	return append(append(make([]byte, 0, 1+len(key)), byte(s)), key...)
 }
 
-// end is the first key after all that begin with prefix; nil if there is none.
+// end returns the exclusive upper bound of the keys that begin with prefix, or nil if there is none.
 func end(prefix []byte) []byte {
 	limit := append([]byte(nil), prefix...)
 	for i := len(limit) - 1; i >= 0; i-- {

@@ -33,7 +33,8 @@ type trouble struct {
 	retry time.Duration // backoff before the next attempt
 }
 
-// failed records a failed attempt. A disk failure is fatal, because the metadata has no other disk.
+// failed records a failed attempt, increases the backoff, and logs the error at most once per troubleReminder. EIO and
+// EROFS are fatal, because the metadata cannot move to another disk.
 func (t *trouble) failed(err error) {
 	now := time.Now()
 	t.mu.Lock()

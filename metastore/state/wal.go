@@ -11,10 +11,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble ends its write-ahead log at the first record with a bad checksum, which after a power loss is the torn tail.
-// Later records can prove that it is corruption instead, because each has the log's synced offset. But Pebble looks for
-// them only from the next 32 KiB block on, and firn's logs often have no next block. So Open checks the rest of the log
-// itself: acknowledged records must not be dropped silently.
+// Pebble stops replaying its write-ahead log at the first record with a bad checksum, and treats it as a write torn by
+// a power loss. A later record can prove that it is corruption instead, because each record stores the offset up to
+// which the log was synced. But Pebble looks for such records only from the next 32 KiB block on, and firn's logs often
+// have no next block. So Open checks the rest of the log itself, to keep acknowledged writes from being dropped
+// silently.
 //
 // The log consists of 32 KiB blocks of chunks. Chunks are little endian, and never cross the end of a block:
 //
@@ -22,7 +23,7 @@ import (
 //	       0     4  masked CRC32C of everything from the encoding on
 //	       4     2  length of the payload
 //	       6     1  encoding: 1–4 header ends here, 5–8 header has a log number, 9–12 also a synced offset
-//	       7     4  low half of the log's number; one more in the trailer that ends the log
+//	       7     4  low 32 bits of the log number; that number plus one in the trailer that ends the log
 //	      11     8  synced offset: the file was durable up to here when the chunk was written
 const (
 	walBlockBytes  = 32 << 10
@@ -54,7 +55,7 @@ func checkLogs(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// logNumber reads a name such as 000012.log.
+// logNumber parses the number from the name of a write-ahead log, such as 000012.log. It returns false for other files.
 func logNumber(name string) (uint32, bool) {
 	digits, isLog := strings.CutSuffix(name, ".log")
 	if !isLog {
@@ -85,13 +86,13 @@ func findDamage(data []byte, number uint32) (position int, damaged bool) {
 	return 0, false
 }
 
-// endOfChunks walks the chunks from the beginning to the first place where there is none.
+// endOfChunks returns the position of the first invalid chunk in a write-ahead log, or len(data) if there is none.
 func endOfChunks(data []byte, number uint32) int {
 	at := 0
 	for at < len(data) {
 		rest := restOfBlock(data, at)
 		if len(rest) < walSyncedBytes && allZero(rest) {
-			at += len(rest) // too little room for a chunk: the writer went on in the next block
+			at += len(rest) // skip the padding at the end of a block
 			continue
 		}
 		chunk, ok := parseChunk(rest, number)
@@ -119,13 +120,14 @@ func allZero(data []byte) bool {
 	return true
 }
 
-// walChunk is what the check needs to know of a chunk.
+// walChunk holds the fields of a write-ahead log chunk that findDamage needs.
 type walChunk struct {
 	size   int    // header and payload
 	synced uint64 // the log's synced offset; 0 if the header has none
 }
 
-// parseChunk reads the chunk at the beginning of data, which ends with the block.
+// parseChunk parses the chunk at the start of data, which must not extend past the end of the block. It returns false
+// if the chunk is invalid, or belongs to a log other than number.
 func parseChunk(data []byte, number uint32) (walChunk, bool) {
 	if len(data) < walHeaderBytes {
 		return walChunk{}, false
@@ -153,8 +155,8 @@ func parseChunk(data []byte, number uint32) (walChunk, bool) {
 	return chunk, binary.LittleEndian.Uint32(data) == maskedChecksum(data[6:chunk.size])
 }
 
-// maskedChecksum is LevelDB's: a CRC32C that is stored next to what it covers is rotated and shifted, so that the CRC
-// of data that contains CRCs stays useful.
+// maskedChecksum returns the CRC32C of data, masked as in LevelDB: rotated, and with a constant added. Masking keeps
+// the checksum effective for data that itself contains CRCs.
 func maskedChecksum(data []byte) uint32 {
 	sum := crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
 	return (sum>>15 | sum<<17) + 0xa282ead8

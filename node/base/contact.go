@@ -2,8 +2,8 @@ package base
 
 import "time"
 
-// MetadataAge returns the time since this node last heard from the controller, once that exceeds a broker session. It
-// returns 0 while the node is in contact.
+// MetadataAge returns the time since this node last heard from the controller. It returns 0 if that time is below the
+// broker session timeout, if there has been no contact yet, or if this node is the controller.
 func (b *Base) MetadataAge() time.Duration {
 	heard := b.Meta.LastCurrent()
 	if age := time.Since(heard); age >= b.Config.Quorum.SessionTimeout && !heard.IsZero() &&

@@ -9,8 +9,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// deletions collects the topics that were deleted while the node was down, before it opens its logs. Absence from a
-// snapshot does not prove a deletion: a quorum recovery may have lost the topic.
+// deletions collects the topic deletions that the node applies while it catches up at startup, before it opens its
+// logs. A topic's absence from a metadata snapshot does not prove a deletion: a quorum recovery may have lost the
+// topic.
 type deletions struct {
 	// image is the one metadata version that decides both which logs are opened and which are deleted. With two
 	// versions, a replica that was removed and assigned again in between would be neither opened nor deleted. It is set
@@ -47,8 +48,9 @@ func (d *deletions) end() {
 	d.topics, d.image = nil, nil
 }
 
-// deletionOf tells the log manager whether a partition's topic is deleted, and whether its log must be kept for a last
-// upload. The result also identifies a log from before the deletion was undone.
+// deletionOf tells the log manager whether a partition's topic is deleted but can still be undeleted, and whether its
+// log must be kept for a final upload. For an undeleted topic, the first leader epoch and former names in the result
+// identify stale logs from before the deletion.
 func (m *Metadata) deletionOf(id kafka.TopicIDPartition) storage.Deletion {
 	m.deleted.mu.Lock()
 	img := cmp.Or(m.deleted.image, m.Meta.Image())

@@ -14,9 +14,9 @@ import (
 // Disks watches the log directories and the metadata directory of a node that belongs to a cluster.
 type Disks struct {
 	base *Base
-	fs   vfs.FS // records each operation in the watch of its directory
+	fs   vfs.FS // times each operation with the stall.Watch of its log directory
 	dirs []watchedDirectory
-	// wasFull has the directories that Full has found without space, until they have enough again.
+	// wasFull is true for each directory that Full found short of space, until it has enough free space again.
 	wasFull map[string]bool
 }
 
@@ -51,8 +51,8 @@ func (d *Disks) watchOf(name string) *stall.Watch {
 	return innermost.watch
 }
 
-// serving returns the log directories that have not failed. A failed one is offline, and does not make the node
-// unhealthy. A dedicated controller does not use its log directories.
+// serving returns the log directories that have not failed: a failed directory is offline, and does not make the node
+// unhealthy. It returns nil on a dedicated controller, which does not use its log directories.
 func (d *Disks) serving() (paths []string) {
 	if !d.base.isBroker() {
 		return nil
@@ -84,15 +84,16 @@ func (d *Disks) Stalled(timeout time.Duration) error {
 }
 
 const (
-	// largeBatch is what a disk must have beyond its reserve to accept the appends of producers and followers.
+	// largeBatch caps the free space that a disk needs beyond its reserve in order not to count as full. It is enough for
+	// the append of one large batch.
 	largeBatch = 2 << 20
 	// leastReserve is the minimum reserve, which applies even if firn.log.dirs.reserve.bytes is 0.
 	leastReserve = 16 << 10
 )
 
-// Full returns an error that names a directory without space for records, or nil. A directory that was full must have
-// 1.25 times the reserve free, so that the node's health does not flap with every segment. One goroutine calls it. It
-// may wait for a disk.
+// Full returns an error if the metadata directory or an online log directory is short of space. Once full, a directory
+// needs 1.25 times the reserve free to recover, so that the node's health does not flap with every segment. Full may
+// block on disk I/O, and is not safe for concurrent use.
 func (d *Disks) Full() (full error) {
 	m := d.base
 	if m.full() {
@@ -120,8 +121,8 @@ func (d *Disks) Full() (full error) {
 	return full
 }
 
-// Probe syncs a file on every disk. An unhealthy node has little traffic, and must not appear healthy just because it
-// is idle.
+// Probe flushes the state database and syncs a file in every online log directory. An unhealthy node has little
+// traffic, and its disks must not appear healthy just because they are idle.
 func (d *Disks) Probe() error {
 	errs := []error{d.base.State.Flush()}
 	for _, dir := range d.serving() {

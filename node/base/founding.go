@@ -16,8 +16,8 @@ import (
 // foundedKey is set in the state database of the node that has created the cluster. Older releases did not set it.
 const foundedKey = "founded"
 
-// checkFoundingAlone calls MayFound for a single node with new directories, before anything is written to them. A node
-// with peers learns only from them whether it creates a cluster.
+// checkFoundingAlone calls MayFound if this is a single node with new directories, before anything is written to them.
+// A node with peers is checked later, once it has learned from them that no cluster exists yet.
 func (o Options) checkFoundingAlone(ctx context.Context) error {
 	if o.MayFound == nil || o.Restoring || !o.Config.Alone() {
 		return nil
@@ -56,7 +56,7 @@ func (m *Metadata) Founded() (bool, error) {
 	return len(note) > 0, err
 }
 
-// ForgetFounding makes Founded false for good.
+// ForgetFounding durably deletes the record that this node created the cluster, so that Founded returns false.
 func (m *Metadata) ForgetFounding() error {
 	if err := m.State.Space(state.SpaceVerify).Delete([]byte(foundedKey)); err != nil {
 		return err
@@ -64,8 +64,9 @@ func (m *Metadata) ForgetFounding() error {
 	return m.State.Flush()
 }
 
-// NeverJoined reports whether the directories hold only what a stopped node has created while it waited for a cluster:
-// no identity, no log directory's contents, and an empty metadata log. list returns the entries of a directory.
+// NeverJoined reports whether the directories belong to a node that was stopped before it joined a cluster: there is no
+// meta.properties, and both the log directories and the metadata log are empty. list must return the names in a
+// directory.
 func (o Options) NeverJoined(list func(dir string) ([]string, error)) bool {
 	dir := o.Config.MetadataDir
 	for _, one := range append([]string{dir}, o.Config.LogDirs...) {

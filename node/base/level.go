@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// KnownLevel returns the highest feature level that this program knows.
+// KnownLevel returns the highest feature level that this binary supports.
 func (o Options) KnownLevel() int16 {
 	for _, feature := range o.Features {
 		if feature.Name == command.Feature {
@@ -25,8 +25,8 @@ func (o Options) checkInitialLevel() error {
 	return nil
 }
 
-// initialLevel returns the highest feature level at which a new cluster with this node may start. A restore sets the
-// level of its checkpoint instead.
+// initialLevel returns the highest feature level at which a new cluster with this node may start. It returns 0 during a
+// restore, which takes the level from its checkpoint.
 func (o Options) initialLevel() int16 {
 	switch {
 	case o.Restoring:

@@ -24,8 +24,9 @@ type firstUsers struct {
 	missing error
 }
 
-// openLogins runs before the metadata is opened, because other quorum members may have to authenticate. A restore
-// accepts no logins, and takes its users from the checkpoint.
+// openLogins creates the SASL login service and returns the bootstrap users. It runs before the metadata is opened,
+// because other quorum members may have to authenticate. A restore accepts no logins, and takes its users from the
+// checkpoint.
 func (m *Metadata) openLogins(parts *lifecycle.Parts) (first firstUsers, err error) {
 	options := login.Options{Logger: m.Logger, Registerer: m.Registerer, Audit: m.Audit, Network: m.Network}
 	if !m.Restoring {
@@ -107,8 +108,8 @@ func (m *Metadata) warnOfNoUsers() {
 	}
 }
 
-// storeSaltSecret stores the secret from which the SCRAM salts of unknown users are derived, if it is missing. It
-// returns false if that fails. If several nodes try at once, the last one wins.
+// storeSaltSecret stores the secret from which the SCRAM salts of unknown users are derived, if it is needed and not
+// yet in the metadata. It returns false if the write fails. If several nodes write at once, the last one wins.
 func (m *Metadata) storeSaltSecret(ctx context.Context) bool {
 	store, due := login.MissingSecret(m.Meta.Image(), m.Config.SASL.Listeners)
 	if !due || m.Restoring {

@@ -21,21 +21,23 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
-// Base is the first stage of a node. The caller subscribes to the logs and runs them.
+// Base is the first startup stage of a node: its open metadata and logs. The caller must call Logs.Subscribe and
+// Logs.Run.
 type Base struct {
 	*Metadata
 	Logs  *storage.Manager
-	Heavy *heavy.Budget // shared by all components
+	Heavy *heavy.Budget // the background work budget, shared by all components
 	Disks *Disks        // nil on a node that no other node can join
-	// Memory is the budget from which every listener reserves.
+	// Memory is the budget for in-flight requests, shared by all listeners.
 	Memory *memory.Budget
-	// Crashed says that the logs were not closed cleanly.
+	// Crashed is true if the previous process did not close the logs cleanly.
 	Crashed bool
-	// leftIn is the broker epoch at the last shutdown, if it was clean. See controller.Registration.LeftIn.
+	// leftIn is the broker epoch at the last shutdown, if it was clean, or controller.Truncated or controller.Torn if
+	// loading found a truncated or torn log. See controller.Registration.LeftIn.
 	leftIn int64
 }
 
-// Open opens the metadata, and then the logs that it knows.
+// Open opens the metadata, and then the logs of the partitions that it assigns to this broker.
 func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, error) {
 	metadata, err := OpenMetadata(ctx, parts, options)
 	if err != nil {
@@ -52,8 +54,8 @@ func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, 
 	return b, nil
 }
 
-// openLogs locks the log directories and opens every log in the metadata. After an unclean shutdown, each partition
-// starts a new leader epoch, so that new records never share one with records that recovery has truncated.
+// openLogs locks the log directories and opens the logs of this broker's partitions. After an unclean shutdown, it
+// starts new leader epochs, so that new records never share an epoch with records that recovery has truncated.
 func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	m, logger := b.Metadata, b.Logger
 	dirs := make([]storage.Directory, len(m.Config.LogDirs))
@@ -107,7 +109,8 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 	return m.bumpLeaderEpochs(ctx)
 }
 
-// bumpLeaderEpochs retries if the controller fails before it responds. An extra epoch is harmless.
+// bumpLeaderEpochs starts new leader epochs for this broker's partitions. It retries if the controller changes or fails
+// before it responds, because bumping an epoch twice is harmless.
 func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {
 	for {
 		_, err := m.Meta.Propose(ctx, command.BumpLeaderEpochs{Broker: m.Config.NodeID})
@@ -123,7 +126,7 @@ func (m *Metadata) bumpLeaderEpochs(ctx context.Context) error {
 	}
 }
 
-// hasPartitions reports whether the metadata has any partition of this broker: a new one has none.
+// hasPartitions reports whether the metadata assigns any replica to this broker.
 func (m *Metadata) hasPartitions() bool {
 	for topic := range m.Meta.Image().Topics() {
 		for i := range topic.Partitions {
@@ -135,8 +138,8 @@ func (m *Metadata) hasPartitions() bool {
 	return false
 }
 
-// knownLogs tells the log manager which partition directories belong to this broker, and their settings. It resolves
-// the settings of each topic once.
+// knownLogs returns the callback that tells the log manager whether img assigns a partition to this broker, and with
+// which log settings. The callback caches the settings per topic.
 func (m *Metadata) knownLogs(img *image.Image) storage.Known {
 	var (
 		mu      sync.Mutex // guards configs
@@ -159,8 +162,9 @@ func (m *Metadata) knownLogs(img *image.Image) storage.Known {
 	}
 }
 
-// wasDeleted reports whether an unknown partition directory is safe to delete. An unregistered broker may have been
-// declared lost, and may have the only copy of some records.
+// wasDeleted reports whether a partition directory that is not assigned to this broker is safe to delete, because its
+// topic was deleted or its replica was moved away. An unregistered broker keeps a moved replica: the broker may have
+// been declared lost, and may hold the only copy of some records.
 func (m *Metadata) wasDeleted(id kafka.TopicIDPartition) bool {
 	img := m.deleted.image
 	partition, found := img.PartitionByID(id)
@@ -168,7 +172,7 @@ func (m *Metadata) wasDeleted(id kafka.TopicIDPartition) bool {
 	return m.deleted.has(id.ID) || found && registered && !slices.Contains(partition.Replicas, m.Config.NodeID)
 }
 
-// remoteRange tells the log manager which part of a partition the bucket has.
+// remoteRange returns the offset range of a partition's remote segments, or false if it has no tier state.
 func (m *Metadata) remoteRange(id kafka.TopicIDPartition) (storage.RemoteRange, bool) {
 	img := m.Meta.Image()
 	partition, ok := img.PartitionByID(id)
@@ -181,8 +185,8 @@ func (m *Metadata) remoteRange(id kafka.TopicIDPartition) (storage.RemoteRange, 
 	return storage.RemoteRange{StartOffset: partition.Tier.Start, EndOffset: partition.Tier.End}, true
 }
 
-// assignedDirectory tells the log manager in which directory a partition belongs. It returns zero on a single node,
-// which never recreates a partition in another directory.
+// assignedDirectory returns the id of the log directory to which the metadata assigns this broker's replica. It returns
+// zero on a single node, which never recreates a partition in another directory.
 func (m *Metadata) assignedDirectory(id kafka.TopicIDPartition) kafka.UUID {
 	if m.Meta.Image().Alone() {
 		return kafka.UUID{}
@@ -199,8 +203,9 @@ func (m *Metadata) expectedDirectory(id kafka.TopicIDPartition) kafka.UUID {
 	return partition.Directory(m.Config.NodeID)
 }
 
-// maxOpenSegments limits the sealed segments that stay open for readers. Opening one and mapping its indexes takes
-// longer than reading a batch. At up to three maps each, they stay below Linux's default limit of 65,530.
+// maxOpenSegments limits the sealed segments that are kept open for readers, since opening a segment and mapping its
+// indexes takes longer than reading a batch. At up to three memory mappings per segment, the total stays below Linux's
+// default vm.max_map_count of 65,530.
 const maxOpenSegments = 16 << 10
 
 // openSegments returns the limit on open sealed segments. It leaves most file descriptors for connections and writes.

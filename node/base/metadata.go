@@ -44,26 +44,26 @@ type Options struct {
 	// Boot identifies the current boot of the operating system, during which unsynced writes survive. Zero means
 	// unknown.
 	Boot kafka.UUID
-	// Snapshots say when the metadata log is truncated; zero means the defaults.
+	// Snapshots holds the thresholds for truncating the metadata log. The zero value selects the defaults.
 	Snapshots thresholds.Snapshots
 	// TrustWindow is passed to storage.ManagerOptions.
 	TrustWindow time.Duration
-	// Channels secure the connections to and from other nodes; nil will do for a node that has none.
+	// Channels secures the connections to and from other nodes. It may be nil if the node has no such connections.
 	Channels *channel.Channels
-	// Restoring is set by a restore, which may open directories that are marked as unfinished.
+	// Restoring is true if the node is started by a restore. It may then open directories that contain a RestoreMark.
 	Restoring bool
 	// NewCluster is the cluster id to use if this node creates the cluster. Zero means a random id.
 	NewCluster kafka.UUID
-	// MayFound, if it is set, is called before the node creates a cluster. Its error stops the start.
+	// MayFound, if set, is called before the node creates (founds) a new cluster. If it returns an error, startup fails.
 	MayFound func(context.Context) error
 	// Waiting, if set, is called when the node starts waiting for its metadata, which may require other nodes to start.
 	// end is called when the wait is over.
 	Waiting func(*metastore.Store) (end func())
-	// Opening, if it is set, is called when the metadata is up to date and the logs are not open yet, which may take long.
+	// Opening, if set, is called once the metadata is up to date, just before the potentially slow opening of the logs.
 	Opening func(*Base)
 }
 
-// Metadata are the databases of a node, open and up to date.
+// Metadata holds a node's open metadata store and state database, and the security services that depend on them.
 type Metadata struct {
 	Options
 	Meta   *metastore.Store
@@ -74,10 +74,10 @@ type Metadata struct {
 	Authorizer *acl.Authorizer
 
 	deleted *deletions
-	current atomic.Bool                   // Meta has caught up with the cluster
-	ballast *state.Ballast                // nil if nothing is reserved
-	live    atomic.Pointer[config.Config] // includes dynamic settings
-	layers  atomic.Pointer[imageLayers]   // the last result of Layers, which is called for every topic
+	current atomic.Bool                   // true once Meta has caught up with the cluster at startup
+	ballast *state.Ballast                // nil if no disk space is reserved
+	live    atomic.Pointer[config.Config] // the current configuration, including dynamic settings
+	layers  atomic.Pointer[imageLayers]   // caches the last result of Layers, which is called for every topic
 }
 
 // LockName is the file in a directory that a process holds a lock on while it uses the directory.
@@ -132,7 +132,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	parts.OnClose("the metadata store", m.Meta.Close)
 	m.Meta.Watch(m.deleted.apply)
 	m.Meta.Watch(m.Logins.Apply)
-	runAcceptor(parts, cluster) // first, so that it stops after the metastore
+	runAcceptor(parts, cluster) // start the acceptor before the metastore, so that it stops after it
 	parts.Run("metadata", m.Meta.Run)
 	if err := m.await(ctx); err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	m.warnOfIdleACLs()
-	m.Follow(m.Meta.Image()) // the notes are logged later, when the node applies the settings
+	m.Follow(m.Meta.Image()) // ignore the warnings: they are logged later, when the node applies the settings
 	return m, nil
 }
 
@@ -184,7 +184,8 @@ func (m *Metadata) openState(parts *lifecycle.Parts) (raft state.Options, err er
 	return raft, nil
 }
 
-// currentImage returns an empty image while the node catches up, because stale metadata may grant revoked permissions.
+// currentImage returns the metadata image for the authorizer. The image is empty until the node has caught up at
+// startup, because stale metadata may grant revoked permissions.
 func (m *Metadata) currentImage() *image.Image {
 	if !m.current.Load() {
 		return image.Empty()
@@ -229,10 +230,11 @@ func (m *Metadata) RunBallast(parts *lifecycle.Parts) {
 // full reports whether the metadata disk has filled up and still lacks space.
 func (m *Metadata) full() bool { return m.ballast != nil && m.ballast.Full() }
 
-// Trouble is why the metadata cannot be written, or nil.
+// Trouble returns the error that currently prevents writes to the metadata store or the state database, or nil.
 func (m *Metadata) Trouble() error { return errors.Join(m.State.Trouble(), m.Meta.Trouble()) }
 
-// claim gives a new cluster its id and checks that the directory is this node's.
+// claim creates the cluster if the metadata has no cluster id yet. It then marks a new metadata directory as belonging
+// to this cluster and node, or verifies that an existing one does.
 func (m *Metadata) claim(ctx context.Context) error {
 	if m.Meta.Image().ClusterID.IsZero() {
 		id, err := m.newClusterID()

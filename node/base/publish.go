@@ -19,15 +19,16 @@ import (
 const (
 	// publishBackoff is the wait before a node tries again to store its settings.
 	publishBackoff = time.Second
-	// firstPublishTimeout limits the attempt that delays the start. The broker is registered by then and may lead
-	// partitions, so it must serve them even if the quorum has just been lost.
+	// firstPublishTimeout limits the first attempt to publish the node's settings, which blocks startup. The broker is
+	// registered by then and may lead partitions, so it must serve them even if the quorum has just been lost.
 	firstPublishTimeout = 2 * time.Second
 )
 
-// PublishSettings stores the cluster-wide settings of this node's file in the metadata, where all nodes compare them,
-// and keeps them up to date. It makes the first attempt before it returns, so call it before clients are served. It
-// also stores the ids of the cordoned log directories. A single node without such directories stores no settings. The
-// secret for SCRAM salts is stored in the same way.
+// PublishSettings stores this node's static values of cluster-wide settings in the metadata, where all nodes compare
+// them, and keeps them up to date. It also stores the ids of the cordoned log directories and, if missing, the secret
+// for SCRAM salts. A single node without cordoned directories stores no settings.
+//
+// The first attempt is synchronous. Call PublishSettings before serving clients.
 func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	m := b.Metadata
 	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
@@ -58,7 +59,8 @@ func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	})
 }
 
-// withCordoned adds the ids of the cordoned log directories, which the controller does not know by their paths.
+// withCordoned returns the settings in own plus the ids of the cordoned log directories, without modifying own. The
+// controller identifies directories by id, not by path.
 func (b *Base) withCordoned(own map[string]string) map[string]string {
 	live, _ := b.At(b.Meta.Image())
 	if len(live.CordonedLogDirs) == 0 {
@@ -77,8 +79,8 @@ func (b *Base) withCordoned(own map[string]string) map[string]string {
 	return own
 }
 
-// publish stores this node's settings, and on the controller deletes those of nodes that have left. It reports whether
-// it succeeded.
+// publish stores this node's settings and, if missing, the SCRAM salt secret in the metadata. On the controller, it
+// also deletes the settings of nodes that have left. It reports whether it succeeded.
 func (m *Metadata) publish(ctx context.Context, own map[string]string) bool {
 	img, id := m.Meta.Image(), m.Config.NodeID
 	wanted := map[kafka.BrokerID]map[string]string{}

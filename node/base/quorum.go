@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/node/lifecycle"
 )
 
-// cluster returns the configuration of the metadata quorum, or nil for a standalone node.
+// cluster returns the configuration of the metadata quorum, and opens the controller listener if the node has one. It
+// returns nil during a restore, and for a single node without a controller listener.
 func (o Options) cluster(ctx context.Context, guard func(listener string) channel.Guard) (*metastore.Cluster, error) {
 	listener, needed := o.Config.ControllerListener()
 	if o.Restoring || o.Config.Alone() && listener == nil {
@@ -78,7 +79,7 @@ func (o Options) voters(listener *config.Listener) []quorum.Voter {
 	return voters
 }
 
-// logOwner is the cluster that the log directories belong to; zero if they are new.
+// logOwner returns the id of the cluster that the log directories belong to, or zero if they are new.
 func (o Options) logOwner() (kafka.UUID, error) {
 	for _, dir := range o.Config.LogDirs {
 		meta, err := storage.ReadMetaProperties(o.FS, dir)

@@ -56,8 +56,9 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 	return recovery, nil
 }
 
-// ReadOtherLog returns the end of the metadata log of a stopped node of a cluster. dir is that node's data directory or
-// its metadata directory. other is false if it is this node's own.
+// ReadOtherLog returns the end position of the metadata log of another node of the cluster, which must be stopped. dir
+// is that node's data directory or metadata directory. If dir belongs to this node, other is false and the log is not
+// read.
 func ReadOtherLog(options Options, dir string, cluster kafka.UUID) (log metastore.OtherLog, other bool, err error) {
 	log.Source = dir
 	if _, err := options.PebbleFS.Stat(path.Join(dir, "raft")); errors.Is(err, fs.ErrNotExist) {

@@ -33,7 +33,8 @@ func (b *Base) Registration(listeners []command.Endpoint) (controller.Registrati
 	return r, nil
 }
 
-// Register registers the broker of a single node that runs only its base stage.
+// Register registers the broker directly in the metadata. It is for a single node that runs only Base, without the
+// later startup stages.
 func (b *Base) Register(ctx context.Context, listeners []command.Endpoint) error {
 	r, err := b.Registration(listeners)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-// alone returns the configuration to use. If the quorum settings are invalid, a node with data runs standalone. A new
-// node gets an error: each node would create its own cluster, and clients' records would be split among them.
+// alone returns o.Config if its quorum settings are valid or a restore is running. Otherwise, a broker with existing
+// data gets a standalone configuration, and any other node gets an error: new nodes would each create their own
+// cluster, and clients' records would be split among them.
 func (o Options) alone() (config.Config, error) {
 	err := o.Config.CheckQuorum()
 	if err == nil || o.Restoring {
@@ -24,7 +25,7 @@ func (o Options) alone() (config.Config, error) {
 	}
 	if len(o.Config.Listeners) > 0 {
 		for _, dir := range append([]string{o.Config.MetadataDir}, o.Config.LogDirs...) {
-			// Other errors are reported when the directory is opened.
+			// An unreadable meta.properties counts as existing data. The error is reported when the directory is opened.
 			if _, missing := storage.ReadMetaProperties(o.FS, dir); !errors.Is(missing, fs.ErrNotExist) {
 				o.Logger.Warn("ignoring the other configured nodes because no cluster can be formed with them", "err", err)
 				return o.Config.Apart(), nil
@@ -34,7 +35,8 @@ func (o Options) alone() (config.Config, error) {
 	return o.Config, err
 }
 
-// reject returns an error if the node must not start on its directories.
+// reject returns an error if the node's directories contain Apache Kafka data or, unless o.Restoring is set, an
+// unfinished restore.
 func (o Options) reject() error {
 	if err := o.rejectKafkaData(); err != nil || o.Restoring {
 		return err
@@ -46,8 +48,8 @@ func (o Options) reject() error {
 	return mark.Interrupted(o.Config.MetadataDir)
 }
 
-// rejectKafkaData stops the start before anything is written to a directory of Apache Kafka. A directory that cannot be
-// read is reported when it is opened.
+// rejectKafkaData returns an error if one of the node's directories contains Apache Kafka data, so that startup fails
+// before writing to it. An unreadable directory is reported later, when it is opened.
 func (o Options) rejectKafkaData() error {
 	isKafkas := func(dir string) bool {
 		return slices.ContainsFunc([]string{"__cluster_metadata-0", "recovery-point-offset-checkpoint"},
@@ -72,8 +74,8 @@ func (o Options) rejectKafkaData() error {
 }
 
 // RestoreMark is a file in the metadata directory that marks an unfinished restore, and keeps a node from starting
-// there. It has the ids of the old cluster and of its successor, so that the restore can be repeated under the
-// successor id that it has already recorded in the bucket.
+// there. It holds the ids of the old cluster and of the new one (the successor), so that a repeated restore reuses the
+// successor id that is already recorded in the bucket.
 type RestoreMark struct {
 	Cluster   string `json:"cluster"`
 	Successor string `json:"successor"`
@@ -88,7 +90,7 @@ const (
 	RestoreTopicMarkName = "restore-topics-unfinished.json"
 )
 
-// Path returns the mark's file in a metadata directory.
+// Path returns the path of the marker file in the metadata directory dir.
 func (m *RestoreMark) Path(dir string) string {
 	if len(m.Topics) > 0 {
 		return path.Join(dir, RestoreTopicMarkName)
@@ -96,7 +98,7 @@ func (m *RestoreMark) Path(dir string) string {
 	return path.Join(dir, RestoreMarkName)
 }
 
-// Interrupted returns the error that says how to finish the restore.
+// Interrupted returns an error that tells the operator how to finish the interrupted restore.
 func (m *RestoreMark) Interrupted(dir string) error {
 	if len(m.Topics) == 0 {
 		return fmt.Errorf("a restore into %s was interrupted: run the same `firn restore` again, or, if it has "+
@@ -107,7 +109,8 @@ func (m *RestoreMark) Interrupted(dir string) error {
 		"partitions and committed offsets", m.Cluster, strings.Join(m.Topics, " --topic "), m.Path(dir))
 }
 
-// ReadRestoreMark reads the mark in a metadata directory; nil if there is none.
+// ReadRestoreMark reads the marker of an unfinished restore from the metadata directory dir. It returns nil if there is
+// none.
 func ReadRestoreMark(fsys vfs.FS, dir string) (*RestoreMark, error) {
 	for _, name := range []string{path.Join(dir, RestoreMarkName), path.Join(dir, RestoreTopicMarkName)} {
 		data, err := vfs.ReadFile(fsys, name)

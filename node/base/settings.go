@@ -16,8 +16,8 @@ type imageLayers struct {
 	layers settings.BrokerLayers
 }
 
-// Layers returns the broker's settings as of an image. Values that the cluster agrees on override dynamic settings,
-// which override static ones.
+// Layers returns the sources of the broker's settings as of img. For cluster-wide settings, the values agreed among the
+// nodes take precedence. Otherwise, dynamic settings override static ones.
 func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
 	if len(img.Voters) == 0 {
 		return m.ownLayers(img)
@@ -54,21 +54,22 @@ func (m *Metadata) At(img *image.Image) (live config.Config, notes []string) {
 	return config.Altered(m.Config, layers.DynamicDefault, layers.Dynamic)
 }
 
-// Follow makes At(img) the live configuration, and returns its notes.
+// Follow updates the configuration that Live returns with the dynamic settings in img. The notes describe settings that
+// could not be applied.
 func (m *Metadata) Follow(img *image.Image) (notes []string) {
 	live, notes := m.At(img)
 	m.live.Store(&live)
 	return notes
 }
 
-// LogConfig gives the settings of the logs of a topic.
+// LogConfig returns the storage configuration for the logs of a topic.
 func (m *Metadata) LogConfig(img *image.Image, topic *image.Topic) storage.Config {
 	cfg, _ := settings.ResolveReadable(topic.Configs, m.Layers(img).Lookup) // the replica manager logs the error
 	return replica.LogConfig(&cfg)
 }
 
-// FlushPolicy returns the flush policy for the log manager. It maps auto to group flushes: with an ISR of one, the disk
-// has the only copy, so acknowledgements wait for it.
+// FlushPolicy returns the flush policy for the log manager. The auto policy maps to storage.FlushGroup: with an ISR of
+// one, the local disk holds the only copy, so acknowledgements must wait for a flush.
 func (m *Metadata) FlushPolicy() storage.FlushPolicy {
 	if m.Config.Log.FlushPolicy == config.FlushOS {
 		return storage.FlushOS

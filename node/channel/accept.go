@@ -29,10 +29,11 @@ const (
 // Guard authenticates and authorizes the connections of the controller listener.
 type Guard struct {
 	Logins     *login.Listener // nil without SASL
-	Authorizer *acl.Authorizer // nil admits everybody who has passed TLS and SASL
+	Authorizer *acl.Authorizer // if nil, every peer that passes TLS and SASL is admitted
 }
 
-// Acceptor is a controller listener that returns only authorized connections of nodes. It requires Run to be running.
+// Acceptor is a controller listener whose Accept returns only connections that have passed authentication and are
+// authorized as cluster nodes. Run must be running for connections to be accepted.
 type Acceptor struct {
 	net.Listener
 	name    string
@@ -43,13 +44,14 @@ type Acceptor struct {
 	open    context.Context
 	end     context.CancelFunc
 
-	mu           sync.Mutex // guards the fields below; a leaf
+	mu           sync.Mutex // guards the fields below; no other lock is taken while it is held
 	strangers    map[string]int
 	allStrangers int
 	admitted     map[*nodeConn]audit.Who
 }
 
-// ListenForNodes opens the controller listener. It is an *Acceptor unless there is nothing to check.
+// ListenForNodes opens the controller listener. It returns an *Acceptor if TLS, SASL or an authorizer is configured,
+// and a plain listener otherwise.
 func (c *Channels) ListenForNodes(
 	ctx context.Context, on network.Network, l config.Listener, guard Guard,
 ) (net.Listener, error) {
@@ -89,7 +91,7 @@ func (a *Acceptor) Close() error {
 	return a.Listener.Close()
 }
 
-// Run checks new connections, and periodically reauthorizes open ones, until ctx ends.
+// Run accepts, authenticates and authorizes new connections, and periodically reauthorizes open ones, until ctx ends.
 func (a *Acceptor) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -111,7 +113,8 @@ func (a *Acceptor) Run(ctx context.Context) error {
 	}
 }
 
-// next waits for a connection that there is room for. It returns nil when the listener is closed.
+// next accepts the next connection and counts it as unauthenticated, closing any that would exceed the limits on
+// unauthenticated connections. It returns nil once the listener is closed.
 func (a *Acceptor) next() net.Conn {
 	for a.open.Err() == nil {
 		socket, err := a.Listener.Accept()

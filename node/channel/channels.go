@@ -20,11 +20,12 @@ import (
 // lookInterval is how often TLS files are reloaded and connected nodes are reauthorized.
 const lookInterval = 10 * time.Second
 
-// Channels holds the secured listeners of a node. A nil *Channels has none.
+// Channels holds the TLS state of a node's listeners, and secures connections between nodes. A nil *Channels has no TLS
+// listeners.
 type Channels struct {
 	notices *notices
 	tls     map[string]*TLS // by the listener's name
-	// unfit is why a single node cannot open its optional controller listener.
+	// unfit is the error from loading the TLS configuration of a single node's optional controller listener, or nil.
 	unfit error
 }
 
@@ -70,7 +71,7 @@ func (c *Channels) add(l config.Listener, settings *config.Settings) error {
 		}
 		value, err := settings.Reread(name)
 		if err == nil && value == "" && key == "ssl.truststore.certificates" && settings.LiesElsewhere(name) {
-			// otherwise all public CAs would be trusted
+			// With an empty value, all public CAs would be trusted.
 			return "", errors.New("its source is empty: put the CA certificates there")
 		}
 		return value, err
@@ -98,7 +99,7 @@ func (c *Channels) TLS(listener string) *TLS {
 	return c.tls[listener]
 }
 
-// Store has the keys of a listener; nil without TLS.
+// Store returns the key store and trust store of a listener, or nil if it does not use TLS.
 func (c *Channels) Store(listener string) *keystore.Store {
 	if t := c.TLS(listener); t != nil {
 		return t.store
@@ -138,8 +139,8 @@ func (c *Channels) Run(ctx context.Context, signals <-chan os.Signal) error {
 	}
 }
 
-// Reload reloads the key store and trust store of a listener, or those of all listeners for "". An invalid file is not
-// used.
+// Reload reloads the key store and trust store of a listener, or of all listeners if listener is "". If a file is
+// invalid, Reload returns an error and the previous contents stay in use.
 func (c *Channels) Reload(listener string) error {
 	if c == nil {
 		return nil

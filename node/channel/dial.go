@@ -45,7 +45,7 @@ type dialer struct {
 	as       *login.Client
 }
 
-// Dial implements network.Network. ctx bounds handshake and login, too.
+// Dial implements network.Network. ctx also bounds the TLS handshake and SASL authentication.
 func (d *dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	t := d.channels.TLS(d.listener.Name)
 	if d.listener.TLS && t == nil || d.listener.SASL && d.as == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/network"
 )
 
-// hinting adds a hint to the error if a controller closes a connection before its first response. The controller gives
-// no reason to a peer that it rejects.
+// hinting is a Network whose connections add a troubleshooting hint to the error if a controller disconnects before its
+// first response. A controller sends no reason to a peer that it rejects.
 type hinting struct{ network.Network }
 
 // Dial implements network.Network.

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// noticeInterval is how often the same message is logged for a host, since rejected clients retry immediately.
+	// noticeInterval is the period within which a repeated message about a host is logged only once. Rejected clients
+	// retry immediately, and would flood the log.
 	noticeInterval = time.Minute
 	// maxNotices limits the log lines per interval, and maxNoticesOfHost the lines per host.
 	maxNotices       = 200
@@ -20,7 +21,7 @@ const (
 	maxReason = 600
 )
 
-// notices log what goes wrong with connections.
+// notices is a rate-limited logger for connection failures.
 type notices struct {
 	logger *slog.Logger
 	limit  *limit.Log

@@ -34,7 +34,8 @@ type TLS struct {
 }
 
 // Accept performs the TLS handshake with a client, and logs failures. principal is "" on SASL_SSL, where SASL
-// determines it. Until Forget, cut is called if the client's CA is removed from the trust store.
+// determines it. If the client's CA is removed from the trust store before Forget is called, cut is called to close the
+// connection.
 func (t *TLS) Accept(ctx context.Context, conn net.Conn, cut func()) (_ *tls.Conn, principal string, err error) {
 	secured, serverName, err := t.store.Accept(ctx, conn)
 	if err == nil && !t.listener.SASL {
@@ -60,7 +61,7 @@ func (t *TLS) watch(conn *tls.Conn, cut func()) {
 	})
 }
 
-// Forget is called when a connection of Accept ends.
+// Forget stops checking conn against changes of the trust store. Call it when the connection is closed.
 func (t *TLS) Forget(conn *tls.Conn) { t.store.Forget(conn) }
 
 // renew reloads the key store and the trust store, and logs the outcome.

@@ -10,9 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Altered applies dynamic settings (KIP-226) to a configuration. Later layers take precedence. Topic defaults have no
-// fields in Config. A value that an earlier release accepted, but that would lock clients out or stop the broker, is
-// replaced by the nearest safe value, with a note.
+// Altered returns c with dynamic settings (KIP-226) applied. Later layers take precedence. Topic defaults are skipped,
+// because Config has no fields for them. A stored value that would lock clients out or stop the broker is replaced by
+// the nearest safe value, and an invalid value is ignored; notes describes each such case.
 func Altered(c Config, layers ...map[string]string) (altered Config, notes []string) {
 	altered = c
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
@@ -36,7 +36,7 @@ func Altered(c Config, layers ...map[string]string) (altered Config, notes []str
 				continue
 			}
 			if err := field.set(value); err != nil {
-				// An earlier release with looser rules has accepted the value.
+				// The value was stored by an earlier release with looser validation.
 				note("%s=%s is no longer valid and is ignored: %v", name, layer[name], err)
 			}
 		}
@@ -58,8 +58,9 @@ func ActsWhenAltered(setting settings.Setting) bool {
 	return setting.Effect == settings.Acts && !setting.ReadOnly && setting.Name != properties.ProvidersSetting
 }
 
-// IntervalsOfGroup applies a group's overrides to the default intervals. As in Kafka, values are clamped to the
-// broker's current bounds, which may have changed. An invalid setting is reported to unfit and skipped.
+// IntervalsOfGroup returns a consumer group's timing settings: the defaults in all, overridden by the group configs in
+// own. As in Kafka, overrides are clamped to the broker's current bounds, which may have changed since they were set.
+// An invalid override is passed to the unfit callback and skipped.
 func IntervalsOfGroup(
 	all GroupIntervals, own map[string]string, unfit func(setting string, err error),
 ) consumer.Intervals {
@@ -68,7 +69,7 @@ func IntervalsOfGroup(
 	return intervals
 }
 
-// overlay applies a group's own settings to their fields.
+// overlay sets each field for which own, a group's configs, contains a value. It calls unfit for invalid values.
 func overlay(fields []row, own map[string]string, unfit func(setting string, err error)) {
 	for _, row := range fields {
 		value, ok := own[row.name]

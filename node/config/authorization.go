@@ -43,7 +43,8 @@ func (r *reader) checkAuthorization(cfg *Config) {
 		if len(policy.SuperUsers) == 0 && !policy.AllowWithoutACL {
 			r.settings.warn("super.users is empty: nobody can create ACLs unless an existing ACL allows it")
 		}
-	// Without a controller listener, no node connects before this one has the ACLs.
+	// A node without a controller listener needs no super users: no other node connects to it before it has loaded the
+	// ACLs.
 	case cfg.Quorum.Listener == nil:
 	case !controllers.TLS && !controllers.SASL && !slices.Contains(policy.SuperUsers, access.Anonymous):
 		r.failAt("super.users", fmt.Errorf("the nodes would reject each other: on listener %s their principal is %s; give "+

@@ -15,10 +15,10 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// bitnamiPrefix begins the variables of Bitnami's image that name a setting.
+// bitnamiPrefix is the prefix of the environment variables that set Kafka settings in Bitnami's container image.
 const bitnamiPrefix = "KAFKA_CFG_"
 
-// bitnamiOrigin is the origin that messages give for a default of Bitnami's image.
+// bitnamiOrigin is reported in messages as the source of a value that is a default of Bitnami's image.
 const bitnamiOrigin = "the defaults of Bitnami's image"
 
 // isBitnami reports whether the environment was written for Bitnami's image.
@@ -28,7 +28,8 @@ func (c container) isBitnami() bool {
 	})
 }
 
-// bitnamiFile returns the path of a file in the image's configuration directories, or "".
+// bitnamiFile looks for a file in the configuration directories of Bitnami's image. It returns the path, or "" if the
+// file does not exist.
 func (c container) bitnamiFile(name string) string {
 	for _, dir := range []string{
 		cmp.Or(c.variables["KAFKA_MOUNTED_CONF_DIR"], "/bitnami/kafka/config"), "/opt/bitnami/kafka/config",
@@ -78,8 +79,9 @@ func (r *reader) secret(variable string) string {
 	return text
 }
 
-// bitnamiClientAuth reads KAFKA_TLS_CLIENT_AUTH and KAFKA_TLS_LISTENER_CLIENT_AUTH. They apply even without other
-// Bitnami variables. A variable for an unknown listener causes the same warning as a setting for one.
+// bitnamiClientAuth derives ssl.client.auth from KAFKA_TLS_CLIENT_AUTH and, per listener, from
+// KAFKA_TLS_<listener>_CLIENT_AUTH. They apply even without other Bitnami variables. A variable that names an unknown
+// listener causes a warning later.
 func (r *reader) bitnamiClientAuth() {
 	for _, variable := range slices.Sorted(maps.Keys(r.container.variables)) {
 		rest, isTLS := strings.CutPrefix(variable, "KAFKA_TLS_")
@@ -143,7 +145,8 @@ func (r *reader) clientAccounts() (accounts []account) {
 	return accounts
 }
 
-// bitnamiSASL gives each listener with SASL the users of the image's variables.
+// bitnamiSASL configures the SASL listeners and the bootstrap users from the user and password variables of Bitnami's
+// image.
 func (r *reader) bitnamiSASL(cfg *Config, secured []Listener) {
 	r.imply(mechanismsSetting, login.Plain+","+login.ScramSHA256+","+login.ScramSHA512, bitnamiOrigin)
 	r.loginHint = " (KAFKA_CLIENT_PASSWORDS, KAFKA_INTER_BROKER_PASSWORD and KAFKA_CONTROLLER_PASSWORD have no default)"
@@ -171,7 +174,9 @@ func (r *reader) bitnamiSASL(cfg *Config, secured []Listener) {
 	}
 }
 
-// implyLogins sets the login modules of a listener. own is the user as which this node logs in there.
+// implyLogins generates a listener's sasl.jaas.config for PLAIN and SCRAM, unless that setting or a JAAS file is
+// configured. own is the account with which this node logs in to other nodes, and users are the additional PLAIN
+// accounts.
 func (r *reader) implyLogins(listener string, own account, users []account) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
 	var options string
@@ -212,7 +217,8 @@ func (r *reader) addFirstUsers(cfg *Config, mechanism string, accounts ...accoun
 	}
 }
 
-// initialAddress returns this node's address among KAFKA_INITIAL_CONTROLLERS, which are ID@HOST:PORT:DIRECTORY.
+// initialAddress returns this node's address from KAFKA_INITIAL_CONTROLLERS, a list of ID@HOST:PORT:DIRECTORY entries,
+// or nil if the node is not listed.
 func (r *reader) initialAddress(cfg *Config) *HostPort {
 	for _, entry := range settings.ParseList(r.container.variables["KAFKA_INITIAL_CONTROLLERS"]) {
 		voter, err := parseVoter(entry[:max(0, strings.LastIndex(entry, ":"))])

@@ -30,17 +30,18 @@ import (
 type Config struct {
 	// NodeID is the id of this node (node.id, 1).
 	NodeID kafka.BrokerID
-	// Quorum says which nodes agree on the metadata (process.roles, controller.quorum.*, …).
+	// Quorum configures the metadata quorum and this node's roles (process.roles, controller.quorum.*, …).
 	Quorum Quorum
-	// InitialLevel is the feature level of a new cluster (firn.initial.version, −1: the highest that its voters know).
+	// InitialLevel is the feature level of a new cluster (firn.initial.version, −1). −1 selects the highest level that its
+	// voters support.
 	InitialLevel int16
 	// Rack is the rack reported to clients (broker.rack, none).
 	Rack string
-	// DataDir holds everything that is not put elsewhere: log, metadata, bucket, cache (firn.data.dir, ./firn-data).
+	// DataDir is the default parent of the log, metadata, bucket and cache directories (firn.data.dir, ./firn-data).
 	DataDir string
-	// LogDirs hold the logs (log.dirs, log.dir, DataDir/log).
+	// LogDirs are the directories for partition logs (log.dirs or log.dir, DataDir/log).
 	LogDirs []string
-	// CordonedLogDirs get no new replicas; * is all (cordoned.log.dirs, none).
+	// CordonedLogDirs are the log directories that receive no new replicas; "*" means all (cordoned.log.dirs, none).
 	CordonedLogDirs []string
 	// MetadataDir holds the raft log and the state database (metadata.log.dir, DataDir/metadata).
 	MetadataDir string
@@ -49,36 +50,39 @@ type Config struct {
 
 	// Listeners are where clients connect (listeners, PLAINTEXT on 127.0.0.1:9092).
 	Listeners []Listener
-	// Export says where the tables of topics are (firn.export.*).
+	// Export configures where exported tables are stored (firn.export.*).
 	Export Export
 	// SASL configures the authentication of clients, and this node's credentials for other nodes (sasl.*).
 	SASL SASL
-	// Messages is how the JSON API reads records (firn.console.schema.*, firn.console.search.*).
+	// Messages configures record decoding and search in the JSON API (firn.console.schema.*, firn.console.search.*).
 	Messages Messages
-	// Attach has the URLs of the object stores that the node attaches at startup (firn.attach, none).
+	// Attach lists the URLs of other clusters' object stores, which the node attaches at startup as a read replica
+	// (firn.attach, none).
 	Attach []string
-	// AttachAllowedEndpoints may receive the credentials of the node (firn.attach.allowed.endpoints, all).
+	// AttachAllowedEndpoints lists the additional endpoints that an attached store's URL may name, and that thus receive
+	// this node's credentials (firn.attach.allowed.endpoints). If it is empty, any endpoint is allowed for S3, and no
+	// additional one for Azure and Google.
 	AttachAllowedEndpoints []string
 	Links                  Links
 	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
 	RegistryListener string
-	// RegistryAdvertised is where commands find the schema registry, like HTTPAdvertised
+	// RegistryAdvertised is the schema registry address advertised to the firn CLI: HOST:PORT, :PORT or a URL
 	// (firn.registry.advertised.listener, none).
 	RegistryAdvertised string
 	// HTTPListener is the HOST:PORT of metrics, health and the JSON API (firn.http.listener, 127.0.0.1:9644).
 	HTTPListener string
-	// HTTPAdvertised is where commands find the HTTP listener: HOST:PORT, :PORT or a URL
+	// HTTPAdvertised is the HTTP listener address advertised to the firn CLI: HOST:PORT, :PORT or a URL
 	// (firn.http.advertised.listener, none).
 	HTTPAdvertised string
 	// HTTPHosts are additional host names that the HTTP listener accepts and trusts as origins (firn.http.hosts, none).
 	// IP addresses, localhost, the machine's name and the hosts of HTTPListener and Listeners are always accepted.
 	HTTPHosts []string
-	// HTTPAccess says who may use the HTTP listener (firn.http.security.listener, firn.http.write, …).
+	// HTTPAccess configures access control for the HTTP listener (firn.http.security.listener, firn.http.write, …).
 	HTTPAccess HTTPAccess
-	// ImagePorts says that the listeners are the defaults of firn's container image, which are open without
-	// authentication.
+	// ImagePorts is true if the node uses the default listeners of firn's container image, which listen on all interfaces
+	// without authentication.
 	ImagePorts bool
-	// PProf serves Go's profiles too (firn.http.pprof, false).
+	// PProf enables Go's pprof endpoints on the HTTP listener (firn.http.pprof, false).
 	PProf bool
 	// Prices are the object store's prices, for the console's cost estimates (firn.console.prices, nil).
 	Prices *settings.Prices
@@ -89,7 +93,7 @@ type Config struct {
 
 	// Log configures log storage.
 	Log LogConfig
-	// Cleaner is how logs are compacted (log.cleaner.*).
+	// Cleaner configures log compaction (log.cleaner.*).
 	Cleaner compaction.Config
 	// Background limits the concurrency of background disk operations and of table exports.
 	Background BackgroundConfig
@@ -97,15 +101,16 @@ type Config struct {
 	Topics TopicsConfig
 	// Groups configures the group coordinator (group.*, offsets.retention.*, …).
 	Groups group.Config
-	// GroupIntervals are the intervals of consumer protocol groups (group.consumer.*).
+	// GroupIntervals holds the session timeout and the heartbeat and assignment intervals of KIP-848 consumer groups
+	// (group.consumer.*).
 	GroupIntervals GroupIntervals
-	// ShareIntervals are the intervals of share groups (group.share.*).
+	// ShareIntervals holds the session timeout and heartbeat interval of share groups (group.share.*).
 	ShareIntervals GroupIntervals
 	// StreamsGroups are the settings of streams groups (group.streams.*).
 	StreamsGroups StreamsGroups
 	// Transactions configures the transaction coordinator (transaction.*, transactional.id.expiration.ms).
 	Transactions txn.Config
-	// Delivery is how partition leaders serve share groups.
+	// Delivery configures how partition leaders deliver records to share groups.
 	Delivery Delivery
 	// VerifyTransactions makes a leader check with the coordinator before a transaction's first write to a partition
 	// (transaction.partition.verification.enable, true).
@@ -115,9 +120,9 @@ type Config struct {
 	OffsetsTopic, TransactionTopic InternalTopicConfig
 	// Fetch bounds fetch requests.
 	Fetch FetchConfig
-	// Quotas has the quota windows, and the throttles for replication and remote reads.
+	// Quotas configures the quota windows, and the throttles for replication and remote reads.
 	Quotas quota.Config
-	// Rebalance says whether the controller moves partitions by itself, and how.
+	// Rebalance configures automatic partition reassignment by the controller (firn.rebalance*).
 	Rebalance RebalanceConfig
 	// Followers configures replica fetching (replica.fetch.*, num.replica.fetchers).
 	Followers fetcher.Config
@@ -130,21 +135,23 @@ type Config struct {
 	// Tier configures tiered storage.
 	Tier TierConfig
 
-	// Metrics says how much /metrics shows.
+	// Metrics limits the number of series that /metrics exposes.
 	Metrics MetricsConfig
 
-	// Settings has every setting by name, with its origin. DescribeConfigs reads it, and topics inherit from it.
+	// Settings holds the raw value and origin of every setting, by name. DescribeConfigs reads it, and topics inherit
+	// their defaults from it.
 	Settings *Settings
 }
 
-// GroupIntervals holds the default intervals of groups, and the bounds for per-group overrides.
+// GroupIntervals holds the default session timeout, heartbeat interval and assignment interval of a group type, and the
+// bounds for per-group overrides.
 type GroupIntervals struct {
 	Default, Min, Max consumer.Intervals
 }
 
-// Listener is an address that is listened on.
+// Listener describes a Kafka listener: its name, addresses and security protocol.
 type Listener struct {
-	// Name is Kafka's name of the listener, in capitals.
+	// Name is the listener name in upper case, such as PLAINTEXT.
 	Name string
 	// Address is HOST:PORT. An empty host means all interfaces, and port 0 any free port.
 	Address string
@@ -162,27 +169,30 @@ type HostPort struct {
 	Port int32
 }
 
-// String prints HOST:PORT.
+// String returns the address as HOST:PORT.
 func (a HostPort) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))) }
 
-// FlushPolicy says when an append with acks=all is safe.
+// FlushPolicy determines whether an acks=all append must be flushed to disk before it is acknowledged.
 type FlushPolicy string
 
 // The flush policies of firn.log.flush.policy.
 const (
-	// like group if the ISR is in one failure domain; otherwise flushed within a second
-	FlushAuto  FlushPolicy = "auto"
-	FlushOS    FlushPolicy = "os"    // once it is in the page cache
-	FlushGroup FlushPolicy = "group" // once it is on disk; concurrent appends share a flush
+	// FlushAuto acts like FlushGroup while the ISR is within one failure domain (a broker or a rack). Otherwise, appends
+	// do not wait, and are flushed within a second.
+	FlushAuto FlushPolicy = "auto"
+	FlushOS   FlushPolicy = "os" // FlushOS acknowledges an append once it is in the page cache.
+	// FlushGroup acknowledges an append once it is on disk. Concurrent appends share a flush.
+	FlushGroup FlushPolicy = "group"
 )
 
 // LogConfig configures log storage.
 type LogConfig struct {
-	// FlushPolicy says when an append with acks=all is safe (firn.log.flush.policy, auto).
+	// FlushPolicy determines whether acks=all appends wait for a flush (firn.log.flush.policy, auto).
 	FlushPolicy FlushPolicy
 	// ReserveBytes is the free space below which produce requests are rejected (firn.log.dirs.reserve.bytes, 256 MiB).
 	ReserveBytes int64
-	// ScrubInterval is firn.log.scrub.interval.ms.
+	// ScrubInterval is the period within which each sealed segment is checked for corruption (firn.log.scrub.interval.ms,
+	// 7 days). With 0, segments are checked only on request.
 	ScrubInterval time.Duration
 	// DiskTimeout is how long a disk operation may take before the node is unhealthy (firn.disk.timeout.ms, 5 s).
 	DiskTimeout time.Duration
@@ -193,8 +203,8 @@ type LogConfig struct {
 	// ProducerIDExpiration is how long an idempotent producer is remembered after its last write
 	// (producer.id.expiration.ms, 1 day).
 	ProducerIDExpiration time.Duration
-	// MoveBytesPerSecond bounds what is copied between log directories (replica.alter.log.dirs.io.max.bytes.per.second,
-	// no limit).
+	// MoveBytesPerSecond limits the rate at which replicas are moved between log directories
+	// (replica.alter.log.dirs.io.max.bytes.per.second, no limit).
 	MoveBytesPerSecond int64
 }
 
@@ -204,7 +214,7 @@ type TopicsConfig struct {
 	DefaultPartitions int32
 	// DefaultReplicationFactor is the target number of replicas (default.replication.factor, 1).
 	DefaultReplicationFactor int16
-	// AutoCreate creates a topic that a client asks for and that is missing (auto.create.topics.enable, true).
+	// AutoCreate enables the creation of missing topics that clients request (auto.create.topics.enable, true).
 	AutoCreate bool
 	// DeleteEnable lets topics be deleted (delete.topic.enable, true).
 	DeleteEnable bool
@@ -213,18 +223,19 @@ type TopicsConfig struct {
 	RemoteStorage bool
 }
 
-// InternalTopicConfig has the settings with which a coordinator's topic is created.
+// InternalTopicConfig holds the settings with which __consumer_offsets or __transaction_state is created.
 type InternalTopicConfig struct {
-	// Partitions is the partition count (….num.partitions, 50).
+	// Partitions is the partition count (offsets.topic.num.partitions or transaction.state.log.num.partitions, 50).
 	Partitions int32
-	// ReplicationFactor is the target number of replicas (….replication.factor, 3).
+	// ReplicationFactor is the target number of replicas (offsets.topic.replication.factor or
+	// transaction.state.log.replication.factor, 3).
 	ReplicationFactor int16
 	// MinInsyncReplicas is min.insync.replicas, capped at ReplicationFactor (transaction.state.log.min.isr, 2). 0
 	// inherits the broker's value.
 	MinInsyncReplicas int16
-	// SegmentBytes is the size of a segment (….segment.bytes, 100 MiB).
+	// SegmentBytes is the segment size (offsets.topic.segment.bytes or transaction.state.log.segment.bytes, 100 MiB).
 	SegmentBytes int32
-	// Codec is what batches are compressed with (offsets.topic.compression.codec, none).
+	// Codec is the compression codec of the topic's batches (offsets.topic.compression.codec, none).
 	Codec record.Codec
 }
 
@@ -232,11 +243,11 @@ type InternalTopicConfig struct {
 type FetchConfig struct {
 	// MaxBytes limits one response, whatever the client requests (fetch.max.bytes, 55 MiB).
 	MaxBytes int
-	// SessionSlots is the number of fetch sessions (max.incremental.fetch.session.cache.slots, 1000).
+	// SessionSlots is the maximum number of cached fetch sessions (max.incremental.fetch.session.cache.slots, 1000).
 	SessionSlots int
 }
 
-// MetricsConfig says how much /metrics shows.
+// MetricsConfig limits the number of series that /metrics exposes.
 type MetricsConfig struct {
 	// MaxPartitions is the partition count above which per-partition series are omitted (firn.metrics.partitions.max,
 	// 1000).
@@ -245,13 +256,13 @@ type MetricsConfig struct {
 
 // TierConfig configures tiered storage.
 type TierConfig struct {
-	// Enabled lets topics have remote.storage.enable (remote.log.storage.system.enable, true).
+	// Enabled allows topics to set remote.storage.enable (remote.log.storage.system.enable, true).
 	Enabled bool
 	// TaskInterval is the time between checks for segments to upload or delete (remote.log.manager.task.interval.ms, 30
 	// s). A roll triggers a check at once.
 	TaskInterval time.Duration
-	// UploadConcurrency is how many segments are copied at a time (remote.log.manager.copier.thread.pool.size). It is 0
-	// unless it was set, and the number then depends on their size.
+	// UploadConcurrency is the number of concurrent segment uploads (remote.log.manager.copier.thread.pool.size). Unless
+	// set explicitly it is 0, which makes the concurrency depend on the segments' sizes.
 	UploadConcurrency int
 	// UploadBytesPerSecond limits the average upload rate (remote.log.manager.copy.max.bytes.per.second). 0 is no
 	// limit.
@@ -263,9 +274,11 @@ type TierConfig struct {
 	BackupInterval time.Duration
 	// MergeBytes is the size up to which small objects are merged (firn.tier.merge.bytes, 64 MiB); 0 merges nothing.
 	MergeBytes int64
-	// UploadDeadline ends a stalled upload (firn.tier.upload.deadline.ms, 5 min); it is shorter than Reservation.
+	// UploadDeadline is how long an upload may stall before it is retried (firn.tier.upload.deadline.ms, 5 min). It must
+	// be shorter than Reservation.
 	UploadDeadline time.Duration
-	// Reservation is how long the name of an upload is reserved (firn.tier.reservation.ms, 15 min).
+	// Reservation is how long an upload's object key stays reserved unless it is renewed (firn.tier.reservation.ms, 15
+	// min).
 	Reservation time.Duration
 	// RefuseOccupied keeps a node from creating a cluster in a bucket with another cluster's records
 	// (firn.tier.refuse.occupied.prefix).
@@ -274,9 +287,10 @@ type TierConfig struct {
 	OtherClusters []string
 	// Grace is how long an unreferenced object is kept (firn.tier.gc.grace.ms, 15 min).
 	Grace time.Duration
-	// ScrubInterval is the time between verifications of the bucket against the manifests, or 0 for never
-	// (firn.tier.scrub.interval.ms, 7 days). ScrubDepth is their depth (firn.tier.scrub.depth, listing).
-	// VerifyBytesPerSecond limits their reads (firn.tier.verify.max.bytes.per.second, 50 MiB).
+	// ScrubInterval is the time between automatic verifications of the bucket against the manifests, or 0 for none
+	// (firn.tier.scrub.interval.ms, 7 days). ScrubDepth selects how much they read: listing, tails or data
+	// (firn.tier.scrub.depth, listing). VerifyBytesPerSecond limits their read rate
+	// (firn.tier.verify.max.bytes.per.second, 50 MiB).
 	ScrubInterval        time.Duration
 	ScrubDepth           string
 	VerifyBytesPerSecond int64
@@ -285,8 +299,8 @@ type TierConfig struct {
 	CheckpointInterval time.Duration
 	// AttachPoll is the time between two checks for a checkpoint of an attached cluster (firn.attach.poll.ms, 10 s).
 	AttachPoll time.Duration
-	// FetchConcurrency limits the concurrent requests of remote reads (remote.log.reader.threads). It is 0, which is no
-	// limit, unless the setting is set. FetchQueue has no effect: a read waits for its turn and is never rejected.
+	// FetchConcurrency limits the concurrent object store requests of remote reads (remote.log.reader.threads). Unless set
+	// explicitly it is 0, meaning no limit. FetchQueue has no effect: a read waits for its turn and is never rejected.
 	FetchConcurrency, FetchQueue int
 	// FetchMemoryBytes limits the memory of running and cached remote reads (firn.tier.fetch.memory.bytes; see
 	// fitMemory).
@@ -295,11 +309,11 @@ type TierConfig struct {
 	FetchKeptBytes int64
 	// Eviction deletes uploaded segments from disks that are short of space (firn.tier.eviction.enable, true).
 	Eviction bool
-	// CacheBytes is the size of the disk cache for repeated remote reads (firn.tier.cache.bytes, 10 GiB). 0 disables
-	// it.
+	// CacheBytes is the size of the disk cache for repeated remote reads; 0 disables it (firn.tier.cache.bytes). The
+	// default is 10 GiB, or 0 if all of the node's object stores are directories.
 	CacheBytes int64
-	// ReadAheadBytes bounds what is read ahead of one reader (firn.tier.read.ahead.bytes). It is −1, which leaves
-	// that to FetchMemoryBytes, unless the setting is set.
+	// ReadAheadBytes limits the remote data prefetched for one reader (firn.tier.read.ahead.bytes). Unless set explicitly
+	// it is −1, meaning that only FetchMemoryBytes limits it.
 	ReadAheadBytes int64
 	// FetchMaxWait is how long a fetch waits for the object store (remote.fetch.max.wait.ms, 500 ms).
 	FetchMaxWait time.Duration
@@ -317,8 +331,8 @@ func Defaults() Config {
 	return cfg
 }
 
-// Load builds a Config from files, the environment and flags, in rising order of precedence. Its error names every
-// invalid setting and its origin. Settings.Notices has the warnings.
+// Load builds a Config from files, the environment and flags, in increasing order of precedence. Its error names the
+// invalid settings and where they were set. Warnings are available from Settings.Notices.
 func Load(sources Sources) (Config, error) {
 	mounted, unread, err := sources.readMountedFile()
 	if err != nil {
@@ -350,7 +364,8 @@ func Load(sources Sources) (Config, error) {
 	return cfg, settings.Scrubbed(cfg.Validate())
 }
 
-// Validate returns all errors that keep a node from running with the configuration. A new node also needs CheckQuorum.
+// Validate returns all errors that keep a node from running with the configuration. A node without data must also pass
+// CheckQuorum.
 func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -419,13 +434,13 @@ func splits(address string) bool {
 	return err == nil
 }
 
-// unspecified reports whether a host stands for all addresses of a machine, to which clients cannot connect.
+// unspecified reports whether host is a wildcard address (0.0.0.0 or ::), to which clients cannot connect.
 func unspecified(host string) bool {
 	address, err := netip.ParseAddr(host)
 	return err == nil && address.Unmap().IsUnspecified()
 }
 
-// loopback reports whether only this machine reaches a listener.
+// loopback reports whether host is "localhost" or a loopback IP address.
 func loopback(host string) bool {
 	if host == "localhost" {
 		return true

@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Delivery is how partition leaders serve share groups.
+// Delivery configures how partition leaders deliver records to share groups.
 type Delivery struct {
-	// Default applies to groups without settings of their own. Min and Max bound the numbers that a group sets.
+	// Default applies where a group has no override. Min and Max bound a group's numeric overrides.
 	Default, Min, Max settings.Delivery
 
 	MaxSessions           int
@@ -36,8 +36,8 @@ func lockRows(prefix string, of *settings.Delivery) []row {
 	}
 }
 
-// OfGroup overlays a group's own settings on the defaults. The bounds take precedence: they may have changed since the
-// group's settings were checked.
+// OfGroup returns the defaults, overridden by the group configs in own. Overrides are clamped to Min and Max, which may
+// have changed since the group configs were validated.
 func (d *Delivery) OfGroup(own map[string]string) settings.Delivery {
 	group := d.Default
 	if text, set := own["share.record.lock.duration.ms"]; set {

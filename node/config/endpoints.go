@@ -10,8 +10,9 @@ import (
 )
 
 // Endpoints returns the advertised address of each listener, given the bound addresses. On a single node, a listener
-// that is not advertised gets an empty Host, so that each client is given the address it connected to. With several
-// brokers each needs a host: see Listener.Endpoint. several says that other brokers exist although none is configured.
+// without an advertised address gets an empty Host, so that each client is given the address it connected to. In a
+// multi-broker cluster, every listener gets a host: see Listener.Endpoint. Set several if other brokers have joined a
+// node that is configured as a single node.
 func (c Config) Endpoints(listening []net.Addr, several bool, machine func() (string, error)) ([]HostPort, error) {
 	endpoints := make([]HostPort, len(c.Listeners))
 	for i, listener := range c.Listeners {
@@ -54,7 +55,7 @@ func (l Listener) Endpoint(listening net.Addr, machine func() (string, error)) (
 	return told, nil
 }
 
-// Names finds names and addresses, as a net.Resolver does.
+// Names is the subset of net.Resolver that MachineName uses.
 type Names interface {
 	LookupHost(ctx context.Context, host string) (addresses []string, err error)
 	LookupAddr(ctx context.Context, address string) (names []string, err error)

@@ -2,10 +2,10 @@ package config
 
 import "net/url"
 
-// WarehousePrefix is the default warehouse in the object store.
+// WarehousePrefix is the prefix in the object store under which exported tables are stored by default.
 const WarehousePrefix = "lake"
 
-// Export says where the tables of topics are.
+// Export configures where exported tables are stored.
 type Export struct {
 	// Warehouse is the URL under which tables are stored (firn.export.warehouse, empty).
 	Warehouse string
@@ -13,7 +13,8 @@ type Export struct {
 	Catalog string
 }
 
-// WarehouseIn returns the warehouse of a node with an object store. It is empty if the catalog chooses the locations.
+// WarehouseIn returns the URL under which tables are stored: e.Warehouse or, if neither a warehouse nor a catalog is
+// configured, WarehousePrefix under the object store URL store. It returns "" if the catalog chooses the locations.
 func (e Export) WarehouseIn(store string) string {
 	location, err := url.Parse(store)
 	if e != (Export{}) || err != nil {

@@ -10,24 +10,25 @@ import (
 
 const httpSecuritySetting = "firn.http.security.listener"
 
-// HTTPAccess says who may use the HTTP listener.
+// HTTPAccess configures access control for the HTTP listener.
 type HTTPAccess struct {
 	// Listener names the Kafka listener whose TLS and SASL settings HTTP uses (firn.http.security.listener, none).
 	Listener string
 	// Write allows unauthenticated changes even if the listener is not on loopback (firn.http.write, false).
 	Write bool
-	// MetricsLogin asks for a login at /metrics (firn.http.metrics.auth, false).
+	// MetricsLogin requires authentication for /metrics (firn.http.metrics.auth, false).
 	MetricsLogin bool
 }
 
-// HTTPOnLoopback reports whether only this machine reaches the HTTP listener.
+// HTTPOnLoopback reports whether the HTTP listener is bound to a loopback address.
 func (c Config) HTTPOnLoopback() bool {
 	host, _, _ := net.SplitHostPort(c.HTTPListener)
 	return loopback(host)
 }
 
-// HTTPLogins returns the listener whose users can log in over HTTP, or "". Accepting passwords from other machines must
-// be configured explicitly, so the first SASL listener is the default only on loopback.
+// HTTPLogins returns the name of the Kafka listener whose users can log in over HTTP, or "". It defaults to the first
+// SASL listener only if HTTP is bound to loopback, because accepting passwords from other machines must be configured
+// explicitly.
 func (c Config) HTTPLogins() string {
 	first := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.SASL })
 	if c.HTTPAccess.Listener == "" && c.HTTPOnLoopback() && first >= 0 {
@@ -36,8 +37,8 @@ func (c Config) HTTPLogins() string {
 	return c.HTTPAccess.Listener
 }
 
-// httpSecurityListener returns the listener that HTTPAccess names, or the zero Listener. It fails if the listener is
-// not secured.
+// httpSecurityListener returns the listener named by firn.http.security.listener, or the zero Listener if that is
+// unset. It fails if the node has no such listener with TLS or SASL.
 func (c Config) httpSecurityListener() (Listener, error) {
 	if c.HTTPAccess.Listener == "" {
 		return Listener{}, nil
@@ -55,7 +56,8 @@ func (c Config) httpSecurityListener() (Listener, error) {
 		httpSecuritySetting, c.HTTPAccess.Listener)
 }
 
-// http warns if the HTTP listener is unprotected or unusable.
+// http checks the security settings of the HTTP listener. It warns if the listener is unprotected, and records an error
+// if /metrics requires a login that nobody could provide.
 func (r *reader) http(cfg *Config) {
 	cfg.HTTPAccess.Listener = strings.ToUpper(cfg.HTTPAccess.Listener)
 	lender, err := cfg.httpSecurityListener()

@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Ignored names the settings that the node runs without although the operator may rely on them. Health reports them.
+// Ignored returns the configured settings that firn ignores although the operator may rely on them, such as misspelled
+// or unenforced ones. They appear in the health report.
 func (s *Settings) Ignored() []string { return slices.Clone(s.ignored) }
 
 // unknown rejects or warns about an unknown setting name.
@@ -23,14 +24,16 @@ func (s *Settings) unknown(a assignment, all []assignment) error {
 	switch {
 	case a.kind == fromFlag, a.kind == fromFile && (unsafe != "" || strings.HasPrefix(a.name, settings.Prefix)):
 		return fmt.Errorf("%s: %s", a.origin, reason)
-	case a.kind == fromFile && !looksLikeSetting(a.name): // perhaps a part of a key or a password
+	case a.kind == fromFile && !looksLikeSetting(a.name):
+		// Do not log the name: it may be a fragment of a multi-line key or password.
 		s.warn("%s is ignored: it is not a setting; if it continues the previous line, end that line with a backslash",
 			a.origin)
 		s.ignored = append(s.ignored, a.origin)
 		return nil
 	case a.kind == fromFile:
 		s.ignored = append(s.ignored, a.name)
-	case unsafe != "": // Kubernetes sets many variables that are not meant as settings
+	case unsafe != "":
+		// Health lists a variable only for a dangerous typo: Kubernetes sets many that are not meant as settings.
 		s.ignored = append(s.ignored, a.origin)
 	}
 	s.warn("%s is ignored: %s", a.origin, reason)
@@ -51,8 +54,8 @@ func looksLikeSetting(name string) bool {
 	return regexp.MustCompile(`^[\w-]+(\.[\w-]+)+$`).MatchString(name)
 }
 
-// rejectZooKeeper stops a new node whose cluster is defined by ZooKeeper alone. Each of its brokers would begin a
-// cluster of its own, and the records would be split among them.
+// rejectZooKeeper records an error if a node without data has zookeeper.connect but no KRaft settings. Each such broker
+// would create its own cluster, and clients' records would be split among them.
 func (r *reader) rejectZooKeeper(cfg *Config) {
 	given := r.settings.zooKeeper
 	if !slices.ContainsFunc(given, func(a assignment) bool { return a.name == "zookeeper.connect" }) ||

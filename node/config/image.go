@@ -11,14 +11,15 @@ const (
 	// imageVariable is set in firn's container image. Only there does firn use the directories of Kafka's images, which
 	// elsewhere may belong to a running Kafka.
 	imageVariable = "FIRN_IN_IMAGE"
-	// imageDataDir is the image's own volume.
+	// imageDataDir is the mount point of the data volume that firn's container image declares.
 	imageDataDir = "/var/lib/firn"
 )
 
 func (c container) inImage() bool { return c.variables[imageVariable] == "true" }
 
-// readMountedFile reads the server.properties that Apache's or Bitnami's image would find, unless a file is named. If
-// the node has already run without that file, it does not read it, and returns its name as unread.
+// readMountedFile reads a server.properties that is mounted where Apache's or Bitnami's image expects it. It does so
+// only in firn's image, and only if no file was specified. If the node has already run without the mounted file, the
+// file is skipped and its path is returned in unread.
 func (s *Sources) readMountedFile() (read bool, unread string, err error) {
 	c := s.container()
 	if s.FileName != "" || !c.inImage() {
@@ -52,8 +53,9 @@ func (s *Sources) hasRunWithoutFile() bool {
 	return has("meta.properties") && !has(MarkerName)
 }
 
-// useKafkaVolume keeps the data in a volume that is mounted where one of Kafka's images has its data. Without such a
-// volume the data stays in the volume of firn's image, since the container's other files are lost when it is replaced.
+// useKafkaVolume sets the default log.dirs of a new node in firn's image, if a volume is mounted at the data path of
+// one of Kafka's images. Otherwise the data stays in the volume of firn's image, since files outside volumes are lost
+// when the container is replaced.
 func (r *reader) useKafkaVolume(cfg *Config) {
 	c := r.container
 	if !c.inImage() || r.isSet("log.dirs") || r.isSet("log.dir") || cfg.DataDir != c.root+imageDataDir ||
@@ -71,7 +73,8 @@ func (r *reader) useKafkaVolume(cfg *Config) {
 			mounted = append(mounted, fields[4])
 		}
 	}
-	for _, dirs := range [][]string{ // a log directory, and where else its volume may be mounted
+	// Each entry is a log directory, followed by parents at which its volume may be mounted.
+	for _, dirs := range [][]string{
 		{"/var/lib/kafka/data", "/var/lib/kafka"},
 		{"/bitnami/kafka/data", "/bitnami/kafka", "/bitnami"},
 		{"/tmp/kraft-combined-logs"},
@@ -84,5 +87,5 @@ func (r *reader) useKafkaVolume(cfg *Config) {
 	}
 }
 
-// kafkaVolume is the origin of the log directory that useKafkaVolume has found.
+// kafkaVolume is reported as the source of log.dirs when useKafkaVolume sets it.
 const kafkaVolume = "a mounted volume"

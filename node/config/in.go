@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// In returns the configuration with dir as its data directory. Logs, metadata and a directory bucket under the old one
-// move with it, and other paths stay. Setting DataDir alone moves only paths that have no field of their own.
+// In returns a copy of the configuration with dir as its data directory. The paths of the logs, the metadata and a
+// directory bucket are rebased onto dir if they were under the old data directory. Assigning DataDir directly would
+// leave those paths unchanged.
 func (c Config) In(dir string) Config {
 	m := move{from: c.DataDir, to: dir}
 	c.DataDir = dir
@@ -32,7 +33,8 @@ func (c Config) In(dir string) Config {
 	return c
 }
 
-// with returns a copy with new values. It changes only settings that are explicit or have a node-specific default.
+// with returns a copy of s with the given values. Apart from firn.data.dir, it changes only settings that are set
+// explicitly or have a node-specific default.
 func (s *Settings) with(values map[string]string) *Settings {
 	changed := &Settings{
 		values: maps.Clone(s.values), defaults: maps.Clone(s.defaults), notices: s.notices, mistakes: s.mistakes,
@@ -52,7 +54,7 @@ func (s *Settings) with(values map[string]string) *Settings {
 // move maps paths from one directory to another.
 type move struct{ from, to string }
 
-// path is where a path lies after the move.
+// path rebases a path under m.from onto m.to, and returns any other path unchanged.
 func (m move) path(path string) string {
 	below, err := filepath.Rel(m.from, path)
 	if err != nil || !filepath.IsLocal(below) {
@@ -61,7 +63,7 @@ func (m move) path(path string) string {
 	return filepath.Join(m.to, below)
 }
 
-// store maps a file:// bucket URL, whose path is absolute.
+// store rebases the absolute path of a file:// bucket URL from m.from onto m.to. It returns other URLs unchanged.
 func (m move) store(store string) string {
 	place, err := url.Parse(store)
 	if err != nil || place.Scheme != "file" {

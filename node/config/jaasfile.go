@@ -7,18 +7,19 @@ import (
 	"github.com/firnlog/firn/internal/jaas"
 )
 
-// kafkaModules begins the names of Kafka's own login modules.
+// kafkaModules is the common prefix of the class names of Kafka's built-in login modules.
 const kafkaModules = "org.apache.kafka.common.security."
 
-// loginFile is the JAAS file of a node, which counts where sasl.jaas.config is not set.
+// loginFile is a node's JAAS file, which applies to listeners that have no sasl.jaas.config.
 type loginFile struct {
-	name     string // "" is none
+	name     string // the file's path, or "" if there is none
 	read     bool
 	sections jaas.File
 }
 
-// serverSection returns the login modules of a listener in the JAAS file. A file that cannot be read stops the start
-// only if a login is missing for that reason: SCRAM and OAUTHBEARER listeners do not need the file.
+// serverSection returns a listener's login modules from the JAAS file, which it reads on first use. An unreadable file
+// causes only a warning here, because SCRAM and OAUTHBEARER listeners do not need it. Startup fails later if required
+// credentials are missing.
 func (r *reader) serverSection(listener string) []jaas.Entry {
 	file := &r.loginFile
 	if file.name != "" && !file.read {
@@ -35,8 +36,9 @@ func (r *reader) serverSection(listener string) []jaas.Entry {
 	return file.sections["KafkaServer"]
 }
 
-// fileOptions is like options, but reads the JAAS file, for a listener without sasl.jaas.config. It rejects custom
-// login modules, except for OAUTHBEARER, whose tokens no login module validates.
+// fileOptions returns the options of a mechanism's login module from the JAAS file, for a listener without
+// sasl.jaas.config. If the listener's section has a custom login module, it records an error and returns false.
+// OAUTHBEARER is exempt, because login modules do not validate its tokens.
 func (r saslReader) fileOptions(mechanism string) (options map[string]string, ok bool) {
 	section := r.reader.serverSection(r.listener)
 	for _, entry := range section {

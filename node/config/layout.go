@@ -10,12 +10,12 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// nestedDataDir is the data directory of a node that keeps everything under a log directory. It cannot be the
-// directory of a partition, whose name ends in a number.
+// nestedDataDir is the name of the data directory when it is placed inside a log directory. It cannot collide with a
+// partition directory, whose name ends in a number.
 const nestedDataDir = "__firn"
 
-// nestDataDir moves the data directory under a log directory where the operator expects all data to be there, as in
-// Kafka. A container that has a volume only for its logs would otherwise lose its metadata when it is replaced.
+// nestDataDir points cfg.DataDir into a log directory if the settings suggest that the operator expects all data there,
+// as in Kafka. A container that has a volume only for its logs would otherwise lose its metadata when it is replaced.
 func (r *reader) nestDataDir(cfg *Config) {
 	dirs := r.settings.values["log.dirs"]
 	if dirs.text == "" {
@@ -33,7 +33,7 @@ func (r *reader) nestDataDir(cfg *Config) {
 	if shared >= 0 {
 		delete(r.settings.values, "metadata.log.dir")
 	}
-	// A node keeps its layout, whatever else changes in its settings.
+	// Keep using an existing nested data directory, regardless of the other settings.
 	at := slices.IndexFunc(logDirs, func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, nestedDataDir))
 		return err == nil
@@ -41,7 +41,7 @@ func (r *reader) nestDataDir(cfg *Config) {
 	if at < 0 {
 		_, chosen := r.settings.values["firn.data.dir"]
 		if below, err := filepath.Rel(cfg.DataDir, logDirs[0]); err == nil && filepath.IsLocal(below) {
-			chosen = true // an operator who puts the logs there knows the default data directory
+			chosen = true // logs inside the default data directory imply that the operator chose that directory
 		}
 		at = max(shared, 0)
 		forKafka := strings.HasPrefix(dirs.origin, "KAFKA_") || dirs.origin == kafkaVolume ||

@@ -8,9 +8,9 @@ import (
 
 // Links configures cluster links.
 type Links struct {
-	Dir   string            // has NAME.properties for each link (firn.link.config.dir, none)
-	Files map[string]string // the properties file of each link, by its name (firn.link.NAME.config)
-	Poll  time.Duration     // the interval between checks of a source (firn.link.poll.ms, 5 s)
+	Dir   string            // a directory with a NAME.properties file for each link (firn.link.config.dir, none)
+	Files map[string]string // the path of each link's properties file, by link name (firn.link.NAME.config)
+	Poll  time.Duration     // how often source clusters are polled for changes (firn.link.poll.ms, 5 s)
 }
 
 func (r *reader) linkFiles(cfg *Config) {

@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// ExemptListener returns the listener that max.connections does not apply to, or "". As in Kafka it is the inter-broker
-// listener, if clients have another one. A node that no other node can join exempts none.
+// ExemptListener returns the name of the listener that is exempt from max.connections. As in Kafka, that is the
+// inter-broker listener. It returns "" if the broker has only one listener, or if no other node can join it.
 func (c Config) ExemptListener() string {
 	if controller, _ := c.ControllerListener(); len(c.Listeners) < 2 || controller == nil && c.Alone() {
 		return ""

@@ -13,7 +13,7 @@ import (
 // Plaintext is the security protocol without TLS and SASL.
 const Plaintext = "PLAINTEXT"
 
-// endpoint is NAME://HOST:PORT.
+// endpoint is a parsed NAME://HOST:PORT entry of listeners or advertised.listeners.
 type endpoint struct {
 	name, host string
 	port       uint16
@@ -126,7 +126,8 @@ func (r *reader) advertised(cfg *Config, listeners []endpoint, ofControllers []s
 		listens := slices.ContainsFunc(listeners, func(l endpoint) bool { return l.name == e.name })
 		ofController := slices.Contains(ofControllers, e.name)
 		switch {
-		case !listens && (ofController || !cfg.Quorum.Roles.Broker): // one template serves nodes of both roles
+		case !listens && (ofController || !cfg.Quorum.Roles.Broker):
+			// Only warn: brokers and controllers may share one configuration template.
 			r.settings.warn("%s: %s is ignored: it is not one of this node's listeners", setting, e)
 		case !listens:
 			r.failAt(setting, fmt.Errorf("%s is not in listeners: add %[1]s://:PORT", e.name))
@@ -158,7 +159,7 @@ func (r *reader) endpoints(setting string) (endpoints []endpoint, ok bool) {
 	return endpoints, ok
 }
 
-// parseProtocols reads NAME:PROTOCOL,….
+// parseProtocols parses listener.security.protocol.map, a comma-separated list of NAME:PROTOCOL pairs.
 func parseProtocols(text string) (map[string]string, error) {
 	protocols := map[string]string{}
 	for _, entry := range settings.ParseList(text) {

@@ -10,28 +10,32 @@ import (
 )
 
 const (
-	// memoryShare is the divisor that gives each large consumer of memory its part of a small node: requests,
-	// responses, remote reads, responses with remote data, and the log cleaner's offset map. Request processing and
-	// coordinator state get the same size as requests. They are rarely all full at once.
+	// On a small node, each large memory pool defaults to 1/memoryShare of the memory: requests, responses, remote reads,
+	// responses with remote data, and the log cleaner's offset map. Request processing and coordinator state get the same
+	// size as requests. The pools are rarely all full at once.
 	memoryShare = 8
-	// These divisors apply to limits that grow above their built-in defaults. They give smaller shares, so that a large
-	// machine keeps most of its memory for the page cache. Remote reads can use twice their setting, and the request
-	// budget sizes about seven pools.
+	// On a large machine, the default limits for remote reads and for requests grow to the memory size divided by these
+	// values. The shares are small, so that most memory is left for the page cache: remote reads can use twice their
+	// limit, and about seven pools are sized from the request limit.
 	largeFetchShare, largeRequestShare = 16, 32
-	// maxFetchMemory holds two reads of 4 MiB for each of 1,000 partitions.
+	// maxFetchMemory caps the default of firn.tier.fetch.memory.bytes. It fits two 4 MiB reads for each of 1,000
+	// partitions.
 	maxFetchMemory = 8 << 30
 	// keptFetchMemory limits the memory that caches remote records after they were read, unless
-	// firn.tier.fetch.memory.bytes is set. Otherwise one scan would take all of a large default away from the page
-	// cache.
+	// firn.tier.fetch.memory.bytes is set. Otherwise, on a large machine, one scan would fill the whole remote read budget
+	// at the expense of the page cache.
 	keptFetchMemory = 128 << 20
-	// maxRequestMemory caps the request budget, because it also limits the work that one request can cause.
+	// maxRequestMemory caps the default of queued.max.request.bytes, because that setting also limits the work that one
+	// request can cause.
 	maxRequestMemory = 4 << 30
-	// smallNodeMemory does not count towards a larger dedupe buffer, which therefore grows only above 2 GiB.
+	// smallNodeMemory is subtracted from the node's memory when sizing the cleaner's dedupe buffer, so that the buffer
+	// exceeds its built-in default only on nodes with more than 2 GiB.
 	smallNodeMemory = 1 << 30
-	// maxCleanerMemory is enough for eight threads.
+	// maxCleanerMemory caps the default size of the cleaner's dedupe buffer. It is enough for eight threads.
 	maxCleanerMemory = 8 * cleanerThreadMemory
-	// cleanerThreadMemory holds 56 million keys. Every pass rewrites the whole log, so a smaller map costs more than
-	// another thread gains.
+	// cleanerThreadMemory is the dedupe buffer space, about 56 million keys, that each cleaner thread must have before the
+	// default thread count grows. A smaller offset map needs more passes, each of which rewrites the whole log, and that
+	// costs more than another thread gains.
 	cleanerThreadMemory = 1536 << 20
 	// tableJobMemory is the most memory that one export job needs. The jobs of a table get 1/memoryShare of the node's
 	// memory.
@@ -49,19 +53,22 @@ const (
 	processorsPerDiskOperation, maxDiskOperations = 8, 4
 )
 
-// BackgroundConfig is how much background work runs at a time. It has no settings, and follows Sources.Processors.
+// BackgroundConfig limits the concurrency of background work. It has no settings, and is derived from the machine's
+// processors and memory.
 type BackgroundConfig struct {
-	// DiskOperations is the number of concurrent background operations per log directory under live traffic (1).
+	// DiskOperations is the number of concurrent background operations per log directory under live traffic. Load sets it
+	// to between 1 and 4.
 	DiskOperations int
-	// TableJobs is the number of files that the export of one table writes at a time (1).
+	// TableJobs is the number of files that the export of one table writes concurrently. Load sets it to between 1 and 16.
 	TableJobs int
 }
 
-// fitMachine derives every default that depends on the machine. A value that a source sets never changes.
+// fitMachine derives defaults from the machine's memory and processors, and returns the limits for background work. It
+// does not change explicitly configured values.
 func (s *Settings) fitMachine(sources Sources) BackgroundConfig {
 	memory, processors := sources.MemoryBytes, sources.Processors
 	jobs := min(processors/2, usualTableJobs)
-	if memory > 0 && memory != math.MaxInt64 { // otherwise the built-in defaults apply
+	if memory > 0 && memory != math.MaxInt64 { // if the memory size is unknown or unlimited, the built-in defaults apply
 		s.fitMemory(memory)
 		jobs = int(min(int64(max(jobs, processors/backgroundShare)), memory/memoryShare/tableJobMemory, maxTableJobs))
 	}
@@ -76,7 +83,7 @@ func (s *Settings) fitMachine(sources Sources) BackgroundConfig {
 func (s *Settings) fitCleanerThreads(processors int) {
 	const name = "log.cleaner.threads"
 	text, _ := s.Lookup("log.cleaner.dedupe.buffer.size")
-	buffer, _ := settings.ParseLong(text) // Settings.judge reports an invalid one
+	buffer, _ := settings.ParseLong(text) // Settings.judge reports an invalid value
 	threads := min(int64(processors/backgroundShare), buffer/cleanerThreadMemory)
 	if _, explicit := s.values[name]; !explicit && threads > 1 {
 		s.defaults[name] = strconv.FormatInt(threads, 10)

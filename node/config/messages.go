@@ -9,11 +9,12 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Messages is how the JSON API reads records.
+// Messages configures record decoding and search in the JSON API.
 type Messages struct {
-	// Registry has the schemas of keys and values (firn.console.schema.registry.url and .user.info, none).
+	// Registry is the external schema registry used to decode keys and values (firn.console.schema.registry.url and
+	// .user.info, none).
 	Registry schema.Config
-	// BytesPerSecond is what one user's searches may read (firn.console.search.bytes.per.second, 512 MiB).
+	// BytesPerSecond limits the combined read rate of one user's searches (firn.console.search.bytes.per.second, 512 MiB).
 	BytesPerSecond int64
 }
 

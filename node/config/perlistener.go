@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Protocol is Kafka's name of the listener's security protocol.
+// Protocol returns the Kafka name of the listener's security protocol, such as SASL_SSL.
 func (l Listener) Protocol() string {
 	switch {
 	case l.SASL && l.TLS:
@@ -22,13 +22,14 @@ func (l Listener) Protocol() string {
 	return Plaintext
 }
 
-// speaking returns the listener with a security protocol.
+// speaking returns a copy of l with TLS and SASL set according to the named security protocol.
 func (l Listener) speaking(protocol string) Listener {
 	l.TLS, l.SASL = strings.HasSuffix(protocol, "SSL"), strings.HasPrefix(protocol, "SASL")
 	return l
 }
 
-// OfListener is Lookup for one listener and, unless it is "", one SASL mechanism.
+// OfListener is like Lookup, but prefers an override of key for the given listener and SASL mechanism. mechanism may be
+// empty.
 func (s *Settings) OfListener(listener, mechanism, key string) (value string, explicit bool) {
 	return s.Lookup(s.NameAt(listener, mechanism, key))
 }
@@ -49,8 +50,8 @@ func listenerPrefix(listener string) string {
 	return settings.ListenerPrefix + strings.ToLower(listener) + "."
 }
 
-// noteStrays warns about security settings for unknown listeners, because a typo in the name can leave a listener
-// unprotected.
+// noteStrays warns about per-listener settings that name an unknown listener or mechanism, because such a typo can
+// leave a listener unprotected.
 func (s *Settings) noteStrays(listeners []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {
 		if setting, _ := settings.LookupBroker(name); setting.Effect != settings.Acts ||
@@ -77,7 +78,7 @@ func reaches(name, listener string) bool {
 	return found && known
 }
 
-// UsesTLS reports whether the node takes or makes connections with TLS.
+// UsesTLS reports whether the node uses TLS on any of its listeners, or to connect to controllers.
 func (c Config) UsesTLS() bool {
 	own, _ := c.ControllerListener()
 	return own != nil && own.TLS || !c.Alone() && c.Quorum.ToControllers.TLS ||

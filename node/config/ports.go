@@ -6,15 +6,17 @@ import (
 	"slices"
 )
 
-// imageOrigin is the origin of the settings that openImagePorts chooses.
+// imageOrigin is reported as the source of the values that openImagePorts sets.
 const imageOrigin = "firn's image"
 
-// ImagePortsMark is the content of the file MarkerName that lets a node with data keep using Config.ImagePorts. A start
-// with other listeners removes it, so that a node that later loses its settings opens no port to other machines.
+// ImagePortsMark is the content of the MarkerName file that lets a node with data keep using the default listeners of
+// firn's image (Config.ImagePorts). Starting with other listeners clears it, so that a node that later loses its
+// settings opens no port to other machines.
 const ImagePortsMark = "default ports\n"
 
-// openImagePorts makes a single node in firn's image usable through `docker run -p`, which cannot reach the container's
-// loopback address. It does nothing if the operator has configured listeners or a cluster.
+// openImagePorts makes a single node in firn's image listen on all interfaces, because `docker run -p` cannot reach the
+// container's loopback address. It does not do so if listeners or a cluster are configured, if the container's network
+// is not private, or if the node has data but no ImagePortsMark.
 func (r *reader) openImagePorts(cfg *Config) {
 	const listener, advertised = Plaintext + "://:9092", Plaintext + "://127.0.0.1:9092"
 	configured := []string{listenersSetting, protocolsSetting, rolesSetting, votersSetting, serversSetting}
@@ -51,7 +53,8 @@ func (r *reader) openImagePorts(cfg *Config) {
 	}
 	if choose("firn.http.listener", ":9644") {
 		cfg.HTTPListener = r.text("firn.http.listener")
-		if choose("firn.http.write", "true") { // as on loopback; the Kafka port is equally open
+		// Allow unauthenticated writes, as on loopback: the Kafka port has no authentication either.
+		if choose("firn.http.write", "true") {
 			cfg.HTTPAccess.Write = true
 		}
 	}
@@ -62,8 +65,9 @@ func hasImagePortsMark(cfg *Config) bool {
 	return err == nil && string(content) == ImagePortsMark
 }
 
-// hasPrivateNetwork reports whether other machines reach the container only through published ports. With
-// `--network host`, it sees the host's network cards or bridges.
+// hasPrivateNetwork reports whether other machines can reach the container only through published ports. That is false
+// in Kubernetes, and with `--network host`, which it detects by the presence of physical interfaces or bridges. known
+// is false if the interfaces cannot be listed.
 func (c container) hasPrivateNetwork() (private, known bool) {
 	dir := c.root + "/sys/class/net"
 	interfaces, err := os.ReadDir(dir)

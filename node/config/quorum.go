@@ -20,15 +20,15 @@ type Quorum struct {
 	// Servers are the HOST:PORT of controllers from which the voters are discovered
 	// (controller.quorum.bootstrap.servers, none). Voters takes precedence.
 	Servers []string
-	// AutoJoin has a controller with Servers make itself a voter when it starts (controller.quorum.auto.join.enable,
-	// false).
+	// AutoJoin makes a controller that is configured with Servers add itself to the voters at startup
+	// (controller.quorum.auto.join.enable, false).
 	AutoJoin bool
-	// Listener is where other nodes reach this one's controller: the first of controller.listener.names that is among
-	// listeners, nil without. Its Advertised address is that of advertised.listeners, else the node's own among Voters,
-	// else nil. See Config.ControllerListener, which reports whether to open it.
+	// Listener is this node's controller listener: the first entry of controller.listener.names that appears in listeners,
+	// or nil. Its Advertised address comes from advertised.listeners, or else from the node's entry in Voters or
+	// KAFKA_INITIAL_CONTROLLERS, and may be nil. Config.ControllerListener decides whether it is opened.
 	Listener *Listener
-	// ToControllers has name and protocol of the listener over which this node reaches controllers: the first of
-	// controller.listener.names. It is zero where that is PLAINTEXT.
+	// ToControllers holds the name and security protocol of the listener through which this node connects to controllers:
+	// the first entry of controller.listener.names. It is the zero value if the protocol is PLAINTEXT.
 	ToControllers Listener
 	// BrokerListener names the listener over which brokers reach each other (inter.broker.listener.name, PLAINTEXT).
 	BrokerListener string
@@ -37,9 +37,10 @@ type Quorum struct {
 	// SessionTimeout is the time without a heartbeat after which the controller fences a broker
 	// (broker.session.timeout.ms, 9 s).
 	SessionTimeout time.Duration
-	// EarlyFailOver replaces dead and silent nodes before their timeouts (firn.early.failover.enable, true).
+	// EarlyFailOver enables failover from a crashed or unresponsive node before its timeouts expire
+	// (firn.early.failover.enable, true).
 	EarlyFailOver bool
-	// BalanceLeaders has leadership go back to preferred replicas (auto.leader.rebalance.enable, true).
+	// BalanceLeaders enables moving leadership back to preferred replicas (auto.leader.rebalance.enable, true).
 	BalanceLeaders bool
 	// BalanceInterval is the time between leader balance checks (leader.imbalance.check.interval.seconds, 300 s).
 	BalanceInterval time.Duration
@@ -47,14 +48,15 @@ type Quorum struct {
 
 // Roles are the values of process.roles.
 type Roles struct {
-	// Broker serves clients and keeps records, Controller votes on the metadata.
+	// Broker is true if the node serves clients and stores records, and Controller if it takes part in the metadata
+	// quorum.
 	Broker, Controller bool
 }
 
 // Voter is a node that votes on the metadata.
 type Voter struct {
 	ID kafka.BrokerID
-	// Address is HOST:PORT of its controller listener.
+	// Address is the HOST:PORT of the voter's controller listener.
 	Address string
 }
 
@@ -72,8 +74,8 @@ func (c Config) Alone() bool {
 	return len(q.Servers) == 0
 }
 
-// OwnServer returns the address at which other nodes reach this controller, if controller.quorum.bootstrap.servers has
-// one entry and that is an address of this node; else "".
+// OwnServer returns the address at which other nodes reach this controller, if it is the only entry of
+// controller.quorum.bootstrap.servers and no voters are configured. Otherwise it returns "".
 func (c Config) OwnServer() string {
 	q := c.Quorum
 	switch {
@@ -85,7 +87,8 @@ func (c Config) OwnServer() string {
 	return q.Servers[0]
 }
 
-// JoinsVoters reports whether the node makes itself a voter of the cluster that it finds.
+// JoinsVoters reports whether the node automatically adds itself to the quorum's voters
+// (controller.quorum.auto.join.enable).
 func (c Config) JoinsVoters() bool {
 	q := c.Quorum
 	return q.AutoJoin && q.Roles.Controller && q.Listener != nil && len(q.Voters) == 0 && !c.Alone()
@@ -107,8 +110,8 @@ func (c Config) Apart() Config {
 	return c
 }
 
-// isOwnController reports whether a controller address is certainly this node's own. That is true without a controller
-// listener, because the node then cannot form a cluster.
+// isOwnController reports whether server is certainly the address of this node's controller listener. It also returns
+// true if the node has no controller listener, because it then cannot form a cluster with other nodes.
 func (c Config) isOwnController(server string) bool {
 	listener := c.Quorum.Listener
 	if listener == nil {
@@ -130,9 +133,11 @@ func (c Config) isOwnController(server string) bool {
 		slices.ContainsFunc(hosts, func(own string) bool { return strings.EqualFold(own, host) }))
 }
 
-// ControllerListener returns the listener to open for other nodes, or nil. A single node opens it, so that brokers can
-// join, if it advertises a controller address to other machines or is the voter on loopback. needed is then false: the
-// node starts even if the port is in use.
+// ControllerListener returns the controller listener to open, or nil. needed is true if other nodes are configured, in
+// which case a failure to open it is fatal.
+//
+// A single node opens the listener only so that brokers can join later: if it advertises a non-loopback address, or if
+// it is listed in controller.quorum.voters with a loopback address.
 func (c Config) ControllerListener() (listener *Listener, needed bool) {
 	listener = c.Quorum.Listener
 	switch {

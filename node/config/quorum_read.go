@@ -23,7 +23,8 @@ const (
 	protocolsSetting      = "listener.security.protocol.map"
 )
 
-// quorum reads the quorum settings. It records errors with mistake, so a single node or one with data still starts.
+// quorum reads the quorum settings. Errors that matter only in a cluster are recorded with r.mistake, so that they do
+// not stop a single node or a broker with existing data.
 func (r *reader) quorum(cfg *Config) {
 	q := &cfg.Quorum
 	roles := settings.ParseList(r.text(rolesSetting))
@@ -61,7 +62,8 @@ func (r *reader) quorum(cfg *Config) {
 	r.quorumMistakes(cfg)
 }
 
-// brokerListener is the name of the listener between brokers, which one of two settings gives.
+// brokerListener returns the name of the inter-broker listener, from inter.broker.listener.name or
+// security.inter.broker.protocol. The default is PLAINTEXT.
 func (r *reader) brokerListener() string {
 	const setting = "security.inter.broker.protocol"
 	name, protocol := strings.ToUpper(r.text(brokerListenerSetting)), r.text(setting)
@@ -82,7 +84,8 @@ func parseVoter(text string) (Voter, error) {
 	return Voter{ID: kafka.BrokerID(number), Address: address}, checkAddress(text, address, form)
 }
 
-// checkAddress returns an error if other nodes could not connect to address. entry and form are for the message.
+// checkAddress returns an error if address is not a HOST:PORT to which other nodes could connect. The error quotes
+// entry, the configured text, and form, its expected syntax.
 func checkAddress(entry, address, form string) error {
 	host, port, err := net.SplitHostPort(address)
 	number, numberErr := strconv.ParseUint(port, 10, 16)
@@ -118,8 +121,8 @@ func (r *reader) quorumMistakes(cfg *Config) {
 	}
 }
 
-// controllerListener finds the controller listener, and records errors that matter in a cluster. named is
-// controller.listener.names.
+// controllerListener sets cfg.Quorum.Listener and cfg.Quorum.ToControllers, and records the errors that matter only in
+// a multi-node cluster. named is the value of controller.listener.names.
 func (r *reader) controllerListener(
 	cfg *Config, named []string, all []endpoint, protocols map[string]string, advertised map[string]*HostPort,
 ) {

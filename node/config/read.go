@@ -15,19 +15,21 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// reader converts settings to typed fields, and records which it has read. It must read every setting marked Acts.
+// reader converts settings to the typed fields of a Config, and records which settings it has read. It must read every
+// setting whose Effect is settings.Acts.
 type reader struct {
 	settings *Settings
 	read     map[string]bool
 	errs     []error
 
 	container   container
-	mountedFile bool // the properties file was written for one of Kafka's images
+	mountedFile bool // true if a server.properties was read from a path of Apache's or Bitnami's image
 	loginFile   loginFile
-	loginHint   string // is added to an error about a missing login
+	loginHint   string // added to errors about missing SASL credentials
 }
 
-// config fills the fields that have a row in the table, and then those that depend on several settings.
+// config builds the Config: first the fields that map to a single setting (see rows), then the fields that depend on
+// several.
 func (r *reader) config() Config {
 	cfg := Config{Server: server.Defaults(), Settings: r.settings}
 	for _, row := range rows(&cfg) {
@@ -50,8 +52,8 @@ func (r *reader) config() Config {
 	if _, err := settings.ResolveTopic(nil, r.lookup); err != nil {
 		r.fail(err)
 	}
-	r.lookup("config.providers") // already applied to the values
-	r.lookup("broker.id")        // already checked to equal node.id
+	r.lookup("config.providers") // only mark it as read: the providers were already applied
+	r.lookup("broker.id")        // only mark it as read: it is known to equal node.id
 	r.http(&cfg)
 	if _, explicit := r.settings.Lookup("remote.log.manager.copier.thread.pool.size"); !explicit {
 		cfg.Tier.UploadConcurrency = 0
@@ -83,10 +85,12 @@ const (
 	leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
 )
 
-// usualCacheBytes is the size of the disk cache where firn.tier.cache.bytes is −1.
+// usualCacheBytes is the default size of the disk cache for remote reads, used if firn.tier.cache.bytes is −1 and an
+// object store is not a directory.
 const usualCacheBytes = 10 << 30
 
-// places sets the directories and the bucket. By default they are under the data directory.
+// places sets the directories and the object store, which default to paths under the data directory. It also sets the
+// defaults that depend on the kind of store.
 func (r *reader) places(cfg *Config) {
 	r.useKafkaVolume(cfg)
 	r.nestDataDir(cfg)
@@ -125,10 +129,10 @@ func (r *reader) places(cfg *Config) {
 }
 
 const (
-	// leastRequestBytes has room for the first requests of every client.
+	// leastRequestBytes is the lowest allowed limit on the request size. Every client's initial requests fit in it.
 	leastRequestBytes = 1 << 10
-	// leastIdleTime is the lower bound of connections.max.idle.ms. As in Kafka, an idle connection must outlive
-	// connection.failed.authentication.delay.ms.
+	// leastIdleTime is the exclusive lower bound of connections.max.idle.ms. It is the default of
+	// connection.failed.authentication.delay.ms, which Kafka requires the idle timeout to exceed.
 	leastIdleTime = 100 * time.Millisecond
 )
 
@@ -172,7 +176,7 @@ func (r *reader) failAt(name string, err error) {
 	}
 }
 
-// at adds to an error the place where a setting was set.
+// at prefixes err with the setting's name and origin, such as a file line or an environment variable.
 func (r *reader) at(name string, err error) error {
 	origin := OriginDefault
 	if value, ok := r.settings.values[name]; ok {
@@ -184,7 +188,9 @@ func (r *reader) at(name string, err error) error {
 
 func (r *reader) fail(err error) { r.errs = append(r.errs, err) }
 
-// liftDefaultLimits removes the limits on remote reads that no source sets. Their defaults would waste a fast store.
+// liftDefaultLimits removes the limits on remote read concurrency and read-ahead unless they are set explicitly,
+// because their defaults would underuse a fast store. It also caps the part of a default memory budget that may cache
+// records.
 func (r *reader) liftDefaultLimits(tier *TierConfig) {
 	if _, explicit := r.settings.Lookup("remote.log.reader.threads"); !explicit {
 		tier.FetchConcurrency = 0

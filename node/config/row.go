@@ -53,7 +53,7 @@ func atLeastOne(text string) (int32, error) {
 	return max(number, 1), err
 }
 
-// count reads a number of replicas.
+// count parses a replica count, which must be a positive int16.
 func count(text string) (int16, error) {
 	number, err := settings.ParseInt(text)
 	if err == nil && (number < 1 || number > math.MaxInt16) {
@@ -62,7 +62,7 @@ func count(text string) (int16, error) {
 	return int16(number), err
 }
 
-// codec reads the number of a codec.
+// codec parses a numeric compression codec id.
 func codec(text string) (record.Codec, error) {
 	number, err := settings.ParseInt(text)
 	codec := record.Codec(number)
@@ -128,7 +128,8 @@ func rate(text string) (int64, error) {
 	return number, err
 }
 
-// loadFactor parses a fraction and raises it to settings.LeastPart. An earlier release accepted lower values.
+// loadFactor parses a fraction, and raises it to settings.LeastPart if it is lower. An earlier release accepted lower
+// values, so they are not errors.
 func loadFactor(text string) (float64, error) {
 	number, err := settings.ParseDouble(text)
 	return max(number, settings.LeastPart), err

@@ -37,7 +37,7 @@ type SASL struct {
 // sasl reads the SASL settings. The listeners must have been read.
 func (r *reader) sasl(cfg *Config) {
 	given := r.saslSettings()
-	// Errors in inter-node authentication do not stop a single node.
+	// Errors in inter-node authentication are fatal here only if other nodes and SASL settings are both configured.
 	ofCluster := r.mistake
 	if len(given) > 0 && !cfg.Alone() {
 		ofCluster = r.failAt
@@ -72,8 +72,8 @@ func (r *reader) sasl(cfg *Config) {
 	}
 }
 
-// saslSettings returns the effective SASL settings that differ from their defaults. It rejects Java classes that firn
-// does not emulate, because ignoring them could admit clients that they would reject.
+// saslSettings returns the names of the supported SASL settings that are set to non-default values. It rejects Java
+// classes that firn does not emulate, because ignoring them could admit clients that they would reject.
 func (r *reader) saslSettings() (given []string) {
 	const kafka = "org.apache.kafka.common.security."
 	known := []string{
@@ -117,8 +117,8 @@ func (r *reader) addScram(cfg *Config, arguments []string) {
 	}
 }
 
-// validateSASL rejects a listener on which an embedding program has set SASL without mechanisms. It would be open to
-// all.
+// validateSASL returns an error if an embedding program has set Listener.SASL without configuring mechanisms. Such a
+// listener would accept unauthenticated clients.
 func (c Config) validateSASL() error {
 	for _, listener := range c.Listeners {
 		if _, configured := c.SASL.Listeners[listener.Name]; listener.SASL && !configured {
@@ -129,7 +129,7 @@ func (c Config) validateSASL() error {
 	return nil
 }
 
-// saslReader reads the settings of one listener.
+// saslReader reads the SASL settings of one listener.
 type saslReader struct {
 	reader   *reader
 	listener string
@@ -165,8 +165,8 @@ func (r saslReader) logins(failureDelay time.Duration) login.Config {
 	return r.loginsBy(r.mechanisms(), failureDelay)
 }
 
-// controllerLogins returns the controller listener's SASL configuration. It omits client-only mechanisms from a list
-// that all listeners share.
+// controllerLogins returns the controller listener's SASL configuration. Since sasl.enabled.mechanisms may be shared
+// with client listeners, it drops OAUTHBEARER, and drops PLAIN unless controllers use it or it has a sasl.jaas.config.
 func (r saslReader) controllerLogins(failureDelay time.Duration) login.Config {
 	used := strings.ToUpper(r.text("", "sasl.mechanism.controller.protocol"))
 	config := r.loginsBy(slices.DeleteFunc(r.mechanisms(), func(mechanism string) bool {
@@ -252,8 +252,9 @@ func (r saslReader) passwords() map[string]login.Secret {
 	return passwords
 }
 
-// client reads the credentials with which this node authenticates to other nodes on this listener. It also passes them
-// to own, the node's own listener of that name, unless that is nil.
+// client returns the credentials with which this node authenticates to other nodes on this listener, or nil if they are
+// invalid. setting names the setting that selects the mechanism. own, if not nil, is the configuration of the node's
+// own listener of that name; client also stores the credentials in own.Node.
 func (r saslReader) client(setting string, own *login.Config) *login.Client {
 	mechanism := strings.ToUpper(r.text("", setting))
 	if !slices.Contains([]string{login.ScramSHA512, login.ScramSHA256, login.Plain}, mechanism) ||

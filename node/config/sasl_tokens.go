@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// tokens reads the OAUTHBEARER validation settings. By default, no check is skipped (CVE-2026-33557).
+// tokens reads the OAUTHBEARER validation settings. An expected audience and issuer are required unless their checks
+// are explicitly disabled (CVE-2026-33557).
 func (r saslReader) tokens() *login.TokenConfig {
 	const prefix = "sasl.oauthbearer."
 	var anyAudience, anyIssuer bool

@@ -18,13 +18,14 @@ import (
 // lacks the file ignores these conventions, so that an upgrade opens no port.
 const MarkerName = "kafka-image-conventions"
 
-// NeedsMarker reports whether the node must create MarkerName before it stores anything.
+// NeedsMarker reports whether the settings rely on the conventions of Kafka's container images, so that the node must
+// create the MarkerName file before it stores any data.
 func (s *Settings) NeedsMarker() bool { return s.needsMarker }
 
 // container holds the environment variables and the file system root from which the start scripts of Kafka's container
 // images derive settings.
 type container struct {
-	root      string // precedes the fixed paths of the images; tests set it
+	root      string // prepended to the images' absolute paths; set only by tests
 	variables map[string]string
 }
 
@@ -51,8 +52,8 @@ func hasData(cfg *Config) bool {
 	})
 }
 
-// followScripts sets what the start scripts of Kafka's images derive from their variables. It does not override
-// explicit settings.
+// followScripts emulates the start scripts of Kafka's container images, which derive listener, TLS and SASL settings
+// from environment variables. It does not override explicit settings.
 func (r *reader) followScripts(cfg *Config) {
 	r.deriveListeners(cfg)
 	r.openImagePorts(cfg)
@@ -75,7 +76,8 @@ func (r *reader) followScripts(cfg *Config) {
 
 func (r *reader) isSet(name string) bool { return r.settings.values[name].text != "" }
 
-// imply gives a setting a value unless it has one. origin is the variable that implies it.
+// imply sets and validates a setting, unless it is already set or text is empty. origin is reported as the source of
+// the value, usually an environment variable.
 func (r *reader) imply(name, text, origin string) {
 	if text == "" || r.isSet(name) {
 		return
@@ -85,7 +87,7 @@ func (r *reader) imply(name, text, origin string) {
 	r.failAt(name, setting.ValidateBroker(text))
 }
 
-// implyFile is imply for a secret that is the content of a file.
+// implyFile sets a secret setting to the contents of file, unless it is already set.
 func (r *reader) implyFile(name, file, origin string) {
 	if r.isSet(name) {
 		return
@@ -96,8 +98,9 @@ func (r *reader) implyFile(name, file, origin string) {
 	r.failAt(name, err)
 }
 
-// deriveListeners sets listeners if only a KAFKA_ variable for advertised.listeners is given. As in Kafka's images, the
-// node then listens on all interfaces at the advertised ports.
+// deriveListeners derives listeners if it is unset and a KAFKA_ variable sets advertised.listeners. As in Kafka's
+// images, the node then listens on all interfaces, at the advertised ports or, with Bitnami's variables, at 9092. A
+// node with data but no MarkerName file only gets a warning.
 func (r *reader) deriveListeners(cfg *Config) {
 	advertised := r.settings.values["advertised.listeners"]
 	if r.isSet(listenersSetting) || !cfg.Quorum.Roles.Broker || !strings.HasPrefix(advertised.origin, "KAFKA_") {
@@ -107,7 +110,7 @@ func (r *reader) deriveListeners(cfg *Config) {
 	for _, text := range settings.ParseList(advertised.text) {
 		e, err := parseEndpoint(text)
 		if err != nil {
-			return // reported with the advertised listeners
+			return // the error is reported when advertised.listeners is read
 		}
 		listeners = append(listeners, endpoint{name: e.name, host: "0.0.0.0", port: e.port}.String())
 	}
@@ -124,8 +127,8 @@ func (r *reader) deriveListeners(cfg *Config) {
 	r.imply(listenersSetting, derived, advertised.origin)
 }
 
-// securedListeners returns name and protocol of the listeners with TLS or SASL that this node opens or connects to.
-// Mistakes in the settings are reported when the listeners are read.
+// securedListeners returns the TLS and SASL listeners that this node opens or connects to, with only their names and
+// protocols set. It ignores invalid settings, which reader.listeners reports.
 func (r *reader) securedListeners() (secured []Listener) {
 	protocols, _ := parseProtocols(r.text(protocolsSetting))
 	for _, text := range settings.ParseList(strings.ToUpper(r.text(listenersSetting) + "," + r.text(controllersSetting))) {
@@ -137,8 +140,9 @@ func (r *reader) securedListeners() (secured []Listener) {
 	return secured
 }
 
-// secretStore reads KAFKA_SSL_…_FILENAME and KAFKA_SSL_…_CREDENTIALS, which name files in the images' directory for
-// secrets. inline is the setting that holds the store as text.
+// secretStore configures a key store or trust store from KAFKA_SSL_<store>_FILENAME and
+// KAFKA_SSL_<password>_CREDENTIALS, which name files in /etc/kafka/secrets. It does nothing if another location is
+// configured, or if the setting named by inline already holds the store as text.
 func (r *reader) secretStore(store, inline string, passwords ...string) {
 	secrets := r.container.root + "/etc/kafka/secrets"
 	variable, setting := "KAFKA_SSL_"+store+"_FILENAME", "ssl."+strings.ToLower(store)+".location"
@@ -156,7 +160,8 @@ func (r *reader) secretStore(store, inline string, passwords ...string) {
 	}
 }
 
-// forScripts reports whether a variable is input of the start scripts and names no setting.
+// forScripts reports whether an environment variable is meant for the start scripts of Kafka's container images, and
+// must not be read as a setting.
 func forScripts(variable, value string) bool {
 	switch variable {
 	case "KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS", "KAFKA_LOG_DIRS":

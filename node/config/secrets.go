@@ -20,17 +20,19 @@ const hidden = "[hidden]"
 // String returns a placeholder, so that printing a Config reveals no passwords.
 func (s *Settings) String() string { return hidden }
 
-// Provided reports whether a config provider gave some of a setting's value. It is then hidden like a password.
+// Provided reports whether any part of a setting's value came from a config provider. Such a value is hidden like a
+// password.
 func (s *Settings) Provided(name string) bool { return len(s.values[name].pieces) > 0 }
 
-// Hides reports whether a setting that is no password has a value that must not be shown: one from a config provider,
-// or a URL with credentials.
+// Hides reports whether a setting's value must be redacted even if it is not a password, because it comes from a config
+// provider or contains URL credentials.
 func (s *Settings) Hides(name string) bool {
 	return s.Provided(name) || hasURLCredentials(s.values[name].text)
 }
 
-// hasURLCredentials reports whether text has a URL with user information or a secret parameter. It does not parse the
-// URL, because a password with a slash makes it invalid and is still a secret.
+// hasURLCredentials reports whether text contains a URL with user information or a secret parameter, or an Azure
+// connection string. It does not parse the URL, because a password with a slash makes the URL invalid but is still a
+// secret.
 func hasURLCredentials(text string) bool {
 	if lower := strings.ToLower(text); strings.Contains(lower, "accountkey=") ||
 		strings.Contains(lower, "sharedaccesssignature=") { // parts of an Azure connection string
@@ -50,10 +52,12 @@ func hasURLCredentials(text string) bool {
 	return regexp.MustCompile(`(?i)` + userInfo + `|` + parameter).MatchString(text)
 }
 
-// LiesElsewhere reports whether the value of a setting comes from a file or a config provider.
+// LiesElsewhere reports whether a setting is a secret that is stored in a regular file or a config provider, from which
+// Reread can reload it.
 func (s *Settings) LiesElsewhere(name string) bool { return s.values[name].reread != nil }
 
-// Reread returns a setting's current value, rereading its file or config providers.
+// Reread returns a setting's current value. A secret that is stored in a regular file or a config provider is read
+// again.
 func (s *Settings) Reread(name string) (string, error) {
 	if reread := s.values[name].reread; reread != nil {
 		return reread()
@@ -115,7 +119,7 @@ func (v settingValue) resolved(kind settings.Type, providers *properties.Provide
 // scrub redacts config provider values in a message. It skips passwords: messages never quote them, and redacting one
 // that happens to match a word would reveal it.
 func (s *Settings) scrub(message string) string {
-	const shortest = 4 // shorter values are no secret, and match many words
+	const shortest = 4 // shorter values cannot be real secrets, and would match many words
 	for name, value := range s.values {
 		for _, piece := range value.pieces {
 			piece = strings.ToValidUTF8(strings.TrimSpace(piece), "")

@@ -10,14 +10,15 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Settings is every broker setting of a node with where it was set. It does not change once it is made.
+// Settings holds the raw value and origin of each of a node's broker settings. It is immutable once Load has returned.
 type Settings struct {
-	values   map[string]settingValue // what the sources set
-	defaults map[string]string       // defaults that depend on other settings
+	values   map[string]settingValue // explicitly configured values, by setting name
+	defaults map[string]string       // defaults that depend on other settings or on the machine
 	notices  []Notice
-	ignored  []string // see Ignored
-	mistakes []error  // see Config.CheckQuorum
-	// outerDataDir is the value of firn.data.dir if the data directory was moved under a log directory instead.
+	ignored  []string // configured settings that have no effect; see Ignored
+	mistakes []error  // errors that matter only in a multi-node cluster; see Config.CheckQuorum
+	// outerDataDir is the original value of firn.data.dir if nestDataDir has replaced it with a path inside a log
+	// directory. Otherwise it is empty.
 	outerDataDir string
 	zooKeeper    []assignment // ignored zookeeper.* settings
 	needsMarker  bool
@@ -25,26 +26,26 @@ type Settings struct {
 
 type settingValue struct {
 	text, origin string
-	inFile       bool                   // the source has named a file with the value
+	inFile       bool                   // true if the configured text was the path of a file that holds the value
 	pieces       []string               // the parts of text that came from config providers
 	reread       func() (string, error) // rereads an externally stored password; otherwise nil
 }
 
 // Notice is a non-fatal message to log at startup.
 type Notice struct {
-	// Warning is true where the operator probably wants to change something.
+	// Warning is true if the operator probably needs to change the configuration.
 	Warning bool
-	// Text is one line.
+	// Text is the message, a single line.
 	Text string
 }
 
-// OriginDefault is the origin of a value that no source sets.
+// OriginDefault is the origin reported for a setting that is not set explicitly.
 const OriginDefault = "default"
 
 // SettingView is a setting with its value, for display.
 type SettingView struct {
 	settings.Setting
-	// Value is nil where there is none; a sensitive one is hidden.
+	// Value is nil if the setting is unset and has no default. A sensitive value is replaced by "[hidden]".
 	Value *string
 	// Origin says where the value was set: "--set", "FIRN_LOG_DIRS", "server.properties line 12", "default".
 	Origin string
@@ -65,7 +66,8 @@ func (s *Settings) Lookup(name string) (value string, explicit bool) {
 // Notices returns the startup messages, in the order in which they were added.
 func (s *Settings) Notices() []Notice { return slices.Clone(s.notices) }
 
-// All returns every setting sorted by name, including configured ones that are not in the table.
+// All returns the settings sorted by name: those that settings.Broker lists, plus other configured ones, such as
+// per-listener overrides.
 func (s *Settings) All() []SettingView {
 	rows := settings.Broker()
 	for name := range s.values {
@@ -96,8 +98,8 @@ func named(name string) func(settings.Setting) bool {
 	return func(s settings.Setting) bool { return s.Name == name }
 }
 
-// accept records an assignment, which overrides earlier ones. It validates only the name, because an overridden value
-// is harmless.
+// accept records an assignment, which overrides earlier ones. It validates only the name: values are validated
+// afterwards, so that an invalid value that is overridden causes no error.
 func (s *Settings) accept(a assignment, all []assignment) error {
 	setting, known := settings.LookupBroker(a.name)
 	switch {
@@ -184,7 +186,7 @@ func (s *Settings) joinNodeID() error {
 	return nil
 }
 
-// noteEffects adds notices for the configured settings that have no effect.
+// noteEffects adds startup notices for the configured settings that have no effect.
 func (s *Settings) noteEffects() {
 	later, without := []string{}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(s.values)) {

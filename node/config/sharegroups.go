@@ -20,7 +20,8 @@ func shareIntervalRows(prefix string, of *consumer.Intervals, bounds GroupInterv
 	})
 }
 
-// IntervalsOfShareGroup overlays a share group's own settings on the defaults, within the bounds.
+// IntervalsOfShareGroup returns a share group's session timeout and heartbeat interval: the defaults in all, overridden
+// by the group configs in own. Overrides are clamped to all.Min and all.Max.
 func IntervalsOfShareGroup(all GroupIntervals, own map[string]string) consumer.Intervals {
 	intervals := all.Default
 	for _, row := range shareIntervalRows("share.", &intervals, all) {

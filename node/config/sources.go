@@ -12,30 +12,31 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Sources holds the sources of settings, in rising order of precedence.
+// Sources holds the inputs of Load. Flags override the environment, which overrides the properties file.
 type Sources struct {
-	// FileName is the properties file; "" is none. File is what is in it (ReadFile).
+	// FileName is the path of the properties file, or "" if there is none, and File is its contents. ReadFile sets both.
 	FileName string
 	File     []byte
 	// Environ is the environment, as os.Environ returns it.
 	Environ []string
-	// Set has the key=value arguments of --set. The last value of a key wins.
+	// Set lists the key=value arguments of --set. The last value of a key wins.
 	Set []string
 	// DataDir is the argument of --data-dir, which sets firn.data.dir.
 	DataDir string
-	// MemoryBytes is the memory that the node may use. The defaults of its memory limits follow it, down and up. With 0
-	// they are fixed: loading a configuration never looks at the machine's memory.
+	// MemoryBytes is the memory that the node may use. The default memory limits scale up or down with it. If it is 0, the
+	// built-in defaults apply: Load never queries the machine's memory itself.
 	MemoryBytes int64
-	// Processors is how many cores the node may use. The default concurrency of background work follows it, as far as
-	// the memory allows. With 0 it is fixed.
+	// Processors is the number of cores that the node may use. The default concurrency of background work scales with it,
+	// as far as memory allows. If it is 0, the lowest concurrency applies.
 	Processors int
-	// AddScram has the arguments of --add-scram, in the format of kafka-storage.sh: users for a cluster that has none.
+	// AddScram lists the arguments of --add-scram, in the format of kafka-storage.sh. They define SCRAM users to create if
+	// the cluster has none.
 	AddScram []string
 
-	root string // see container
+	root string // prepended to the container images' absolute paths; set only by tests
 }
 
-// ReadFile reads the properties file.
+// ReadFile loads the named properties file into s.File, and sets s.FileName.
 func (s *Sources) ReadFile(name string) error {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -51,13 +52,15 @@ type assignment struct {
 	kind                sourceKind
 }
 
-// sourceKind determines how an unknown name is handled.
+// sourceKind identifies the kind of source that an assignment came from, which determines how an unknown setting name
+// is handled.
 type sourceKind int
 
 const (
-	fromFlag        sourceKind = iota // an unknown name is an error
-	fromFile                          // may have plug-in settings: only unsafe typos and unknown firn.* names fail
-	fromEnvironment                   // has unrelated variables, so an unknown name is never an error
+	fromFlag sourceKind = iota // an unknown name is an error
+	// May contain plug-in settings, so only dangerous typos and unknown firn.* names are errors.
+	fromFile
+	fromEnvironment // contains unrelated variables, so an unknown name is never an error
 )
 
 // readSources merges the sources. It validates every name, and the values that are not overridden.
@@ -82,7 +85,7 @@ func readSources(sources Sources) (*Settings, error) {
 	return settings, settings.Scrubbed(errors.Join(errs...))
 }
 
-// parseFile reads Kafka's properties format. Nothing like ${…} in a value is expanded.
+// parseFile parses a Java properties file. It does not expand ${…} references in values.
 func parseFile(name string, data []byte) ([]assignment, error) {
 	entries, err := properties.Parse(name, data)
 	assignments := make([]assignment, len(entries))
@@ -144,7 +147,8 @@ func SettingVariables(environ []string) (names []string) {
 	return names
 }
 
-// ownName returns name if it is a known setting, and otherwise adds the prefix "firn.".
+// ownName returns the setting for a name derived from a FIRN_ variable: name itself if it is a known setting that Kafka
+// has not removed, and otherwise name with the prefix "firn.".
 func ownName(name string) string {
 	if setting, ok := settings.LookupBroker(name); ok && setting.Effect != settings.Removed {
 		return name
@@ -152,10 +156,11 @@ func ownName(name string) string {
 	return settings.Prefix + name
 }
 
-// notForNode reports whether a variable is meant for Java, the scripts of Kafka's images, or firn's clients.
+// notForNode reports whether an environment variable must not be read as a setting, because it is meant for Java, a
+// container image, the object store client or firn's CLI.
 func notForNode(variable string) bool {
 	switch variable {
-	case "FIRN_SSE_C_KEY_FILE": // the object store reads it, as it does its credentials
+	case "FIRN_SSE_C_KEY_FILE": // the object store client reads this variable itself
 		return true
 	case imageVariable:
 		return true

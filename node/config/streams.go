@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// StreamsGroups holds the default settings of streams groups, and the bounds for a group's own.
+// StreamsGroups holds the default settings of streams groups, and the bounds for per-group overrides.
 type StreamsGroups struct {
 	Default               streams.Settings
 	Min, Max              consumer.Intervals
@@ -29,7 +29,8 @@ func streamsRows(s *StreamsGroups) []row {
 		intervalRows("group.streams.max.", &s.Max, none, all))
 }
 
-// streamsGroupRows are the settings that both the broker and a group have.
+// streamsGroupRows returns the rows for the streams settings that exist both as broker defaults and as per-group
+// overrides.
 func streamsGroupRows(prefix string, of *streams.Settings, lowest, highest consumer.Intervals) []row {
 	return append(intervalRows(prefix, &of.Intervals, lowest, highest),
 		row{prefix + "initial.rebalance.delay.ms", into(&of.InitialDelay, milliseconds)},
@@ -39,7 +40,8 @@ func streamsGroupRows(prefix string, of *streams.Settings, lowest, highest consu
 		row{prefix + "rack.aware.assignment.tags", into(&of.RequiredTags, list)})
 }
 
-// OfGroup overlays a group's own settings on the defaults. The bounds take precedence, as in IntervalsOfGroup.
+// OfGroup returns the defaults, overridden by the group configs in own and clamped to the broker's current bounds. An
+// invalid override is passed to the unfit callback and skipped.
 func (s *StreamsGroups) OfGroup(own map[string]string, unfit func(setting string, err error)) streams.Settings {
 	group := s.Default
 	overlay(streamsGroupRows("streams.", &group, s.Min, s.Max), own, unfit)

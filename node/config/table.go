@@ -144,7 +144,8 @@ func groupRows(c *Config) []row {
 		intervalRows("group.consumer.max.", &c.GroupIntervals.Max, consumer.Intervals{}, all))
 }
 
-// intervalRows returns the rows for group intervals. The broker and group settings differ only in prefix.
+// intervalRows returns the rows for the session timeout, heartbeat interval and assignment interval, which they clamp
+// between lowest and highest. prefix selects the broker's settings or a group's.
 func intervalRows(prefix string, of *consumer.Intervals, lowest, highest consumer.Intervals) []row {
 	return []row{
 		{prefix + "session.timeout.ms", into(&of.Session, within(lowest.Session, highest.Session))},
@@ -189,7 +190,7 @@ func tierRows(c *Config) []row {
 		{"remote.log.manager.task.interval.ms", into(&c.Tier.TaskInterval, milliseconds)},
 		{"remote.log.manager.copier.thread.pool.size", into(&c.Tier.UploadConcurrency, integer)},
 		{"remote.log.manager.copy.max.bytes.per.second", into(&c.Tier.UploadBytesPerSecond, rate)},
-		{"firn.tier.roll.ms", into(&c.Tier.UploadRollAfter, within(0, longest))}, // −1 is no limit, as 0 is
+		{"firn.tier.roll.ms", into(&c.Tier.UploadRollAfter, within(0, longest))}, // clamps −1 to 0; both mean no limit
 		{"firn.tier.upload.deadline.ms", into(&c.Tier.UploadDeadline, milliseconds)},
 		{"firn.tier.reservation.ms", into(&c.Tier.Reservation, milliseconds)},
 		{"firn.tier.merge.bytes", into(&c.Tier.MergeBytes, settings.ParseLong)},

@@ -29,7 +29,7 @@ func (c *Coordinators) Snapshot(partition int32, epoch kafka.LeaderEpoch) ([]byt
 	if err == nil {
 		snapshot, err = shard.Snapshot()
 	}
-	if err == nil { // check again: the leader may have changed, or the view may be rebuilt
+	if err == nil { // check again: leadership may have changed, or a reload may have begun, during the snapshot
 		_, err = c.Groups.Runtime().Led(partition, epoch)
 	}
 	return snapshot.Data, snapshot.End, snapshot.Epoch, err
@@ -46,7 +46,8 @@ func (c *Coordinators) Committing(partition int32, epoch kafka.LeaderEpoch, high
 	return all, err
 }
 
-// Replay implements restore.Replay with views in a database of its own.
+// Replay rebuilds committed offsets from a backup of __consumer_offsets, and keeps the coordinator state in a private
+// database. It implements restore.Replay.
 type Replay struct {
 	*state.DB
 	journals map[int32]*coordinator.Replay

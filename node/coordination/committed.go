@@ -9,16 +9,16 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// Committed visits the __consumer_offsets partitions that this broker leads, with their committed offsets, for
-// checkpoints.
+// Committed calls visit with the committed offsets of each __consumer_offsets partition that this broker leads and has
+// loaded. The offsets are saved in the bucket's checkpoints.
 func (c *Coordinators) Committed(visit func(checkpoint.Journal) error) error {
 	return c.Groups.EachJournal(func(journal int32, epoch kafka.LeaderEpoch, offsets []group.Committed) error {
 		return visit(checkpoint.Journal{Partition: journal, Epoch: epoch, Groups: byGroup(offsets)})
 	})
 }
 
-// recall returns the committed offsets and share group states that the newest checkpoint has for one partition of
-// __consumer_offsets.
+// recall reads the newest checkpoint in the bucket, and returns the committed offsets and share group states that
+// belong to the __consumer_offsets partition numbered journal.
 func (c *Coordinators) recall(ctx context.Context, journal int32) ([]group.Committed, error) {
 	topic, found := c.options.Metadata.Image().Topic(kafka.GroupMetadataTopic)
 	if !found || c.options.Checkpoint == nil {

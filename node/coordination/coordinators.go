@@ -37,13 +37,14 @@ type Options struct {
 	Links      group.Links
 	Peers      Peers
 	Memory     *memory.Budget
-	Replicas   *replica.Manager // has the journals, and the partitions that markers are written to
-	Views      *state.Keyspace  // stores the coordinator state that is read from the journals
-	// Intervals returns the group intervals as of an image.
+	// Hosts the internal topic partitions, and the partitions to which transaction markers are written.
+	Replicas *replica.Manager
+	Views    *state.Keyspace // stores the coordinator state materialized from the internal topics
+	// Intervals returns the default timing settings of consumer groups, and their bounds, as of an image.
 	Intervals  func(*image.Image) config.GroupIntervals
 	Groups     group.Config
 	GroupCodec record.Codec // compresses __consumer_offsets (offsets.topic.compression.codec)
-	// ShareIntervals are the defaults and bounds for share groups.
+	// ShareIntervals holds the default timing settings of share groups, and their bounds.
 	ShareIntervals config.GroupIntervals
 	// Checkpoint reads the cluster's newest checkpoint. It returns nil, nil if there is none.
 	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
@@ -59,8 +60,9 @@ type Options struct {
 	Now      func() time.Time // the wall clock
 }
 
-// Coordinators holds this broker's group and transaction coordinators. Their journals are the partitions of the
-// internal topics. The broker coordinates those that it leads, and is a standby for those that it follows.
+// Coordinators holds this broker's group and transaction coordinators. They store their state in journals: the
+// partitions of __consumer_offsets and __transaction_state. The broker is the coordinator for the journals that it
+// leads, and a standby for those that it follows.
 type Coordinators struct {
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator
@@ -72,7 +74,7 @@ type Coordinators struct {
 	markers        markers
 	topics         atomic.Pointer[topics] // the topic metadata that groups use
 	groupIntervals atomic.Pointer[groupIntervals]
-	leading        sync.Mutex // held while the coordinators are told which journals are led
+	leading        sync.Mutex // serializes LeadJournals
 }
 
 // journals are the partitions of an internal topic, with the runtime of the coordinator that writes them.
@@ -80,11 +82,12 @@ type journals struct {
 	topic   string
 	runtime *coordinator.Runtime
 	codec   record.Codec
-	// followed are the replicas that the runtime was last told to follow. Coordinators.leading guards it.
+	// followed holds, by partition, the replica that was last passed to runtime.Follow. It is guarded by
+	// Coordinators.leading.
 	followed map[int32]*replica.Partition
 }
 
-// New makes the coordinators. They lead no journal before the first Apply.
+// New creates the coordinators. They lead no partition of the internal topics until the first call to Apply.
 func New(options Options) *Coordinators {
 	c := &Coordinators{options: options, leaders: newLeaders(options.Metadata, options.Peers)}
 	c.markers = markers{
@@ -130,7 +133,7 @@ func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 		defer c.Groups.TopicsDeleted() // deferred until c.topics is updated
 	}
 	if delta.ACLsChanged {
-		c.topics.Store(&topics{img}) // regular expressions may match other topics
+		c.topics.Store(&topics{img}) // with the new ACLs, regex subscriptions may match different topics
 	}
 	if !delta.Reset && len(delta.PartitionsChanged) == 0 && len(delta.BrokersChanged) == 0 &&
 		len(delta.TopicsDeleted) == 0 {
@@ -144,15 +147,16 @@ func (c *Coordinators) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// Joiner reaches the coordinators of transactions on all brokers.
+// Joiner returns the client with which partition leaders add partitions to a transaction, or verify them, at the local
+// or remote transaction coordinator.
 func (c *Coordinators) Joiner() api.TransactionJoiner {
 	return joiner{
 		broker: c.options.BrokerID, metadata: c.options.Metadata, here: c.Transactions, leaders: c.leaders,
 	}
 }
 
-// LeadJournals tells the coordinators which journals this broker leads or follows. It uses the newest image and the
-// current partitions, one of which may have opened its log since that image.
+// LeadJournals tells the coordinators which partitions of the internal topics this broker leads or follows. It combines
+// the last applied image with the replicas' current state, because a replica may have opened its log since then.
 func (c *Coordinators) LeadJournals() {
 	c.leading.Lock()
 	defer c.leading.Unlock()
@@ -175,7 +179,8 @@ func (c *Coordinators) LeadJournals() {
 	}
 }
 
-// takePart has a coordinator lead or follow a journal of which this broker has a replica.
+// takePart makes the coordinator lead or follow an internal topic partition, according to the role of the local
+// replica. The coordinator resigns if the replica is unavailable.
 func (c *Coordinators) takePart(j journals, partition int32) {
 	p, err := c.options.Replicas.Partition(kafka.TopicPartition{Topic: j.topic, Partition: partition})
 	if err != nil {
@@ -187,7 +192,8 @@ func (c *Coordinators) takePart(j journals, partition int32) {
 		j.runtime.Lead(partition, p.LeaderEpoch(), journal{p.Journal(), j.codec, c.options.Now})
 	case kafka.CodeOf(err) == kafka.NotLeaderOrFollower:
 		if before := j.followed[partition]; before != nil && before != p {
-			j.runtime.Resign(partition) // the replica was recreated, so its view must be checked again
+			// The replica was recreated, so the coordinator's state must be revalidated against its log.
+			j.runtime.Resign(partition)
 		}
 		j.followed[partition] = p
 		j.runtime.Follow(partition, journal{p.Journal(), j.codec, c.options.Now})
@@ -196,8 +202,8 @@ func (c *Coordinators) takePart(j journals, partition int32) {
 	}
 }
 
-// Applied returns the offset up to which a journal's view has applied records. Tombstones must be kept until they are
-// applied. For other partitions it returns math.MaxInt64.
+// Applied returns the offset up to which the coordinator has applied the records of an internal topic partition.
+// Compaction must keep tombstones until they are applied. For partitions of other topics, it returns math.MaxInt64.
 func (c *Coordinators) Applied(tp kafka.TopicPartition) int64 {
 	for _, j := range c.journals {
 		if j.topic == tp.Topic {
@@ -207,8 +213,8 @@ func (c *Coordinators) Applied(tp kafka.TopicPartition) int64 {
 	return math.MaxInt64
 }
 
-// HighWatermarkMoved tells the coordinator of a journal that there is more to read in it. Coordinators ignore all other
-// partitions.
+// HighWatermarkMoved notifies the coordinator of newly committed records in a partition of __consumer_offsets or
+// __transaction_state. It does nothing for other topics.
 func (c *Coordinators) HighWatermarkMoved(tp kafka.TopicPartition) {
 	for _, j := range c.journals {
 		if j.topic == tp.Topic {
@@ -217,7 +223,8 @@ func (c *Coordinators) HighWatermarkMoved(tp kafka.TopicPartition) {
 	}
 }
 
-// Drain completes the requests that wait for other members or for the end of a transaction.
+// Drain stops the coordinators from serving before a shutdown. It fails the requests that are waiting for other group
+// members or for a transaction to end.
 func (c *Coordinators) Drain() {
 	for _, j := range c.journals {
 		j.runtime.Drain()

@@ -11,13 +11,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// lastUploadGrace is how long after a topic's deletion a transaction's commit waits for the last upload of one of its
-// partitions. The uploader must query the transaction's outcome first, because the coordinator forgets it when the
-// producer continues. The time covers a failover to another replica, and is short enough not to stop a producer while
-// the bucket is unreachable.
+// lastUploadGrace is how long after a topic's deletion a transaction's commit waits for the final upload of a deleted
+// partition. The uploader must query the transaction's outcome before the commit completes, because the coordinator
+// forgets it when the producer continues. The period covers a failover to another replica, but does not stall producers
+// for long if the bucket is unreachable.
 const lastUploadGrace = 30 * time.Second
 
-// awaitsLastUpload reports whether a commit marker for a partition that is gone must wait.
+// awaitsLastUpload reports whether tp belongs to a topic that was deleted less than lastUploadGrace ago, and its final
+// upload is unfinished. A commit marker for tp must then be retried.
 func awaitsLastUpload(img *image.Image, tp kafka.TopicPartition) bool {
 	for deleted := range img.DeletedTopics() {
 		if deleted.Topic.Name == tp.Topic && int(tp.Partition) < len(deleted.Uploads) &&
@@ -28,9 +29,9 @@ func awaitsLastUpload(img *image.Image, tp kafka.TopicPartition) bool {
 	return false
 }
 
-// Commits asks the coordinators which of the open transactions in a deleted partition are committed. open has their
-// epochs by producer id, and the result has the epochs of the commit markers. unsure means that the log may lack its
-// last records.
+// Commits asks the transaction coordinators which of the open transactions in a deleted partition are committed. open
+// maps their producer ids to producer epochs. The result maps the producer ids of the committed ones to the epochs of
+// their commit markers. Set unsure if the log may lack its last records.
 func (c *Coordinators) Commits(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
 	map[int64]int16, error,
 ) {
@@ -58,7 +59,8 @@ func (c *Coordinators) Commits(ctx context.Context, id kafka.TopicIDPartition, o
 	return commits, nil
 }
 
-// hasSuccessor reports whether a later topic has, or had, the name of a deleted one.
+// hasSuccessor reports whether the name of a deleted topic was reused, by an existing topic or by one that was deleted
+// later.
 func hasSuccessor(img *image.Image, deleted *image.DeletedTopic) bool {
 	for other := range img.DeletedTopics() {
 		if other.Topic.Name == deleted.Topic.Name && other.Index > deleted.Index {
@@ -69,8 +71,8 @@ func hasSuccessor(img *image.Image, deleted *image.DeletedTopic) bool {
 	return exists
 }
 
-// dropsDeletedTopic reports whether a change ends the chance to undo a deletion. Share groups keep their state until
-// then.
+// dropsDeletedTopic reports whether delta makes a topic's deletion permanent. Share groups keep their state for a
+// deleted topic as long as the deletion can be undone.
 func dropsDeletedTopic(img *image.Image, delta image.Delta) bool {
 	return slices.ContainsFunc(delta.DeletedChanged, func(id kafka.TopicID) bool {
 		_, deleted := img.Deleted(id)

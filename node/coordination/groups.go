@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/node/config"
 )
 
-// groupIntervals are the intervals of all groups as of an image.
+// groupIntervals holds the resolved timing settings of consumer groups and the settings of streams groups, as of one
+// metadata image.
 type groupIntervals struct {
 	broker consumer.Intervals
 	own    map[string]consumer.Intervals // the intervals of groups with overrides, by group id

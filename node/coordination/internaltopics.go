@@ -12,7 +12,7 @@ import (
 func InternalTopics(offsets, transactions config.InternalTopicConfig) map[string]api.InternalTopic {
 	return map[string]api.InternalTopic{
 		kafka.GroupMetadataTopic: internalTopic(offsets, map[string]string{
-			"compression.type": "producer", // the coordinator compresses
+			"compression.type": "producer", // the coordinator compresses the batches itself
 		}),
 		kafka.TransactionStateTopic: internalTopic(transactions, map[string]string{
 			"compression.type":               "uncompressed",
@@ -21,10 +21,12 @@ func InternalTopics(offsets, transactions config.InternalTopicConfig) map[string
 	}
 }
 
-// minSegmentBytes is the lowest segment.bytes of a topic. The broker's settings for internal topics accept less.
+// minSegmentBytes is the lowest valid segment.bytes of a topic. The broker settings for the internal topics' segment
+// sizes accept lower values, which are raised to it.
 const minSegmentBytes = 1 << 20
 
-// internalTopic is a coordinator's topic with the settings that Kafka gives it.
+// internalTopic returns the definition of a coordinator's compacted topic. It adds cleanup.policy and segment.bytes to
+// configs.
 func internalTopic(c config.InternalTopicConfig, configs map[string]string) api.InternalTopic {
 	configs["cleanup.policy"] = "compact"
 	configs["segment.bytes"] = strconv.Itoa(max(int(c.SegmentBytes), minSegmentBytes))

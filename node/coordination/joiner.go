@@ -77,7 +77,8 @@ func joinRequest(id string, producer txn.Producer, partitions []kafka.TopicParti
 	return request
 }
 
-// ask sends a request for one transaction to its coordinator.
+// ask sends an AddPartitionsToTxn request to a remote coordinator, the leader of journal. It returns one result per
+// partition, or an error if the whole request fails.
 func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, journal kafka.TopicPartition,
 	request *kmsg.AddPartitionsToTxnRequest, partitions []kafka.TopicPartition,
 ) ([]error, error) {
@@ -104,9 +105,10 @@ func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, journal kafka.To
 	return errs, nil
 }
 
-// joinError converts the coordinator's error code for a partition. The partition is led here, so "unknown" means that
-// the coordinator's metadata is stale. The coordinator then attempts none of the other partitions. These errors become
-// COORDINATOR_NOT_AVAILABLE, and so does NOT_COORDINATOR, which would redirect the client away from this broker.
+// joinError converts a remote coordinator's error code for a partition into the error for the client. This broker leads
+// the partition, so UNKNOWN_TOPIC_OR_PARTITION means that the coordinator's metadata is stale, and the other partitions
+// then get OPERATION_NOT_ATTEMPTED. Both become COORDINATOR_NOT_AVAILABLE. So does NOT_COORDINATOR, which would
+// redirect the client away from this broker.
 func joinError(code kafka.Errno) error {
 	switch code {
 	case kafka.None:

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// store keeps the views of the coordinators' journals in a space of the state database.
+// store implements coordinator.Store. It keeps the coordinators' materialized state in a keyspace of the state
+// database.
 type store struct{ *state.Keyspace }
 
 // Write implements coordinator.Store.
@@ -28,7 +29,7 @@ func (s store) Write(changes []coordinator.Change) error {
 	})
 }
 
-// journal is a partition of an internal topic as its coordinator sees it.
+// journal adapts the local replica of an internal topic partition to the coordinator.Journal interface.
 type journal struct {
 	replica.Journal
 	codec record.Codec
@@ -51,7 +52,8 @@ func (j journal) Append(producer *coordinator.Producer, records []coordinator.Re
 	return j.Journal.Append(builder.Build(), guard)
 }
 
-// Bounds implements coordinator.Journal. They are zero for a partition without a log, which then cannot be read either.
+// Bounds implements coordinator.Journal. It returns the zero value if the partition has no open log, in which case
+// reads fail too.
 func (j journal) Bounds() coordinator.Bounds {
 	log, err := j.Log()
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// leaders sends requests to the leaders of partitions. It stops waiting for a broker that has lost those partitions,
-// because a frozen or unreachable one would hold the client's request until sendTimeout.
+// leaders sends requests to partition leaders. It cancels a request once the broker leads none of the request's
+// partitions, because a frozen or unreachable broker would otherwise block the client until sendTimeout.
 type leaders struct {
 	metadata Metadata
 	peers    Peers
 
-	mu      sync.Mutex // guards the field below; a leaf
+	mu      sync.Mutex // guards waiting; no other lock is taken while it is held
 	waiting map[*leaderRequest]struct{}
 }
 
@@ -34,7 +34,8 @@ func newLeaders(metadata Metadata, peers Peers) *leaders {
 	return &leaders{metadata: metadata, peers: peers, waiting: map[*leaderRequest]struct{}{}}
 }
 
-// send sends a request to the leader of some partitions. After an error it may have been carried out or not.
+// send sends a request to the leader of the given partitions, and waits for the response. After an error, the request
+// may or may not have taken effect.
 func (l *leaders) send(
 	ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition, request kmsg.Request,
 ) (kmsg.Response, error) {
@@ -66,7 +67,7 @@ func (l *leaders) sendVia(
 	return response, err
 }
 
-// apply ends the requests that an image makes obsolete.
+// apply cancels each in-flight request whose broker, according to img, leads none of the request's partitions.
 func (l *leaders) apply(img *image.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,17 +16,20 @@ import (
 )
 
 const (
-	// lostMarkersAtOnce bounds the requests to the bucket. Each lookup in a compacted partition may hold 8 MiB.
+	// lostMarkersAtOnce limits how many lost transaction markers are replaced concurrently. Each may need a lookup in the
+	// bucket, which can use 8 MiB of memory for a compacted partition.
 	lostMarkersAtOnce = 16
-	// onlyIfNotOpen is the transaction version under which a leader rejects a marker that has the epoch of an open
-	// transaction. So a follower's marker cannot end a transaction that the producer has begun meanwhile.
+	// onlyIfNotOpen is the transaction version with which a follower sends a replacement for a lost marker. At this
+	// version, the leader rejects a marker that has the producer epoch of an open transaction, so the marker cannot end a
+	// transaction that the producer has begun meanwhile.
 	onlyIfNotOpen = 2
 )
 
 // WasCommitted reads the outcome of a transaction from the remote segments.
 type WasCommitted func(context.Context, kafka.TopicIDPartition, replica.Unmarked) (bool, error)
 
-// ReplaceLostMarkers ends the transactions whose markers this broker has lost, until ctx ends. It asks no coordinator.
+// ReplaceLostMarkers periodically writes new markers for the transactions whose commit or abort markers this broker has
+// lost, until ctx ends. It gets the outcomes from the bucket through read, not from the transaction coordinators.
 func (c *Coordinators) ReplaceLostMarkers(ctx context.Context, read WasCommitted) error {
 	warnings := limit.Log{Lines: 1, Interval: time.Minute}
 	for retry.Sleep(ctx, orphanScanInterval) == nil {
@@ -50,8 +53,9 @@ func (c *Coordinators) ReplaceLostMarkers(ctx context.Context, read WasCommitted
 	return nil
 }
 
-// replaceMarker writes a new marker for a transaction whose marker was lost. If the transaction is uploaded, it reads
-// the outcome from the bucket. Otherwise it aborts it, because the leader has none of its records.
+// replaceMarker writes a new marker for a transaction whose marker was lost. If the transaction's records were
+// uploaded, the outcome is read from the bucket. Otherwise the transaction is aborted, because the leader has none of
+// its records.
 func (c *Coordinators) replaceMarker(ctx context.Context, lost replica.LostMarker, read WasCommitted) (err error) {
 	tp, committed, end := lost.Partition.TopicPartition(), false, record.Abort
 	if lost.Uploaded {

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// markerTimeout bounds the wait for the replicas of a partition; then its marker is written again.
+	// markerTimeout limits the wait for a transaction marker to be replicated. After a timeout, the marker is written
+	// again.
 	markerTimeout = 30 * time.Second
 	// sendTimeout limits the wait for another broker. A broker that is unresponsive for this long is soon fenced, and
 	// its partitions get new leaders.
@@ -25,10 +26,11 @@ const (
 	metadataTimeout = 5 * time.Second
 )
 
-// markersVersion is the first version of WriteTxnMarkers that has the version of the transaction protocol.
+// markersVersion is the version of the WriteTxnMarkers requests that brokers send: the first with the
+// TransactionVersion field.
 const markersVersion = 2
 
-// markers ends transactions in partitions, whichever broker leads them.
+// markers writes transaction markers to partitions, locally or through their remote leaders. It implements txn.Markers.
 type markers struct {
 	broker     kafka.BrokerID // this broker
 	metadata   Metadata
@@ -36,7 +38,7 @@ type markers struct {
 	leaders    *leaders
 }
 
-// markedPartitions are the partitions that this broker leads (replica.Manager).
+// markedPartitions writes transaction markers to the partitions that this broker leads. replica.Manager implements it.
 type markedPartitions interface {
 	WriteMarkers(ctx context.Context, markers []replica.Marker, timeout time.Duration) []error
 }
@@ -119,7 +121,8 @@ func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Mar
 	}
 }
 
-// readMarked reads the response to a request with one partition per marker.
+// readMarked stores the error of the nth marker in a WriteTxnMarkers response in errs[indexes[n]]. It fails unless the
+// response has one marker per index, each with exactly one partition.
 func readMarked(response *kmsg.WriteTxnMarkersResponse, indexes []int, errs []error) error {
 	if len(response.Markers) != len(indexes) {
 		return fmt.Errorf("received responses for %d markers, expected %d", len(response.Markers), len(indexes))
@@ -136,9 +139,10 @@ func readMarked(response *kmsg.WriteTxnMarkersResponse, indexes []int, errs []er
 	return nil
 }
 
-// confirmGone keeps UNKNOWN_TOPIC_OR_PARTITION only for partitions that the newest metadata lacks too. A broker may not
-// know a new partition yet, and without the marker read_committed consumers would block forever. topics has the topic
-// ids, zero if not found.
+// confirmGone rechecks each UNKNOWN_TOPIC_OR_PARTITION in errs against the newest metadata. It substitutes a retriable
+// error if the partition may exist, or if a commit must wait for the deleted partition's final upload. A broker may not
+// know a new partition yet, and skipping its marker would block read_committed consumers forever. topics holds each
+// marker's topic id, or zero if unknown.
 func (m markers) confirmGone(ctx context.Context, list []txn.Marker, topics []kafka.TopicID, errs []error) {
 	var newest error
 	asked := false

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// orphanScanInterval is the time between scans of open transactions. Most transactions are shorter, and so cause no
-	// query.
+	// orphanScanInterval is the time between scans for hanging transactions and lost markers. Coordinators are queried
+	// only about transactions that are open in two consecutive scans, and most finish sooner.
 	orphanScanInterval = 5 * time.Second
-	// orphanQueryInterval is the time between queries about the same transaction. Each makes the coordinators scan all
-	// their ids.
+	// orphanQueryInterval is the time between coordinator queries about the same open transaction. Each query makes the
+	// coordinators scan all their transactional ids.
 	orphanQueryInterval = time.Minute
 )
 
 // EndOrphans ends hanging transactions in this broker's partitions, until ctx ends. They would block read_committed
-// consumers forever (KAFKA-20716). It runs periodically, not only after an election, because the data loss may have
-// been in a coordinator's journal.
+// consumers forever (KAFKA-20716). It scans periodically, not only after a partition's election, because a loss of
+// records in __transaction_state can also leave a transaction hanging.
 func (c *Coordinators) EndOrphans(ctx context.Context) error {
 	var due map[replica.OpenTransaction]time.Time // when to query each transaction of the last scan
 	for {
@@ -58,8 +58,8 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 	}
 }
 
-// inquire queries all coordinators. It uses the newest metadata, because a replaced coordinator does not know newer
-// transactions.
+// inquire asks all transaction coordinators for the state of the suspects' producers. It first waits for the newest
+// metadata, because a former coordinator would not know about recent transactions.
 func (c *Coordinators) inquire(ctx context.Context, suspects map[replica.OpenTransaction]bool) (txn.Findings, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -108,7 +108,8 @@ func (c *Coordinators) inquireOf(
 	return wire.InquiredRecords(response.(*kmsg.ListTransactionsResponse))
 }
 
-// endOrphans writes markers for the suspects that are orphaned and still open.
+// endOrphans writes markers for the transactions in suspects that are still open and that, according to findings, no
+// coordinator will complete.
 func (c *Coordinators) endOrphans(
 	ctx context.Context, suspects map[replica.OpenTransaction]bool, findings txn.Findings,
 ) {

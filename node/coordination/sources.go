@@ -13,7 +13,8 @@ type SourceCommits interface {
 	SourceCommitsOf(cluster kafka.UUID, group string) ([]command.SourceCommits, error)
 }
 
-// sources implements group.Sources.
+// sources gives the group coordinator of a read replica access to the offsets committed in attached clusters. It
+// implements group.Sources.
 type sources struct{ SourceCommits }
 
 // Commits implements group.Sources.

@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// topics presents an image's topics to groups. A new value is created whenever topics or partitions change.
+// topics adapts a metadata image to the consumer.Topics interface. A new value is created whenever topics, partitions,
+// brokers or ACLs change.
 type topics struct{ image *image.Image }
 
 // Named implements consumer.Topics.

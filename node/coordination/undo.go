@@ -22,20 +22,21 @@ type SavedOffsets interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
-// recoveredIndex is the lowest index that the metadata log has after a quorum recovery. A recovery may save offsets for
-// any topic, not only for deleted ones.
+// recoveredIndex is a lower bound on the metadata log index after a quorum recovery, and is used to detect one. After a
+// recovery, any topic may have saved offsets, not only an undeleted one.
 const recoveredIndex = 1 << 32
 
-// undo implements group.Undo with the metadata.
+// undo saves the committed offsets of deleted topics in the metadata, and hands them back to the group coordinator when
+// a deletion is undone. It implements group.Undo.
 type undo struct {
 	store       SavedOffsets
 	recommitted func()
 	returned    atomic.Pointer[group.Returned]
-	applied     atomic.Pointer[image.Image] // the field returned is at least as new as this image
+	applied     atomic.Pointer[image.Image] // the last image passed to apply; u.returned is at least as recent
 
 	mu sync.Mutex // guards the fields below
-	// byTopic has the saved offsets of each topic whose deletion was undone. unread has the topics whose saved offsets
-	// could not be read.
+	// byTopic holds the saved offsets to commit again, after an undone deletion or a quorum recovery. unread holds the
+	// topics whose saved offsets could not be read.
 	byTopic map[kafka.TopicID][]group.Committed
 	unread  map[kafka.TopicID]unreadTopic
 	ends    map[kafka.TopicID]group.Ends
@@ -56,7 +57,8 @@ func newUndo(store SavedOffsets, recommitted func()) *undo {
 	return u
 }
 
-// apply follows the metadata, and reports whether a topic has come back or has offsets to commit.
+// apply reloads the saved offsets of the topics that a metadata change affects. It returns true if the group
+// coordinator must recheck its offsets, because a topic was undeleted or has saved offsets to commit.
 func (u *undo) apply(img *image.Image, delta image.Delta) (sweep bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -151,7 +153,8 @@ func (u *undo) load(topic image.TopicInfo) {
 	}
 }
 
-// Keeps implements group.Undo. An offset without a topic id belongs to the topic of its name that was deleted last.
+// Keeps reports whether the offsets of a deleted topic must be saved, and under which topic id. A zero id refers to the
+// most recently deleted topic with the given name. It implements group.Undo.
 func (u *undo) Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool) {
 	img := u.store.Image()
 	if !id.IsZero() {
@@ -171,7 +174,8 @@ func (u *undo) Keeps(name string, id kafka.TopicID) (kafka.TopicID, bool) {
 // Returned implements group.Undo.
 func (u *undo) Returned() *group.Returned { return u.returned.Load() }
 
-// Returning implements group.Undo. Clients see a topic before apply does, which runs after its logs are created.
+// Returning returns the names of the undeleted topics that apply has not processed yet. Clients can already see them,
+// because apply runs only after their logs are created. It implements group.Undo.
 func (u *undo) Returning() (names []string) {
 	applied, latest := u.applied.Load(), u.store.Latest()
 	if applied.Index >= latest.Index {

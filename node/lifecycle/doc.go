@@ -1,3 +1,3 @@
-// Package lifecycle runs the components of a node and stops them in the reverse order of their start. It keeps the
-// first failure, which shuts the node down. The startup stages use it, and it knows none of them.
+// Package lifecycle runs the components of a node and stops them in the reverse order of their start. It records the
+// first failure, which shuts the node down. It does not depend on any particular component.
 package lifecycle

@@ -18,7 +18,7 @@ type Parts struct {
 
 	failed chan struct{} // closed when a component has failed
 	fail   sync.Once
-	cause  error // read it only after failed is closed
+	cause  error // the first failure; read it only after failed is closed
 
 	stop    sync.Once
 	stopErr error
@@ -57,7 +57,7 @@ func (p *Parts) Run(name string, run func(context.Context) error) {
 	}()
 }
 
-// OnStop registers what Stop calls first, while all parts still run.
+// OnStop registers a function that Stop calls before it stops any component.
 func (p *Parts) OnStop(drain func()) { p.drains = append(p.drains, drain) }
 
 // OnClose registers a function that releases a resource. Stop calls these functions in reverse order.
@@ -65,7 +65,7 @@ func (p *Parts) OnClose(name string, fn func() error) {
 	p.closers = append(p.closers, closer{name: name, close: fn})
 }
 
-// Fail reports a failure after which the node must stop. The first one counts.
+// Fail reports a fatal error, after which the node must stop. Only the first error is recorded.
 func (p *Parts) Fail(err error) {
 	p.fail.Do(func() {
 		p.logger.Error("shutting down after a fatal error", "err", err)
@@ -74,10 +74,10 @@ func (p *Parts) Fail(err error) {
 	})
 }
 
-// Failed is closed when a component has failed.
+// Failed returns a channel that is closed when a component fails.
 func (p *Parts) Failed() <-chan struct{} { return p.failed }
 
-// Err is the first failure, or nil.
+// Err returns the first failure, or nil.
 func (p *Parts) Err() error {
 	select {
 	case <-p.failed:

@@ -23,9 +23,9 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// AdoptOptions say what Adopt does.
+// AdoptOptions configure Adopt.
 type AdoptOptions struct {
-	// Execute records the adoption. Without it, nothing is changed.
+	// Execute applies the change. If it is false, Adopt only reports what would happen.
 	Execute bool
 	// Force adopts a store that is newer than this node's disks, even if the broker that this node was cloned from is
 	// running.
@@ -35,13 +35,15 @@ type AdoptOptions struct {
 	TakeBack kafka.UUID
 }
 
-// AdoptReport is what a cluster gives up by continuing with an object store that fails the ownership check.
+// AdoptReport describes why an object store fails the cluster's ownership check, and which records the cluster loses by
+// continuing with it.
 type AdoptReport struct {
 	Store string `json:"store"`
-	// Cause is why the store fails the check. It is empty if it passes, or is already adopted.
+	// Cause is the reason why the store fails the ownership check. It is empty if the store passes or is already adopted.
 	Cause    owner.Cause `json:"cause"`
 	Evidence string      `json:"evidence"`
-	// Adopted says that the controller takes the store over with its next checkpoint.
+	// Adopted is true if the adoption is recorded, so that the controller takes over the store with its next checkpoint.
+	// With TakeBack, it is true if the restore was undone.
 	Adopted bool `json:"adopted"`
 	owner.Losses
 	TakeBack *TakeBackReport `json:"take_back,omitempty"`
@@ -51,10 +53,11 @@ type AdoptReport struct {
 type TakeBackReport struct {
 	Successor string   `json:"successor"`
 	Clusters  []string `json:"clusters"` // the old clusters that own their objects again
-	Objects   int      `json:"objects"`  // the number of the successor's objects, which are deleted
+	Objects   int      `json:"objects"`  // the number of objects written by the restored cluster, which are deleted
 }
 
-// Adopt lets the cluster of a stopped node continue with a store that lacks its objects, or that is ahead of it.
+// Adopt lets the cluster of a stopped node continue with an object store that lacks the cluster's objects, or that is
+// newer than the node's metadata. With options.TakeBack, it undoes a restore instead.
 func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, options AdoptOptions) (
 	report *AdoptReport, err error,
 ) {
@@ -117,8 +120,8 @@ func Adopt(ctx context.Context, cfg config.Config, deps node.Dependencies, optio
 	return report, nil
 }
 
-// rejectUndone keeps the directories of an undone restore from taking the bucket again. A node that has never started
-// has nothing that a new restore lacks.
+// rejectUndone returns an error if this node was restored but never started, and the old cluster owns the bucket again,
+// as after --take-back. Such a node need not adopt the bucket: a new restore would recreate all of its data.
 func rejectUndone(adoption *owner.Adoption, metadata *metastore.Recovery) error {
 	if unstarted, err := node.IsUnstarted(metadata.State()); err != nil || !unstarted || len(adoption.Reclaims()) == 0 {
 		return err
@@ -204,8 +207,9 @@ func lacksMarker(ctx context.Context, bucket objectstore.Bucket, img *image.Imag
 	return !marked, err
 }
 
-// inheritCheckpoints records the checkpoints that the lost nodes wrote, during the quorum recovery of a cluster without
-// tiered storage. Such a cluster does not need its store, so a failure is only logged.
+// inheritCheckpoints records the checkpoints that the lost nodes wrote as the cluster's own, so that the bucket does
+// not appear to be ahead of the metadata. It is used in the quorum recovery of a cluster without tiered storage. Such a
+// cluster does not need its store, so a failure is only logged.
 func inheritCheckpoints(
 	ctx context.Context, parts *lifecycle.Parts, left *metastore.Recovery, cfg config.Config, deps node.Dependencies,
 ) {
@@ -223,7 +227,8 @@ func inheritCheckpoints(
 	}
 }
 
-// checkOwnBucket keeps a restore from taking over a cluster for a node that could not use the bucket.
+// checkOwnBucket returns an error if topics are being added to an existing node for which the bucket fails the
+// ownership check. The restore would otherwise take over objects that the node cannot use.
 func (r *restoration) checkOwnBucket(ctx context.Context, b *base.Base) error {
 	if !r.existing {
 		return nil

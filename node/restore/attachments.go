@@ -13,7 +13,8 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// checkDetached rejects a restore into a read replica of one of the clusters that have written a topic.
+// checkDetached returns an error if the target node is a read replica of any of origins, the clusters that wrote the
+// topic being restored.
 func checkDetached(img *image.Image, origins []kafka.UUID) error {
 	for _, a := range img.Attachments() {
 		if slices.Contains(origins, a.Cluster) || slices.Contains(origins, a.Current) {
@@ -24,13 +25,14 @@ func checkDetached(img *image.Image, origins []kafka.UUID) error {
 	return nil
 }
 
-// restoreAttachment brings back an attachment and its topics without contacting the source. They are served once the
-// restored node has read the source's checkpoint.
+// restoreAttachment restores a read replica's attachment and its topics without contacting the source. The topics are
+// served once the restored node has read the source's checkpoint.
 func restoreAttachment(ctx context.Context, b *base.Base, a checkpoint.Attachment) error {
 	return restoreTarget(ctx, b, &plan.Plan{Attachments: []checkpoint.Attachment{a}}).restore(attachmentsStep)
 }
 
-// detachOutdated removes the attachments that the checkpoint does not have, which frees the names of their topics.
+// detachOutdated detaches the source clusters that are attached in the surviving node's metadata but not in the
+// checkpoint. This frees the names of their topics.
 func (c *recovery) detachOutdated() error {
 	for _, a := range c.survived.Attachments() {
 		same := func(b checkpoint.Attachment) bool { return a.Cluster == b.Cluster && a.Prefix == b.Prefix }
@@ -69,7 +71,8 @@ func (t *target) takeAttached(source kafka.UUID, topics []command.AttachedTopic)
 	err := t.apply(command.FollowSource{
 		Cluster: source, Revision: stored.Revision, Current: stored.Current, Topics: topics,
 	})
-	for i := 0; i < len(topics) && err == nil; i++ { // FollowSource keeps the replica's own settings of a known topic
+	// Set the configs separately: FollowSource keeps the local settings of an existing topic.
+	for i := 0; i < len(topics) && err == nil; i++ {
 		if topic, _ := t.image().TopicInfoByID(topics[i].ID); topic.Source == source {
 			err = t.apply(alterations(command.ResourceTopic, topic.Name, topic.Configs, topics[i].Configs)...)
 		}

@@ -19,17 +19,18 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// RestoredBackup is what a restore takes from the continuous backup.
+// RestoredBackup describes the data that a restore recovers from the continuous backup.
 type RestoredBackup struct {
 	// PointAt is the time of the restore point. It is "" if no restore point can be read.
 	PointAt string `json:"point_at"`
-	// Exact is true if all partitions in the backup, and the committed offsets, come back exactly as at the restore
-	// point.
+	// Exact is true if all partitions in the backup, and the committed offsets, are restored exactly as they were at the
+	// restore point.
 	Exact   bool               `json:"exact"`
 	Inexact []InexactPartition `json:"inexact_partitions"`
-	// Uncovered are the tiered topics that the backup leaves out. They come back with their remote segments.
+	// Uncovered lists the tiered topics that are not in the backup. They are restored from their remote segments only.
 	Uncovered []string `json:"uncovered_topics"`
-	// Partitions and Bytes are what this restore converts to segments, and ScratchBytes the disk space for that.
+	// Partitions and Bytes count the backup data that this restore converts to remote segments. ScratchBytes is the
+	// temporary disk space that the conversion needs.
 	Partitions   int   `json:"converted_partitions"`
 	Bytes        int64 `json:"converted_bytes"`
 	ScratchBytes int64 `json:"scratch_bytes"`
@@ -42,14 +43,14 @@ type RestoredBackup struct {
 	Discontinued bool `json:"discontinued"`
 }
 
-// InexactPartition is a partition that does not come back as it was at the restore point.
+// InexactPartition is a partition that cannot be restored exactly as it was at the restore point.
 type InexactPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Reason    string `json:"reason"`
 }
 
-// reportBackup returns nil if the restore has used no backup.
+// reportBackup returns the backup section of the restore report, or nil if the restore uses no backup.
 func (r *restoration) reportBackup() *RestoredBackup {
 	b := r.plan.Backup
 	if b == nil {
@@ -75,8 +76,9 @@ func (r *restoration) reportBackup() *RestoredBackup {
 	return report
 }
 
-// convertBackup turns the restore point into remote segments, and plans again. It converts every topic that the target
-// does not have yet, because the successor deletes the backup, and a later restore may add the other topics.
+// convertBackup converts the continuous backup to remote segments, and rebuilds the plan. It also converts topics that
+// were not selected, unless the target already has them: the new cluster deletes the backup, and a later restore may
+// need those topics.
 func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (err error) {
 	whole, due := r.plan, isUnconverted(r.plan.Backup)
 	if len(r.options.Topics) > 0 && (due || r.options.SkipBackup) {
@@ -103,7 +105,8 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 	})
 	err = runConversions(ctx, &r.files, whole, convert.Options{
 		Bucket: r.bucket, Progress: r.options.Converted,
-		// With SkipBackup, only other topics are converted. Their own restore reports any damage.
+		// With SkipBackup, only the topics that were not selected are converted. Any damage is reported when they are
+		// restored.
 		AllowDamaged: r.options.AllowDamaged || r.options.SkipBackup,
 	})
 	if undone := r.revertIfTakenBack(ctx); undone != nil {

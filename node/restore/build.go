@@ -31,7 +31,7 @@ func (r *restoration) build(ctx context.Context) error {
 	building, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	files.Waiting = func(meta *metastore.Store) (end func()) {
-		if sharesMetadata(meta.Image(), files.Config.NodeID) { // it would wait forever for the other voters
+		if sharesMetadata(meta.Image(), files.Config.NodeID) { // startup would wait forever for the other voters
 			giveUp(fmt.Errorf("node %d belongs to a cluster of several nodes, but individual topics can be restored only into "+
 				"a single-node cluster: restore them into other directories", files.Config.NodeID))
 		}
@@ -47,7 +47,7 @@ func (r *restoration) build(ctx context.Context) error {
 	return parts.Stop(ctx)
 }
 
-// sharesMetadata reports whether the metadata quorum should have voters other than this node.
+// sharesMetadata reports whether img lists a voter other than node.
 func sharesMetadata(img *image.Image, node kafka.BrokerID) bool {
 	return slices.ContainsFunc(img.Voters, func(voter image.Voter) bool { return voter.ID != node })
 }
@@ -120,8 +120,9 @@ func (r *restoration) markUnstarted(b *base.Base) error {
 	return node.MarkUnstarted(b)
 }
 
-// fitPlan gives the plan the ceilings and settings that the target needs. In a dry run b is nil, and an existing node
-// is assumed to have the old cluster's feature level and no dynamic settings.
+// fitPlan adapts the plan to the target node. It sets the offset ceilings, which keep new records from reusing lost
+// offsets, and adjusts settings so that the target's defaults delete no restored records. In a dry run b is nil, and an
+// existing node is assumed to have the old cluster's feature level and no dynamic settings.
 func (r *restoration) fitPlan(b *base.Base) {
 	cfg := &r.files.Config
 	target := plan.Target{
@@ -146,7 +147,8 @@ func (r *restoration) fitPlan(b *base.Base) {
 	r.limits = r.plan.ProtectHistory(target, r.files.Now().UnixMilli())
 }
 
-// checkTarget returns an error if the cluster in the target directories cannot accept the restored topics.
+// checkTarget sets r.cluster to the cluster in the target directories, and returns an error if that cluster cannot
+// accept the restored topics.
 func (r *restoration) checkTarget(img *image.Image) error {
 	r.cluster = img.ClusterID
 	if r.cluster == r.plan.Cluster {
@@ -160,7 +162,7 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		}
 		switch own, exists := img.TopicInfo(topic.Name); {
 		case r.unfinished != nil && slices.Contains(r.unfinished.Topics, topic.Name):
-			continue // the node has not run since these checks passed
+			continue // the interrupted restore passed these checks, and the node has not run since
 		case exists && own.ID == topic.ID:
 			return fmt.Errorf("topic %s already exists on this node, where an earlier restore has added it: start the "+
 				"node with `firn serve`, or leave out this topic", topic.Name)
@@ -171,7 +173,8 @@ func (r *restoration) checkTarget(img *image.Image) error {
 		if _, exists := img.TopicByID(topic.ID); exists {
 			return fmt.Errorf("topic %s already exists on this node under another name", topic.Name)
 		}
-		// This node may have added, rewritten or erased records since, which the old checkpoint does not know.
+		// Do not restore the topic twice: this node may have added, rewritten or erased records that the old checkpoint does
+		// not reflect.
 		if deleted, exists := img.Deleted(topic.ID); exists {
 			return fmt.Errorf("topic %s was already restored to this node and then deleted: start the node and bring it "+
 				"back with `firn undo topic %s`", topic.Name, deleted.Topic.Name)
@@ -180,7 +183,7 @@ func (r *restoration) checkTarget(img *image.Image) error {
 	return nil
 }
 
-// levels returns the feature level of the old cluster, and the highest one that this program offers.
+// levels returns the feature level of the old cluster, and the highest level that this binary supports.
 func (r *restoration) levels() (level, known int16) {
 	return levelOf(r.plan.Checkpoint.FeatureLevel, r.plan.Topics), knownLevel(r.files.Features)
 }
@@ -194,7 +197,8 @@ func knownLevel(features []command.FeatureRange) int16 {
 	return 0
 }
 
-// levelOf returns the feature level of a checkpoint, or a higher one if later uploads show that it was raised.
+// levelOf returns the feature level recorded in a checkpoint, raised to feature.Packing if any topic has packed
+// objects. They show that the level was raised after the checkpoint.
 func levelOf(checkpointed int16, topics []plan.Topic) int16 {
 	for i := range topics {
 		for j := range topics[i].Partitions {
@@ -206,7 +210,8 @@ func levelOf(checkpointed int16, topics []plan.Topic) int16 {
 	return checkpointed
 }
 
-// checkLevel rejects a restore that would show deleted records again, or that could not store packed objects.
+// checkLevel returns an error if the old cluster had reached feature.Undo, but this binary or the existing target node
+// has not. Such a restore would expose hidden records, or could not handle packed objects.
 func (r *restoration) checkLevel(target *image.Image) error {
 	level, known := r.levels()
 	switch {

@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// claimGracePeriod is how long another restore gets to finish, counted from when it claimed the old cluster's objects.
-	// Most restores take seconds. After this time its claim is replaced, and it fails.
+	// claimGracePeriod is how long a restore waits for a concurrent restore to finish, counted from when that restore
+	// claimed the old cluster's objects. Most restores take seconds. After this period, the earlier claim is replaced and
+	// the earlier restore fails.
 	claimGracePeriod = 30 * time.Second
-	// maxPlans limits the replanning if the old cluster is still writing.
+	// maxPlans limits how often the restore plan is rebuilt because the old cluster has written a new checkpoint.
 	maxPlans = 3
 )
 
-// actsAsSuccessor reports whether the restore acts as the old cluster's successor. A dry run, which may inspect any
-// cluster, does so only if it names a successor.
+// actsAsSuccessor reports whether the rules for taking over the old cluster's objects apply to this restore. They apply
+// to a dry run, which may inspect any cluster, only if TakeOver is set.
 func (r *restoration) actsAsSuccessor() bool {
 	return !r.options.DryRun || !r.options.TakeOver.IsZero()
 }
@@ -31,7 +32,8 @@ func (r *restoration) succession() plan.Succession {
 }
 
 // checkSuccession checks that this restore may take over the old cluster's objects. It runs before anything is written
-// to new directories, so that the command that its error suggests can use the same ones. The method claim checks again.
+// to new directories, so that the operator can retry with the same directories after an error. r.claim repeats the
+// check.
 func (r *restoration) checkSuccession(ctx context.Context) error {
 	if !r.actsAsSuccessor() {
 		return nil
@@ -43,15 +45,17 @@ func (r *restoration) checkSuccession(ctx context.Context) error {
 	return err
 }
 
-// awaitOtherRestore finds an unfinished restore into other directories. The bucket does not show whether it was
-// interrupted or is still running, so this restore waits for it up to claimGracePeriod.
+// awaitOtherRestore looks for an unfinished restore of the same cluster into other directories, and records it in
+// r.interrupted. The bucket does not show whether that restore is still running, so this one waits until its claim is
+// claimGracePeriod old.
 func (r *restoration) awaitOtherRestore(ctx context.Context) error {
 	claim, err := plan.UnfinishedClaim(ctx, r.bucket, r.plan.Cluster)
 	if err != nil || claim == nil || claim.Successor == r.cluster || claim.Successor == r.options.TakeOver {
 		return err
 	}
 	r.interrupted = claim.Successor
-	wait := min(time.Until(claim.At.Add(claimGracePeriod)), claimGracePeriod) // the clocks may differ
+	// Capped in case the other machine's clock is ahead.
+	wait := min(time.Until(claim.At.Add(claimGracePeriod)), claimGracePeriod)
 	if wait <= 0 || r.options.DryRun {
 		return nil
 	}
@@ -60,8 +64,8 @@ func (r *restoration) awaitOtherRestore(ctx context.Context) error {
 	return retry.Sleep(ctx, wait)
 }
 
-// claim takes over the old cluster's objects, and plans again if that cluster has written more. After the claim, the
-// old cluster writes no further checkpoint.
+// claim records in the bucket that the new cluster owns the old cluster's objects, which stops the old cluster from
+// writing checkpoints. It rebuilds the plan if a newer checkpoint has appeared meanwhile.
 func (r *restoration) claim(ctx context.Context) error {
 	owns, err := r.succession().Check(ctx, r.bucket, r.plan)
 	if err == nil && !owns {
@@ -70,7 +74,7 @@ func (r *restoration) claim(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.options.Cluster = r.plan.Cluster // a claimed cluster is found only by its id
+	r.options.Cluster = r.plan.Cluster // name the cluster for replanning: automatic selection skips claimed clusters
 	for range maxPlans {
 		newest, err := checkpoint.NewestKey(ctx, r.bucket, r.plan.Cluster)
 		if err != nil || newest == r.plan.NewestKey {

@@ -7,8 +7,8 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// checkDamage rejects a plan that lacks records because objects are missing or corrupt. They can be repaired only
-// before the restored cluster continues the log without them.
+// checkDamage returns an error if the plan depends on missing or corrupt objects. The operator must get a chance to
+// repair them first: that is no longer possible once the restored cluster has continued without their records.
 func checkDamage(planned *plan.Plan) error {
 	if len(planned.LostShards) > 0 {
 		return fmt.Errorf("every checkpoint of cluster %s has a missing or corrupt shard: `firn restore --dry-run` shows "+

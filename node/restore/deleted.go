@@ -12,8 +12,9 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// restoreDeleted restores each deleted topic without logs, and deletes it again. It runs before the live topics are
-// restored, which may have the same names. The undo period starts again, because the time that has passed is not known.
+// restoreDeleted recreates each deleted topic without logs and deletes it again, so that the deletion can still be
+// undone. It runs before the live topics, which may have the same names, are restored. The undo period restarts,
+// because the elapsed time is unknown.
 func (r *restoration) restoreDeleted(ctx context.Context, b *base.Base) error {
 	for i := range r.plan.Deleted {
 		deleted := &r.plan.Deleted[i]
@@ -63,7 +64,8 @@ func (r *restoration) restoreOneDeleted(ctx context.Context, b *base.Base, delet
 	return nil
 }
 
-// recoverDeleted applies what the lost nodes did to deleted topics.
+// recoverDeleted updates the surviving node's deleted topics from the checkpoint. It drops those whose deletion has
+// become permanent, and stores the state of those that can still be undeleted.
 func recoverDeleted(left *metastore.Recovery, found *plan.Continued, lost []kafka.BrokerID) error {
 	for _, id := range found.Dropped {
 		if err := left.DropDeleted(id); err != nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// MaxOffsetGap is the largest gap that a restore leaves, and so the largest RestoreOptions.OffsetGap.
+// MaxOffsetGap is the largest number of offsets that a restore skips to avoid reusing the offsets of lost records. It
+// is the upper limit of RestoreOptions.OffsetGap.
 const MaxOffsetGap = checkpoint.MaxMargin
 
 func (o *RestoreOptions) checkGap() error {

@@ -11,18 +11,18 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// kind is a kind of metadata, and how a restore and a quorum recovery take it from a checkpoint.
+// kind describes how a restore and a quorum recovery apply one category of metadata, such as ACLs, from a checkpoint.
 type kind struct {
 	name   string
-	fields []string // the fields of checkpoint.Checkpoint that this row covers
-	// shared applies this metadata in both a restore and a recovery. A restore calls it at the row's step. It is
-	// idempotent.
+	fields []string // the fields of checkpoint.Checkpoint that hold this metadata
+	// shared applies this metadata in both a restore and a quorum recovery. It is idempotent. A restore calls it in the
+	// phase given by step.
 	shared func(*target) error
 	step   step
-	// recover is set instead of shared for metadata that a recovery updates in place, but that a restore builds anew:
-	// topic ids, logs and group offsets.
+	// recover is set instead of shared for metadata that a quorum recovery updates in place, but that a restore builds
+	// from scratch: topic ids, logs and group offsets.
 	recover func(*recovery) error
-	// always makes a recovery run the row even if no checkpoint is newer than the surviving node's metadata.
+	// always makes a quorum recovery apply this kind even if no checkpoint is newer than the surviving node's metadata.
 	always bool
 	// unused is the reason why a recovery ignores these fields.
 	unused string
@@ -38,8 +38,8 @@ const (
 	erasuresStep
 )
 
-// kinds returns all kinds of metadata, in the order in which a recovery applies them. Every field of a checkpoint needs
-// a row.
+// kinds returns all kinds of metadata, in the order in which a quorum recovery applies them. Every field of
+// checkpoint.Checkpoint must be listed in an entry.
 func kinds() []kind {
 	type fields = []string
 	return []kind{
@@ -66,7 +66,8 @@ func kinds() []kind {
 		{name: "quotas", fields: fields{"Access.Quotas"}, shared: takeQuotas, step: settingsStep},
 		{name: "detached clusters", fields: fields{"Attachments"}, recover: (*recovery).detachOutdated},
 		{name: "deletions", fields: fields{"Topics"}, recover: (*recovery).deleteOutdated},
-		// Holds and schema ids are topic settings. Hidden records and their undos are part of the tier states.
+		// This entry also covers holds and schema ids, which are stored as topic settings, and hidden records and their undo
+		// state, which are part of the tier state.
 		{name: "topics", fields: fields{"Topics"}, recover: (*recovery).takeTopics, always: true},
 		{name: "deleted topics", fields: fields{"Deleted"}, recover: (*recovery).takeDeleted},
 		{name: "attachments", fields: fields{"Attachments"}, shared: takeAttachments, step: attachmentsStep},
@@ -116,7 +117,8 @@ func (t *target) restore(s step) error {
 	return nil
 }
 
-// outdated returns the metadata that the plan replaces.
+// outdated returns the existing metadata that the plan replaces: the current image in a quorum recovery, and an empty
+// image in a restore, which only adds.
 func (t *target) outdated() *image.Image {
 	if t.replaces {
 		return t.image()

@@ -11,7 +11,7 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// restoreLinks brings back the links, paused.
+// restoreLinks restores the cluster links. Links that are not promoted are restored as paused.
 func (r *restoration) restoreLinks(ctx context.Context, b *base.Base) error {
 	return restoreTarget(ctx, b, r.plan).restore(linksStep)
 }
@@ -36,7 +36,7 @@ func takeLinks(t *target) error {
 	return t.apply(commands...)
 }
 
-// restoreTopicLink gives a restored topic its link state.
+// restoreTopicLink restores the cluster link state of a topic, if the plan has any.
 func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic *plan.Topic) error {
 	link := r.plan.TopicLinks[topic.ID]
 	if link == nil {
@@ -46,7 +46,7 @@ func (r *restoration) restoreTopicLink(ctx context.Context, b *base.Base, topic 
 	for i := range ends {
 		ends[i] = topic.Partitions[i].End
 	}
-	restored, _ := b.Meta.Image().TopicInfo(topic.Name) // it has a new id if it was not tiered
+	restored, _ := b.Meta.Image().TopicInfo(topic.Name) // look it up by name: a topic that was not tiered gets a new id
 	return restoreTarget(ctx, b, r.plan).takeLinkState(restored, link, ends)
 }
 
@@ -67,7 +67,8 @@ func (c *recovery) takeLinkStates() error {
 	return nil
 }
 
-// takeLinkState replaces the link state of a topic whose logs continue at ends. A nil link removes it.
+// takeLinkState replaces a topic's cluster link state, or removes it if link is nil. ends holds the end offset of each
+// restored partition.
 func (t *target) takeLinkState(topic image.TopicInfo, link *image.TopicLink, ends []int64) error {
 	change := command.LinkChange{ID: topic.ID, Link: link.Recovered()}
 	if topic.Link != nil {
@@ -77,8 +78,8 @@ func (t *target) takeLinkState(topic image.TopicInfo, link *image.TopicLink, end
 	}
 	for i := 0; change.Link != nil && i < len(change.Link.Cuts); i++ {
 		cut := &change.Link.Cuts[i]
-		// The restored log ends before the promotion's offset. New records start at that end, where other transactions
-		// may be open.
+		// If the restored log ends before the promotion offset, move the promotion back to the log's end. Drop its list of
+		// transactions to commit, because different ones may be open there.
 		if i < len(ends) && ends[i] < cut.Offset {
 			cut.Offset, cut.Commit = ends[i], nil
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/node/base"
 )
 
-// MetadataLog is the end of the metadata log of another surviving node.
+// MetadataLog describes where the metadata log of another surviving node ends.
 type MetadataLog struct {
 	Node     int32  `json:"node"`
 	Source   string `json:"source"`   // the node's address or metadata directory; "" if neither is known
@@ -18,7 +18,8 @@ type MetadataLog struct {
 	Reason   string `json:"reason"`   // why the position is not known
 }
 
-// otherLogs reads the logs in the given directories, and requests those of the other nodes that are not lost.
+// otherLogs returns the metadata log positions of the other surviving nodes, sorted by node id. It reads them from
+// options.Directories, and queries the remaining nodes over the network.
 func otherLogs(
 	ctx context.Context, left *metastore.Recovery, files base.Options, options RecoverOptions,
 ) ([]metastore.OtherLog, error) {
@@ -38,7 +39,8 @@ func otherLogs(
 	return logs, nil
 }
 
-// judgeLogs finds the longest log, and returns an error if it is another node's.
+// judgeLogs adds the other nodes' metadata log positions to the report. It returns an error if any of them is ahead of
+// own, this node's position.
 func (r *RecoverReport) judgeLogs(own metastore.Position, logs []metastore.OtherLog) error {
 	longest := own
 	r.Longest, r.Logs = r.Node, make([]MetadataLog, len(logs))

@@ -38,7 +38,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 	cfg.Listeners = []config.Listener{{Name: config.Plaintext, Address: "localhost:9092"}}
 	cfg.HTTPListener, cfg.HTTPAccess = "localhost:9644", config.HTTPAccess{}
 	cfg.RegistryListener = ""
-	cfg.Authorization.Enabled = false // nobody else reaches this network
+	cfg.Authorization.Enabled = false // safe: only the restore can reach the in-memory network
 	n, err := node.StartRestored(ctx, cfg, deps)
 	if err != nil {
 		return fmt.Errorf("start the restored node: %w", err)
@@ -59,7 +59,7 @@ func (r *restoration) commitOffsets(ctx context.Context) (err error) {
 	return nil
 }
 
-// expiringCommit is the last version of OffsetCommit in which a client says for how long an offset is kept.
+// expiringCommit is the last version of OffsetCommit with a retention time field.
 const expiringCommit = 4
 
 func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *network.Memory) error {
@@ -109,8 +109,8 @@ func (r *restoration) commitGroups(ctx context.Context, n *node.Node, hidden *ne
 	return group.Wait()
 }
 
-// isRejection reports whether the coordinator would reject a commit again. After any other error, such as that of a
-// failing disk, the restore is not finished.
+// isRejection reports whether err is a permanent rejection of an offset commit, which the restore reports and skips.
+// Any other error, such as a disk failure, fails the restore.
 func isRejection(err error) bool {
 	code := kafka.CodeOf(err)
 	if response, ok := errors.AsType[*kerr.Error](err); ok {
@@ -119,8 +119,8 @@ func isRejection(err error) bool {
 	return code == kafka.UnknownTopicOrPartition || code != kafka.UnknownServerError && !code.Retriable()
 }
 
-// restoreShares stores the states of a share group. No request can carry them, so only the wait for the coordinator
-// goes through the client.
+// restoreShares stores a share group's partition states directly on the node, because no client request can carry them.
+// It calls FetchOffsets only to wait until the group's coordinator is ready.
 func (r *restoration) restoreShares(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group,
 ) error {
 	if _, err := admin.FetchOffsets(ctx, group.Name); err != nil {
@@ -133,11 +133,12 @@ func (r *restoration) restoreShares(ctx context.Context, admin *kadm.Client, n *
 	return node.RestoreShareGroup(ctx, n, group)
 }
 
-// copied reports whether an offset has the mark of a link in place of its leader epoch.
+// copied reports whether a cluster link copied the offset from its source. Such offsets are marked by a leader epoch
+// below -1.
 func copied(offset checkpoint.Offset) bool { return offset.LeaderEpoch < kafka.NoLeaderEpoch }
 
-// restoreCopies stores the offsets that a link had copied. If a client committed them, they would stop following the
-// source.
+// restoreCopies stores a group's offsets that a cluster link had copied. It writes them directly on the node, because
+// the link would stop updating offsets that were committed by a client.
 func restoreCopies(ctx context.Context, admin *kadm.Client, n *node.Node, group checkpoint.Group) error {
 	copies := slices.DeleteFunc(slices.Clone(group.Offsets), func(o checkpoint.Offset) bool { return !copied(o) })
 	if len(copies) == 0 {
@@ -149,7 +150,8 @@ func restoreCopies(ctx context.Context, admin *kadm.Client, n *node.Node, group 
 	return node.RestoreCopiedOffsets(ctx, n, group.Name, copies)
 }
 
-// commitGroup commits a group's saved offsets, and preserves their explicit expiry times.
+// commitGroup commits a group's saved offsets, except those that a cluster link copied. Offsets with an explicit expiry
+// time are sent through expiring, whose OffsetCommit version can preserve it.
 func commitGroup(ctx context.Context, admin *kadm.Client, expiring *kgo.Client, group checkpoint.Group) error {
 	lasting, byExpiry := kadm.Offsets{}, map[int64][]checkpoint.Offset{}
 	for _, offset := range slices.DeleteFunc(slices.Clone(group.Offsets), copied) {

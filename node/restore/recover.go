@@ -32,11 +32,11 @@ type RecoverOptions struct {
 	// Lost are the nodes that are permanently lost with their disks. They must include a majority of the voters.
 	// Partitions that had replicas only on them are reassigned.
 	Lost []kafka.BrokerID
-	// Others are the log positions of other surviving nodes, as in RecoverReport.Position. If one is ahead, the
-	// recovery is rejected.
+	// Others are the metadata log positions (TERM:INDEX) of other surviving nodes. The recovery is rejected if any of them
+	// is ahead of this node's.
 	Others []string
-	// Directories are the data or metadata directories of other stopped nodes, whose logs are compared with this node's.
-	// Running controllers are asked for theirs.
+	// Directories are the data or metadata directories of other stopped nodes, whose metadata logs are compared with this
+	// node's. Running controllers are queried over the network instead.
 	Directories []string
 }
 
@@ -45,20 +45,20 @@ type RecoverReport struct {
 	Executed bool         `json:"executed"`
 	Node     int32        `json:"node"`
 	Cluster  string       `json:"cluster_id"`
-	Position string       `json:"position"` // of the end of its metadata log, TERM:INDEX
+	Position string       `json:"position"` // the end of this node's metadata log, as TERM:INDEX
 	Voters   []VoterState `json:"voters"`
-	// Refused says why the node must not be recovered; "" if it may.
+	// Refused is the reason why the quorum must not be recovered from this node, or "" if it may be.
 	Refused string `json:"refused"`
 	// Found are the partitions whose remote segments differ between the bucket and the metadata log.
 	Found []FoundHistory `json:"found"`
-	// Moved are the partitions that were on lost nodes only.
+	// Moved are the partitions that are reassigned because all their replicas were on lost nodes.
 	Moved []MovedPartition `json:"moved"`
 	// Behind are the partitions that have surviving replicas, none of which is known to have been in sync.
 	Behind []BehindPartition `json:"behind"`
-	// Unproven are the partitions whose survivors were in sync as far as is known. They lack acknowledged records if
-	// the lost nodes ran longer.
+	// Unproven are the partitions with a surviving replica that was in sync according to the last known metadata. They may
+	// still lack acknowledged records, if the lost nodes kept running after the survivors stopped.
 	Unproven []BehindPartition `json:"unproven,omitempty"`
-	// Logs are the metadata logs of the other nodes that are not lost.
+	// Logs are the metadata log positions of the other surviving nodes.
 	Logs []MetadataLog `json:"logs"`
 	// Longest is the id of the node with the longest known metadata log. This node wins a tie.
 	Longest int32 `json:"longest"`
@@ -68,7 +68,8 @@ type RecoverReport struct {
 	CheckpointAt string `json:"checkpoint_at,omitempty"`
 	// Gaps are the partitions whose new records skip the offsets that lost records may have had.
 	Gaps []OffsetGap `json:"gaps,omitempty"`
-	// Groups get their committed offsets from the newest checkpoint, because only lost nodes had them.
+	// Groups lists the groups whose committed offsets are restored from the newest checkpoint, because all replicas of
+	// their __consumer_offsets partition were lost.
 	Groups []string `json:"groups,omitempty"`
 	// Damaged are the checkpoints and segments that cannot be read, with the reason.
 	Damaged []string `json:"damaged_objects,omitempty"`
@@ -115,9 +116,10 @@ type FoundHistory struct {
 	End       int64  `json:"end_offset"`
 }
 
-// Recover makes a stopped node the only voter of a cluster that has lost the majority of its voters for good. It must
-// be the node whose metadata log goes furthest of all that are left. A checkpoint that is newer than that log
-// replaces its metadata, except for brokers and placement.
+// Recover makes a stopped node the only voter of a cluster that has permanently lost the majority of its voters. The
+// node must have the longest metadata log of all survivors. If the bucket has a checkpoint that is newer than that log,
+// the checkpoint replaces the node's metadata, except for broker registrations and replica placement. Nothing is
+// changed unless options.Execute is set.
 func Recover(ctx context.Context, cfg config.Config, deps node.Dependencies, options RecoverOptions) (
 	report *RecoverReport, err error,
 ) {
@@ -208,7 +210,8 @@ func (r *RecoverReport) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
-// judgeVoters rejects the recovery if the cluster can regain its quorum without one.
+// judgeVoters adds the voters' states to the report. It returns an error if the cluster can regain its quorum without a
+// recovery, or if a node that was declared lost responds.
 func (r *RecoverReport) judgeVoters(
 	left *metastore.Recovery, voters []metastore.VoterState, options RecoverOptions,
 ) error {
@@ -275,7 +278,7 @@ func controllerAddress(cfg config.Config) (string, error) {
 	return listener.Advertised.String(), nil
 }
 
-// recovery is a quorum recovery under way.
+// recovery holds the state of a quorum recovery in progress.
 type recovery struct {
 	target
 	files    *base.Options
@@ -286,11 +289,11 @@ type recovery struct {
 	found    *plan.Continued
 	report   *RecoverReport
 	now      time.Time
-	logs     map[kafka.TopicID][]logState // by partition; set by loseBrokers
+	logs     map[kafka.TopicID][]logState // the state of each partition's surviving replicas; set by loseBrokers
 }
 
-// readBucket finds what the lost nodes have written. A cluster without tiered storage still writes checkpoints, but
-// does not need its store.
+// readBucket reads the checkpoints, remote segments and backup that the lost nodes left in the bucket into c.found. A
+// cluster without tiered storage does not depend on its store, so for it a failure is only a warning.
 func (c *recovery) readBucket(
 	ctx context.Context, parts *lifecycle.Parts, cfg config.Config, deps node.Dependencies,
 ) error {
@@ -365,7 +368,7 @@ func (c *recovery) warnOfForgottenProducers() {
 	}
 }
 
-// propose applies a command. Unlike StartErasure, it replaces an erasure that exists.
+// propose applies a command to the recovered metadata. As a special case, StartErasure overwrites an existing erasure.
 func (c *recovery) propose(cmd command.Command) error {
 	if start, erases := cmd.(command.StartErasure); erases {
 		return c.left.SetErasure(start.Erasure)

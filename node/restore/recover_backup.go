@@ -11,8 +11,9 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// addBackup turns the backup of the partitions without a surviving in-sync replica into remote segments, and looks at
-// the bucket again. A damaged object costs only the records from there on.
+// addBackup converts the continuous backup to remote segments for the partitions without a surviving in-sync replica,
+// and then refreshes c.found. If a backup object is damaged, the records before it are still recovered. A dry run only
+// adds a warning to the report.
 func (c *recovery) addBackup(ctx context.Context, bucket objectstore.Bucket, recorded []command.CheckpointID) error {
 	whole, err := c.found.PlanConversions(ctx, bucket, c.survived, c.lost)
 	if err != nil || whole == nil {

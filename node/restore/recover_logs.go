@@ -12,22 +12,23 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// logState is what a recovery knows of the surviving replicas of a partition.
+// logState classifies how complete the surviving replicas of a partition are, from best to worst.
 type logState uint8
 
 const (
 	// logComplete means that no lost broker could have led the partition.
 	logComplete logState = iota
-	// logUnproven: a survivor was in sync, but a lost broker may have continued without it since the last checkpoint.
+	// logUnproven means that a surviving replica was in sync, but a lost broker may have accepted records without it since
+	// the last checkpoint.
 	logUnproven
-	// logBehind: no survivor is known to have been in sync.
+	// logBehind means that no surviving replica is known to have been in sync.
 	logBehind
-	// logGone: no replica survives.
+	// logGone means that no replica survives.
 	logGone
 )
 
-// judgeLog classifies the surviving replicas of a partition. p is from the surviving node's metadata, and epoch is the
-// partition's latest known leader epoch.
+// judgeLog classifies the surviving replicas of a partition. p is from the surviving node's metadata, and outdated is
+// true if that metadata is known to be stale. epoch is the partition's latest known leader epoch.
 func judgeLog(p *image.Partition, epoch kafka.LeaderEpoch, lost []kafka.BrokerID, outdated bool) logState {
 	isLost := func(id kafka.BrokerID) bool { return slices.Contains(lost, id) }
 	left := slices.DeleteFunc(slices.Clone(p.Replicas), isLost)
@@ -53,7 +54,7 @@ func (c *recovery) loseBrokers() error {
 	}
 	c.logs = map[kafka.TopicID][]logState{}
 	for topic := range c.image().Topics() {
-		if topic.Attached() { // it has no logs
+		if topic.Attached() { // a read replica's attached topic has no local records to lose
 			continue
 		}
 		states := slices.Repeat([]logState{logGone}, len(topic.Partitions))
@@ -83,7 +84,8 @@ func describeSurvivors(topic *image.Topic, partition int) BehindPartition {
 	return behind
 }
 
-// logEnds returns the offsets at which the partitions of a topic continue, and math.MaxInt64 where a log survives.
+// logEnds returns the end offset of each partition of a topic after the recovery. If all replicas are lost, that is the
+// remote end, or 0 without tiering. If a replica survives, the end is unknown and given as math.MaxInt64.
 func (c *recovery) logEnds(id kafka.TopicID) []int64 {
 	ends := make([]int64, len(c.logs[id]))
 	for i, state := range c.logs[id] {
@@ -101,8 +103,8 @@ func (c *recovery) hasCeilings() bool {
 	return c.image().Supports(feature.OffsetCeilings)
 }
 
-// setCeilings sets the lowest offset for new records in every tiered partition that may have lost some, so that their
-// offsets are not reused.
+// setCeilings sets the ceiling, the lowest offset for new records, of every tiered partition that may have lost
+// records, so that the lost offsets are not reused. It sets none below feature.OffsetCeilings.
 func (c *recovery) setCeilings() error {
 	committed, protected := c.highestCommitted(), map[kafka.TopicIDPartition]bool{}
 	for i := range c.found.Topics {
@@ -111,7 +113,8 @@ func (c *recovery) setCeilings() error {
 			p, state := &topic.Partitions[j], c.logs[topic.ID][j]
 			tp, ceiling := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}, p.PendingCeiling
 			if state != logComplete && settings.IsTiered(topic.Configs) {
-				// A log whose tiering has only just been enabled may have any length, even beyond the largest margin.
+				// If tiering was only just enabled, the log's length is unknown. Use the largest offset gap, but do not count the
+				// partition as protected: the log may be longer still.
 				if protected[tp] = p.Tiered || p.Watermark.Known || state == logGone; !protected[tp] {
 					p.Watermark.Margin = checkpoint.MaxMargin
 				}
@@ -128,8 +131,9 @@ func (c *recovery) setCeilings() error {
 	return nil
 }
 
-// warnOfUnproven names the topics that may have lost records, and whose offsets no ceiling is sure to protect. A
-// ceiling does not protect the offsets of a survivor's last records either: nothing shows whether they were committed.
+// warnOfUnproven warns about topics that may have lost records and may reuse their offsets. protected is true for the
+// partitions in which an offset gap prevents reuse. It also warns that a surviving replica's last records before such a
+// gap may never have been committed.
 func (c *recovery) warnOfUnproven(protected map[kafka.TopicIDPartition]bool) {
 	for tp, isProtected := range protected {
 		if isProtected && c.logs[tp.ID][tp.Partition] != logGone {
@@ -159,7 +163,7 @@ func (c *recovery) warnOfUnproven(protected map[kafka.TopicIDPartition]bool) {
 func (c *recovery) highestCommitted() map[kafka.TopicIDPartition]int64 {
 	highest := map[kafka.TopicIDPartition]int64{}
 	for _, group := range c.found.Groups {
-		if kafka.IsImportPosition(group.Name) { // its offsets count the rows of a file
+		if kafka.IsImportPosition(group.Name) { // an import's group stores row numbers of a file, not log offsets
 			continue
 		}
 		for _, offset := range group.Offsets {

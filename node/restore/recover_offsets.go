@@ -56,12 +56,12 @@ func (c *recovery) takeOffsets() error {
 	return nil
 }
 
-// capOffsets caps the committed offsets of a topic at ends.
+// capOffsets caps the committed offsets of a topic at ends, which is indexed by partition and may be modified.
 //
-// It also handles a deletion that the lost nodes undid with a loss of records. The surviving offsets then refer to the
-// old records, and the next leader epoch may have other records at those offsets. A checkpoint does not reveal that the
-// survivor missed both the deletion and the undo. So below feature level 9, where an undo sets no ceiling, offsets are
-// capped at the start of any later leader epoch.
+// If the lost nodes deleted and undeleted the topic and lost records in doing so, a later leader epoch may have
+// different records at the committed offsets. These are then also capped at the start of that epoch. Below feature
+// level 9, where an undo may reuse offsets, this is done for every surviving topic, because a checkpoint does not
+// reveal that the survivor missed both the deletion and the undo.
 func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 	now, _ := c.image().TopicInfoByID(topic.ID)
 	before, known := c.survived.TopicByID(topic.ID)
@@ -79,7 +79,7 @@ func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 	return c.left.CapOffsets(topic.ID, c.now.UnixMilli(), ends)
 }
 
-// offsetsLog returns the state of a group's partition of __consumer_offsets.
+// offsetsLog returns how complete the surviving replicas of a group's __consumer_offsets partition are.
 func (c *recovery) offsetsLog(group string) logState {
 	topic, found := c.image().TopicInfo(kafka.GroupMetadataTopic)
 	if !found {
@@ -88,7 +88,8 @@ func (c *recovery) offsetsLog(group string) logState {
 	return c.logs[topic.ID][kafka.CoordinatorPartition(group, topic.PartitionCount)]
 }
 
-// collectOffsets adds a group's offsets of existing topics, at most up to ends, and reports whether it has any.
+// collectOffsets adds a group's committed offsets for existing partitions to byTopic, capped at the log end offsets in
+// ends. It reports whether it added any.
 func (c *recovery) collectOffsets(byTopic map[kafka.TopicID][]command.SavedGroup, group checkpoint.Group,
 	ends map[kafka.TopicID][]int64,
 ) bool {

@@ -11,8 +11,9 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// deleteOutdated deletes the survivor's topics that the checkpoint does not have under their names. An attached topic
-// follows its source, so it gives way only to a topic with its id or name.
+// deleteOutdated deletes the surviving node's topics, except internal ones, that the checkpoint does not list with the
+// same id and name. An attached topic is managed by its source cluster, so it is deleted only if a topic in the
+// checkpoint conflicts with its id or name.
 func (c *recovery) deleteOutdated() error {
 	img := c.image()
 	names, displaced := map[kafka.TopicID]string{}, map[kafka.TopicID]bool{}
@@ -68,7 +69,8 @@ func (c *recovery) takeTopics() error {
 	return nil
 }
 
-// takeHistory gives a partition its remote segments. It reports a difference if the survivor has the topic.
+// takeHistory replaces a tiered partition's manifest with the remote segments found in the bucket, if they differ. The
+// change is added to the report if known is true, meaning that the surviving node already had the topic.
 func (c *recovery) takeHistory(topic *plan.Topic, partition int32, known bool) error {
 	found, tp := &topic.Partitions[partition], kafka.TopicIDPartition{ID: topic.ID, Partition: partition}
 	if !found.Tiered {
@@ -95,8 +97,8 @@ func (c *recovery) takeHistory(topic *plan.Topic, partition int32, known bool) e
 	return c.left.SetHistory(tp, history, found.EndEpoch)
 }
 
-// takeDeleted recovers the deleted topics that can still be brought back. A partition whose last upload may lack
-// records gets its ceiling now, while the high watermarks of the lost nodes are known.
+// takeDeleted recovers the deleted topics that can still be undeleted. If a partition's final upload may lack records,
+// the lowest offset for new records (its ceiling) is set now, while the lost nodes' high watermarks are still known.
 func (c *recovery) takeDeleted() error {
 	for i := range c.found.Deleted {
 		topic, uploads := &c.found.Deleted[i].Topic, c.found.Deleted[i].Deletion.Uploads

@@ -7,11 +7,12 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// RestoreReport is what was restored, or would be.
+// RestoreReport describes what was restored or, in a dry run, what would be restored.
 type RestoreReport struct {
-	DryRun         bool            `json:"dry_run"`
-	From           string          `json:"from_cluster"` // hexadecimal, as in the keys of the bucket
-	Cluster        string          `json:"cluster"`      // the new cluster; "" if none was created
+	DryRun bool   `json:"dry_run"`
+	From   string `json:"from_cluster"` // the old cluster's id, in hexadecimal as in object keys
+	// The id of the cluster that was created or added to; "" in a dry run.
+	Cluster        string          `json:"cluster"`
 	CheckpointAt   string          `json:"checkpoint_at"`
 	Checkpoint     uint64          `json:"checkpoint_index"`
 	Damaged        []string        `json:"damaged_checkpoints"` // newer checkpoints that cannot be read
@@ -26,7 +27,8 @@ type RestoreReport struct {
 	ACLs        int `json:"acls,omitempty"`
 	Credentials int `json:"credentials,omitempty"`
 	Quotas      int `json:"quotas,omitempty"`
-	ACLsLeftOut int `json:"acls_left_out,omitempty"` // the old cluster's ACLs, if topics are added to another cluster
+	// The number of ACLs not restored because topics were added to an existing cluster.
+	ACLsLeftOut int `json:"acls_left_out,omitempty"`
 
 	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if one of them has
 	// no records in the bucket or lacks objects, so that no time is certain. Only a dry run checks all objects.
@@ -40,14 +42,15 @@ type RestoreReport struct {
 	// They would apply some input records to their state stores twice.
 	ChangelogsAhead []RestoreChangelog `json:"changelogs_ahead"`
 
-	// DeletedTopics stay deleted, and can be brought back in the restored cluster.
+	// DeletedTopics lists the topics that are restored as deleted. Their deletion can still be undone in the restored
+	// cluster.
 	DeletedTopics []RestoredTopic `json:"deleted_topics"`
 
-	// OffsetsReused says why new records get the offsets of lost ones: "requested", or "feature_level" below level 9.
-	// It is "" if they do not.
+	// OffsetsReused is the reason why new records reuse the offsets of lost ones: "requested", or "feature_level" if the
+	// cluster is below level 9. It is "" if offsets are not reused.
 	OffsetsReused string `json:"offsets_reused"`
-	// OffsetGapWarning says what can go wrong if partitions have a smaller gap than the default. OffsetGap is the
-	// smallest one.
+	// OffsetGapWarning describes the risk of offset reuse if any partition skips fewer offsets than it would by default.
+	// OffsetGap is the smallest such gap.
 	OffsetGapWarning string `json:"offset_gap_warning,omitempty"`
 	OffsetGap        int64  `json:"offset_gap,omitempty"`
 	// Limits lists the settings under which the restored node deletes, or may delete, more records than the old cluster
@@ -57,12 +60,13 @@ type RestoreReport struct {
 	// name other nodes, which will join the restored cluster.
 	AddedToNode bool `json:"added_to_node"`
 	OtherNodes  bool `json:"other_nodes"`
-	// RestoredBefore says that the old cluster was itself created by a restore, and has uploaded nothing since.
+	// RestoredBefore is true if the old cluster was itself created by a restore, and has uploaded nothing since.
 	RestoredBefore bool `json:"restored_before"`
-	// LostShards names the missing or corrupt shards of the checkpoint, and the consequences. A partition whose manifest
-	// was rebuilt says so in its Damaged.
+	// LostShards describes the missing or corrupt shards of the checkpoint, and the consequences. If a partition's
+	// manifest had to be rebuilt, RestoredPartition.Damaged notes that.
 	LostShards []string `json:"lost_shards,omitempty"`
-	// Backup is nil if the cluster had no restore point, or SkipBackup is set.
+	// Backup describes the data recovered from the continuous backup. It is nil if the cluster had no restore point, or
+	// SkipBackup is set.
 	Backup *RestoredBackup `json:"backup,omitempty"`
 }
 
@@ -72,12 +76,14 @@ const (
 	ReuseBelowLevel = "feature_level"
 )
 
-// RestoreLimit is a broker setting that deletes records.
+// RestoreLimit describes a broker default, such as the retention time, under which the restored node may delete records
+// that the old cluster kept.
 type RestoreLimit struct {
 	Name         string `json:"name"`
 	TopicSetting string `json:"topic_setting"` // the topic setting that inherits from Name
 	Value        string `json:"value"`         // the value on the restored node
-	// Safe is the old cluster's value if Known, and otherwise one that deletes nothing.
+	// Safe is the old cluster's value of the setting if Known is true, and otherwise a value under which no records are
+	// deleted.
 	Safe  string `json:"safe_value"`
 	Known bool   `json:"known"`
 	// Kept is true if the restore applies the value Safe: to the topics in KeptOn or, if that is empty, as a dynamic
@@ -95,24 +101,26 @@ type RestoreRange struct {
 	End   int64 `json:"end_offset"`
 }
 
-// RestoredTopic is a topic that comes back; one that is not tiered comes back empty, with its settings.
+// RestoredTopic describes a restored topic. A topic that is not tiered is restored with its settings but no records.
 type RestoredTopic struct {
 	Name       string              `json:"topic"`
 	ID         string              `json:"topic_id"`
 	Tiered     bool                `json:"tiered"`
 	Partitions []RestoredPartition `json:"partitions"`
-	// TieredAgain says that tiered storage was being disabled, and that the restore enables it again.
+	// TieredAgain is true if tiered storage was being disabled for the topic, and the restore enables it again.
 	TieredAgain bool `json:"tiered_again,omitempty"`
-	// MayForgetProducers says that retries of producers with ids from Kafka or release 0.1 may be stored twice.
+	// MayForgetProducers is true if the state of producers whose ids were assigned by Kafka or by firn 0.1 may be lost, so
+	// that their retries may be stored twice.
 	MayForgetProducers bool `json:"may_forget_producers,omitempty"`
 }
 
 // RestoredPartition is a partition that is restored with the offsets [Start, End).
 type RestoredPartition struct {
-	Partition     int32    `json:"partition"`
-	Start         int64    `json:"start_offset"`
-	End           int64    `json:"end_offset"`
-	CheckpointEnd int64    `json:"checkpoint_end_offset"` // later segments were found by listing the bucket
+	Partition int32 `json:"partition"`
+	Start     int64 `json:"start_offset"`
+	End       int64 `json:"end_offset"`
+	// The remote end in the checkpoint; segments beyond it were found by listing the bucket.
+	CheckpointEnd int64    `json:"checkpoint_end_offset"`
 	Segments      int64    `json:"segments"`
 	Found         int      `json:"found_segments"`
 	Bytes         int64    `json:"bytes"`
@@ -121,8 +129,9 @@ type RestoredPartition struct {
 	// CompleteUntil is the time up to which the partition's records are restored, or "" if no such time is known. Any
 	// later records are lost.
 	CompleteUntil string `json:"complete_until"`
-	// Lost are the offsets that are known to be lost. Records after ReportedAt, the time of the partition's last
-	// report, may be lost too. Without a report it is "", and the loss is unknown.
+	// Lost lists the offset ranges that are known to be lost. ReportedAt is when the old cluster last recorded the
+	// partition's progress in the bucket; later records may be lost too. If ReportedAt is "", the extent of the loss is
+	// unknown.
 	Lost       []RestoreRange `json:"lost"`
 	ReportedAt string         `json:"reported_at"`
 	NextOffset int64          `json:"next_offset"` // the offset of the first new record
@@ -192,7 +201,7 @@ func newReport(from *plan.Plan) *RestoreReport {
 	return report
 }
 
-// timeText formats ms since 1970, rounded down; 0 is no time.
+// timeText formats a Unix time in milliseconds as RFC 3339 in UTC, truncated to seconds. It returns "" for 0.
 func timeText(ms int64) string {
 	if ms == 0 {
 		return ""

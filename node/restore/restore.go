@@ -16,19 +16,22 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// RestoreOptions say what Restore brings back.
+// RestoreOptions configure Restore.
 type RestoreOptions struct {
 	// Cluster is the cluster to restore. Zero selects the only one in the bucket that has not been taken over.
 	Cluster kafka.UUID
 	// Topics names the topics to restore. If it is empty, the whole cluster is restored.
 	Topics []string
-	// DryRun only tells what would come back. It compares all manifests with listings, and only reads from the bucket.
+	// DryRun reports what would be restored, without changing anything. It also checks all manifests against listings of
+	// the bucket.
 	DryRun bool
 	// Progress, which may be nil, is called with the number of partitions that a dry run has checked.
 	Progress func(done, total int)
-	// Converted, which may be nil, is called with the bytes of the backup that are converted to remote segments.
+	// Converted, if not nil, is called with the progress, in bytes, of converting the continuous backup to remote
+	// segments.
 	Converted func(done, total int64)
-	// SkipBackup restores only remote segments and the offsets of the last checkpoint, which is quick and loses more.
+	// SkipBackup ignores the continuous backup, and restores only the remote segments and the committed offsets of the
+	// last checkpoint. This is faster, but loses the records that are only in the backup.
 	SkipBackup bool
 	// TakeOver is the id of a cluster that an earlier restore of Cluster created, and that has uploaded no segment.
 	// This restore replaces it.
@@ -37,20 +40,21 @@ type RestoreOptions struct {
 	// which every partition is complete. Groups then process again the records whose results may be lost.
 	RewindGroups bool
 	RewindTo     time.Time
-	// AllowDamaged restores although segments or checkpoint shards are missing or corrupt. The report lists them.
+	// AllowDamaged lets the restore proceed even if segments, backup objects or checkpoint shards are missing or corrupt.
+	// The report lists them.
 	AllowDamaged bool
 	// ReuseOffsets gives new records the offsets of lost ones, instead of leaving a gap. A reader that has stored such
 	// an offset skips new records.
 	ReuseOffsets bool
-	// OffsetGap limits the gap between the highest known offset of a partition and its first new record. It is 1 to 2³⁰,
-	// or 0 for a gap that follows the partition's rate and is at least a million. If the lost cluster wrote more than
-	// that after its last report, offsets are reused.
+	// OffsetGap limits the gap between a partition's highest known offset and its first new record. It is 1 to 2³⁰, or 0
+	// for a gap that scales with the partition's write rate and is at least a million. Offsets are reused if the lost
+	// cluster wrote more records than the gap after it last recorded its progress in the bucket.
 	OffsetGap int64
-	// Force restores without asking whether the old cluster is still running.
+	// Force skips the check that the old cluster's brokers are no longer running.
 	Force bool
 }
 
-// ParseClusterID reads the id of a cluster, in hexadecimal as in the bucket's keys, or as Kafka prints it.
+// ParseClusterID parses a cluster id, either in hexadecimal as in object keys, or in Kafka's base64 form.
 func ParseClusterID(text string) (kafka.UUID, error) { return checkpoint.ParseClusterID(text) }
 
 // Restore creates a node's directories from the bucket alone. The node then starts as a new cluster that owns the old
@@ -100,21 +104,22 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	return report, nil
 }
 
-// restoration is a restore under way.
+// restoration holds the state of a restore in progress.
 type restoration struct {
 	options RestoreOptions
-	files   base.Options // the target directories
+	files   base.Options // the target node's configuration and file systems
 	deps    node.Dependencies
 	bucket  objectstore.Bucket
 	plan    *plan.Plan
-	// converted is the backup as it was before this restore converted it, or nil.
+	// converted is the backup plan that this restore has converted to remote segments, kept for the report. It is nil if
+	// nothing was converted.
 	converted *plan.Backup
 	cluster   kafka.UUID // the new cluster, or the one that topics are added to
-	// existing: the directories belong to a node, to which topics are added.
+	// existing is true if the target directories belong to an existing node, to which topics are added.
 	existing bool
-	// leftover: the directories have only the empty databases of a node that never belonged to a cluster.
+	// leftover is true if the target directories contain only the empty databases of a node that never joined a cluster.
 	leftover bool
-	// unfinished: an earlier restore has left something in the directories.
+	// unfinished is the marker that an interrupted restore left in the target directories, or nil.
 	unfinished *base.RestoreMark
 	// interrupted is the id of the cluster that an unfinished restore into other directories was creating. This restore
 	// replaces that cluster's claim on the old cluster's objects.
@@ -122,7 +127,7 @@ type restoration struct {
 	reuse        string // why offsets are reused; "" if they are not
 	limits       []plan.Limit
 	notCommitted []string
-	newIDs       map[kafka.TopicID]kafka.TopicID // the new ids of the topics that come back empty, by their old ids
+	newIDs       map[kafka.TopicID]kafka.TopicID // maps old to new ids for the topics that are restored without records
 }
 
 func (r *restoration) makePlan(ctx context.Context) (err error) {
@@ -134,7 +139,8 @@ func (r *restoration) makePlan(ctx context.Context) (err error) {
 		options.Backup = node.NewReplay
 	}
 	r.plan, err = plan.MakePlan(ctx, options)
-	if errors.Is(err, checkpoint.ErrNone) && !options.Salvage { // to show what AllowDamaged would restore
+	// Retry with damaged checkpoints, to report what AllowDamaged would restore.
+	if errors.Is(err, checkpoint.ErrNone) && !options.Salvage {
 		options.Salvage = true
 		r.plan, err = plan.MakePlan(ctx, options)
 	}
@@ -147,8 +153,9 @@ func (r *restoration) makePlan(ctx context.Context) (err error) {
 	return checkDamage(r.plan)
 }
 
-// carryOut performs the restore. A claim in the bucket fences the old cluster. The base.RestoreMark file keeps the node
-// from starting until the end, and no checkpoint has the restored topics before their offsets are committed.
+// carryOut performs the restore. It fences the old cluster with a claim in the bucket, builds the metadata and logs,
+// commits the group offsets, and only then writes the first checkpoint. The base.RestoreMark file keeps the node from
+// starting until all of this is done.
 func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.prepare(); err != nil {
 		return err
@@ -162,7 +169,8 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.confirmClaim(ctx); err != nil {
 		return err
 	}
-	// Write the bucket marker now. Otherwise a joining node that becomes the controller first would reject the store.
+	// Write the marker object by which nodes recognize the cluster's bucket. Without it, a joining node that becomes the
+	// controller first would reject the store.
 	if !r.files.Config.Alone() {
 		if err := marker.Put(ctx, r.bucket, r.cluster); err != nil {
 			return err

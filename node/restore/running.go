@@ -29,9 +29,10 @@ import (
 const (
 	// askTimeout limits the check whether the old cluster's brokers are still running.
 	askTimeout = 2 * time.Second
-	// maxAsked bounds the connections at a time: it covers 128 brokers with two listeners each.
+	// maxAsked limits the concurrent connections that probe the old cluster's brokers. It covers 128 brokers with two
+	// listeners each.
 	maxAsked = 256
-	// maxVersionsBytes is many times an ApiVersions response.
+	// maxVersionsBytes limits the size of an ApiVersions response. Real responses are much smaller.
 	maxVersionsBytes = 64 << 10
 )
 
@@ -49,10 +50,10 @@ func (r *restoration) checkStopped(ctx context.Context) error {
 		"changes only the copy", roots...)
 }
 
-// askClusters returns an error with the advice if a broker of one of the checkpoints responds.
+// askClusters probes the broker addresses in the given checkpoints. If one of those brokers is still running, it
+// returns an error that ends with advice.
 func askClusters(ctx context.Context, files *base.Options, advice string, roots ...*checkpoint.Root) error {
-	// A restore does not need the node's TLS keys. Without them, it only cannot query listeners that require a client
-	// certificate.
+	// Ignore the error: a restore needs the node's TLS keys only to probe listeners that require a client certificate.
 	channels, _ := channel.Open(slog.New(slog.DiscardHandler), prometheus.NewRegistry(), files.Config)
 	asking, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -85,13 +86,14 @@ func (r *restoration) losingRoots(ctx context.Context) ([]*checkpoint.Root, erro
 		return roots, nil
 	}
 	root, err := checkpoint.NewestRoot(ctx, r.bucket, owner)
-	if err != nil || root.ID.IsZero() { // its restore has not finished
+	// Without a checkpoint, the owner's restore has not finished, so it has no brokers to probe.
+	if err != nil || root.ID.IsZero() {
 		return roots, err
 	}
 	return append(roots, root), nil
 }
 
-// askBroker returns an error only if a broker of the cluster responds.
+// askBroker probes address, and returns an error only if the expected broker of cluster is running there.
 func askBroker(ctx context.Context, files *base.Options, cluster kafka.UUID, address checkpoint.Address,
 	channels *channel.Channels,
 ) error {
@@ -105,7 +107,8 @@ func askBroker(ctx context.Context, files *base.Options, cluster kafka.UUID, add
 	defer context.AfterFunc(ctx, hangUp)()
 	conn := raw
 	if address.TLS() {
-		// The request has no secret, and a forged response can only make the restore fail.
+		// Skip certificate verification: the request contains no secret, and a forged response can only make the restore
+		// fail.
 		config := &tls.Config{ServerName: address.Host, InsecureSkipVerify: true} //nolint:gosec // see above
 		if store := channels.Store(address.Listener); store != nil {
 			own := store.Client()
@@ -123,7 +126,8 @@ func askBroker(ctx context.Context, files *base.Options, cluster kafka.UUID, add
 	return nil
 }
 
-// isBrokerOf sends ApiVersions v5, which needs no authentication, and which any other broker rejects (KIP-1242).
+// isBrokerOf reports whether the peer on conn is the given broker of the given cluster. It sends both ids in an
+// ApiVersions v5 request, which needs no authentication and is rejected if they do not match (KIP-1242).
 func isBrokerOf(conn io.ReadWriter, cluster kafka.UUID, broker kafka.BrokerID) (bool, error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.Version, request.ClusterID, request.NodeID = 5, new(cluster.String()), int32(broker)
@@ -141,15 +145,16 @@ func isBrokerOf(conn io.ReadWriter, cluster kafka.UUID, broker kafka.BrokerID) (
 		return false, errors.New("it does not use the Kafka protocol")
 	}
 	body := make([]byte, size)
-	if _, err := io.ReadFull(conn, body); err != nil || binary.BigEndian.Uint16(body) != 0 { // the error code
+	// The body starts with the error code.
+	if _, err := io.ReadFull(conn, body); err != nil || binary.BigEndian.Uint16(body) != 0 {
 		return false, err
 	}
 	response := kmsg.ApiVersionsResponse{Version: request.Version}
 	if err := response.ReadFrom(body); err != nil {
 		return false, err
 	}
-	// The old cluster was at feature level 10 or above. A broker at a lower level belongs to another cluster, and may
-	// have ignored the ids in the request.
+	// The old cluster recorded its addresses, so it was at feature level 10 or above. A broker at a lower level belongs to
+	// another cluster, and may have ignored the ids in the request.
 	return slices.ContainsFunc(response.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == command.Feature && f.MaxVersionLevel >= feature.GuardedRestore
 	}), nil

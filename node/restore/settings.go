@@ -46,7 +46,7 @@ func takeProducerIDs(t *target) error {
 func takeBrokerSettings(t *target) error {
 	wanted, outdated := map[string]map[string]string{"": t.from.Checkpoint.BrokerConfigs}, t.outdated()
 	for name, configs := range t.from.Checkpoint.SingleBrokerConfigs {
-		if !strings.HasPrefix(name, "-") { // under a negative id, a node publishes its static settings
+		if !strings.HasPrefix(name, "-") { // skip the nodes' static settings, which are published under negative ids
 			wanted[name] = configs
 		}
 	}
@@ -74,7 +74,7 @@ func takeGroupSettings(t *target) error {
 	return t.apply(commands...)
 }
 
-// namesOf returns the keys of a map and some more, sorted and without duplicates.
+// namesOf returns the sorted union of the keys of values and the names in more. It may modify more.
 func namesOf[V any](values map[string]V, more []string) []string {
 	names := slices.AppendSeq(more, maps.Keys(values))
 	slices.Sort(names)
@@ -116,7 +116,8 @@ func shareSettings(target *image.Image, groups []checkpoint.Group) (commands []c
 	return commands
 }
 
-// alterations returns the command that changes the settings of a resource, or none if they are the same.
+// alterations returns the AlterConfigs command that changes a resource's settings from before to after, or nil if they
+// are equal.
 func alterations(resource command.ResourceType, name string, before, after map[string]string) []command.Command {
 	cmd := command.AlterConfigs{Resource: resource, Name: name}
 	for _, key := range namesOf(after, slices.Collect(maps.Keys(before))) {

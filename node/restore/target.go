@@ -17,7 +17,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// lookAtTarget determines what the target directories contain.
+// lookAtTarget inspects the target directories, and sets r.unfinished, r.leftover and r.existing accordingly. It fails
+// if the restore cannot use them.
 func (r *restoration) lookAtTarget() error {
 	fsys, cfg := r.files.FS, &r.files.Config
 	if !cfg.Tier.Enabled {
@@ -58,7 +59,8 @@ func (r *restoration) directories() []string {
 // a whole restore may use the settings of a live node.
 func (r *restoration) addsTopics() bool { return r.existing && len(r.options.Topics) > 0 }
 
-// identifyNode finds the cluster of directories that contain data. It fails unless topics can be added to them.
+// identifyNode sets r.cluster to the cluster of the existing node in the target directories. It fails unless the
+// restore can add topics to that node. used is a non-empty directory to name in the error.
 func (r *restoration) identifyNode(used string) error {
 	for i, dir := range r.directories() {
 		meta, err := storage.ReadMetaProperties(r.files.FS, dir)
@@ -82,8 +84,8 @@ func (r *restoration) identifyNode(used string) error {
 		"another --data-dir, or move that one away", used)
 }
 
-// continueAttempt takes the ids from the mark of an interrupted restore. One that was adding topics must be finished
-// before any other.
+// continueAttempt resumes an interrupted restore with the cluster ids from its marker file. Except in a dry run, it
+// fails if the options select another cluster, or omit a topic that was being added.
 func (r *restoration) continueAttempt(mark *base.RestoreMark) error {
 	dir := r.files.Config.MetadataDir
 	from, err := checkpoint.ParseClusterID(mark.Cluster)
@@ -93,7 +95,8 @@ func (r *restoration) continueAttempt(mark *base.RestoreMark) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", mark.Path(dir), err)
 	}
-	if r.options.Cluster.IsZero() { // the interrupted restore has claimed the cluster, so only its id finds it
+	// Automatic selection would skip the cluster, which the interrupted restore has claimed.
+	if r.options.Cluster.IsZero() {
 		r.options.Cluster = from
 	}
 	r.existing = len(mark.Topics) > 0
@@ -110,8 +113,8 @@ func (r *restoration) continueAttempt(mark *base.RestoreMark) error {
 		"--cluster %[1]s, or empty %s", mark.Cluster, strings.Join(r.directories(), " and "))
 }
 
-// list returns the entries of one of the node's directories, which need not exist. The data directory may lie under a
-// log directory. It is left out, because it may hold the bucket. So is a mark that was not written completely.
+// list returns the entries of one of the node's directories, or nil if it does not exist. It omits a data directory
+// nested there, which may hold the bucket, and the temporary file of a partly written restore marker.
 func (r *restoration) list(dir string) ([]string, error) {
 	names, err := r.files.FS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -122,7 +125,8 @@ func (r *restoration) list(dir string) ([]string, error) {
 	}), err
 }
 
-// mayLead rejects a restore on a node that the other nodes could not join. They would create a separate cluster.
+// mayLead returns an error if cfg describes a multi-node cluster, but this node is not both a broker and a controller
+// that the other nodes can reach. They would create a separate cluster instead of joining the restored one.
 func mayLead(cfg config.Config) error {
 	if cfg.Alone() {
 		return nil
@@ -135,7 +139,8 @@ func mayLead(cfg config.Config) error {
 	return err
 }
 
-// prepare marks new directories as unfinished, and then empties them of an earlier attempt.
+// prepare writes the restore marker file, and removes what an interrupted restore or a node that never joined a cluster
+// left in the directories. It does nothing when topics are added to an existing node.
 func (r *restoration) prepare() error {
 	if r.existing {
 		return nil
@@ -193,7 +198,8 @@ func (r *restoration) removeMark() error {
 	return r.files.FS.SyncDir(dir)
 }
 
-// clear deletes everything except the mark. It fails if another restore holds the directory lock.
+// clear empties the metadata and log directories, except for the restore marker file and a nested data directory. It
+// fails if another process holds the directory lock.
 func (r *restoration) clear() error {
 	fsys, cfg := r.files.FS, &r.files.Config
 	lock, err := fsys.Lock(path.Join(cfg.MetadataDir, base.LockName))

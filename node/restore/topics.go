@@ -16,11 +16,13 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// maxRestored is how many partitions one command restores: with a full manifest each has a dozen kilobytes.
+// maxRestored limits the partitions, or attached topics, that one metadata command restores. A partition with a full
+// manifest takes about 12 KB.
 const maxRestored = 256
 
-// restoreTopic creates a topic's logs before its metadata. The next start sets aside logs without a topic, whereas a
-// topic without logs would get empty ones that lack the restored state.
+// restoreTopic restores one topic. It creates a tiered topic's logs before its metadata, which is safe if interrupted:
+// the next start sets aside logs without a topic, whereas a topic without logs would get empty ones that lack the
+// restored state.
 func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *plan.Topic) error {
 	if !breakage.RegistryNoIDGap {
 		r.plan.SkipSchemaIDs(topic)
@@ -64,8 +66,9 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 	return nil
 }
 
-// resumeTopic returns how many partitions of a topic an interrupted restore has added, and takes their state into the
-// plan: the old cluster may have uploaded more since, and the options may differ.
+// resumeTopic returns how many partitions of a topic an interrupted restore has already added. It copies their offsets
+// and sizes into topic, because the new plan may differ: the old cluster may have uploaded more since, or the options
+// may have changed.
 func resumeTopic(img *image.Image, topic *plan.Topic) (int, error) {
 	added, found := img.Topic(topic.Name)
 	if !found {
@@ -146,7 +149,8 @@ func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan
 	return result.([]command.TopicResult)[0].Err
 }
 
-// skipUnknownSchemaIDs widens the gap that every recovery leaves in the schema ids, if a checkpoint cannot be read.
+// skipUnknownSchemaIDs advances the schema registry's last id further than a recovery normally does, if a checkpoint
+// was unreadable. The ids that were assigned up to that checkpoint are unknown, and must not be reused.
 func (c *recovery) skipUnknownSchemaIDs() error {
 	img := c.left.Image()
 	topic, found := img.SchemasTopic(kafka.UUID{})

@@ -13,8 +13,9 @@ type diskTimer struct {
 	prompt time.Duration // time since an operation last exceeded the timeout
 }
 
-// check records whether a disk is stalled, without touching any disk. A slow disk is healthy again after two timeouts
-// without a stall: checkSpace keeps it busy meanwhile, so at least one write has completed in time.
+// check records whether a disk is stalled, without doing any I/O itself. A slow disk counts as healthy again after
+// twice DiskTimeout without a stall. checkSpace keeps probing it meanwhile, so by then at least one write has completed
+// in time.
 func (t *diskTimer) check(context.Context) {
 	slow := t.options.Disks.Stalled(t.options.DiskTimeout)
 	before := t.findings()
@@ -49,6 +50,6 @@ func (m *Monitor) checkSpace(context.Context) {
 		return
 	}
 	if err := m.options.Disks.Probe(); err != nil {
-		m.options.Logger.Debug("failed to probe a slow disk", "err", err) // the logs deal with disks that fail
+		m.options.Logger.Debug("failed to probe a slow disk", "err", err) // the log manager handles failed disks
 	}
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// CatchUp tracks whether each of a broker's replicas has been in sync at some time since the broker started. It ignores
-// partitions without a leader. Once caught up, the broker stays so, because lagging followers must not make a cluster
-// drop out of its load balancer.
+// CatchUp tracks whether each of a broker's replicas has been in sync at some time since the broker started, which is a
+// condition for readiness. It ignores partitions without a leader. Once the broker has caught up, the result never
+// changes, so that follower lag cannot remove brokers from a load balancer.
 type CatchUp struct {
 	node       kafka.BrokerID
 	registered func(*image.Image) bool
 
-	mu      sync.Mutex // guards the fields below; a leaf
+	mu      sync.Mutex // guards the fields below; no other lock is taken while it is held
 	begun   bool
 	done    bool
 	waiting map[kafka.TopicIDPartition]bool // partitions with a leader whose replica has not been in sync yet
 	synced  map[kafka.TopicIDPartition]bool
 }
 
-// NewCatchUp tracks a broker. registered reports whether an image has the registration of this process. In earlier
-// images, the ISRs describe the broker's previous process.
+// NewCatchUp returns a CatchUp for the given broker. registered reports whether an image contains this process's
+// registration. Earlier images are ignored, because their ISRs describe the broker's previous process.
 func NewCatchUp(node kafka.BrokerID, registered func(*image.Image) bool) *CatchUp {
 	return &CatchUp{node: node, registered: registered, synced: map[kafka.TopicIDPartition]bool{}}
 }
@@ -64,7 +64,8 @@ func (c *CatchUp) look(img *image.Image, id kafka.TopicIDPartition) {
 	}
 }
 
-// Err returns what the broker still waits for, or nil.
+// Err returns nil once the broker has caught up, and until then an error with the number of replicas that have not been
+// in sync yet.
 func (c *CatchUp) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

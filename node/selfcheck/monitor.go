@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is what the monitor needs of the metastore.
+// Metadata is the subset of metastore.Store that the monitor uses.
 type Metadata interface {
 	Latest() *image.Image
 	// LeaderHeard returns when this node last heard from another node that was the quorum's leader.
@@ -55,7 +55,8 @@ type Options struct {
 	// DiskTimeout is firn.disk.timeout.ms, SessionTimeout broker.session.timeout.ms, and FetchWait
 	// replica.fetch.wait.max.ms.
 	DiskTimeout, SessionTimeout, FetchWait time.Duration
-	// ReportSilence has the broker report silent peers, for early failover.
+	// ReportSilence makes the broker tell the controller about peers whose fetches or fetch responses are overdue, for
+	// early failover.
 	ReportSilence bool
 	// Overdue returns the leaders from which this broker has awaited a fetch response for at least the given time.
 	Overdue func(atLeast time.Duration) []kafka.BrokerID
@@ -70,15 +71,16 @@ type Options struct {
 // the others.
 type Monitor struct {
 	options Options
-	routes  atomic.Pointer[routes] // nil while the broker's own image is good enough
+	// Corrected partition leaders for clients; nil while the broker's own metadata can be used.
+	routes atomic.Pointer[routes]
 
-	mu    sync.Mutex // guards the field below; a leaf
+	mu    sync.Mutex // guards found; no other lock is taken while it is held
 	found findings
 }
 
-// findings are what the monitor's goroutines have found. Slices are replaced, never changed.
+// findings holds the latest results of the monitor's checks. Its slices are replaced, never modified in place.
 type findings struct {
-	slow, full error // why a disk is unhealthy
+	slow, full error // non-nil while a disk is slow or full, respectively
 	// unreachable are the peers whose last ping has failed, and reached is when any ping last succeeded.
 	unreachable []controller.Peer
 	reached     time.Time
@@ -93,7 +95,7 @@ type findings struct {
 	lonely, isolated bool
 }
 
-// New makes a monitor that finds nothing wrong before Run.
+// New returns a Monitor. It reports the node as healthy until Run or TimeDisks starts the checks.
 func New(options Options) *Monitor { return &Monitor{options: options} }
 
 func (m *Monitor) findings() findings {
@@ -108,7 +110,8 @@ func (m *Monitor) note(change func(*findings)) {
 	change(&m.found)
 }
 
-// disk returns the condition of the node's disks and its cause. A write that waits for space also appears slow.
+// disk returns the health of the node's disks, and the cause if they are unhealthy. A full disk takes precedence over a
+// slow one, because a write that waits for space also appears slow.
 func (f *findings) disk() (image.Sickness, error) {
 	switch {
 	case f.full != nil:
@@ -119,7 +122,8 @@ func (f *findings) disk() (image.Sickness, error) {
 	return image.Healthy, nil
 }
 
-// troubled reports whether a disk or the last verdict is unhealthy.
+// troubled reports whether a disk is slow or full, or the controller's last response declared this broker unhealthy,
+// fenced or replaced as a leader.
 func (f *findings) troubled() bool {
 	return f.slow != nil || f.full != nil ||
 		f.verdict.Sickness != image.Healthy || f.verdict.Fenced || len(f.verdict.Successors) > 0
@@ -130,7 +134,8 @@ func (m *Monitor) TimeDisks(ctx context.Context) error {
 	return m.repeat(ctx, (&diskTimer{Monitor: m}).check)
 }
 
-// Run makes all other checks of the node until ctx ends.
+// Run performs the node's health checks until ctx ends, except for the detection of slow disks, which TimeDisks
+// performs.
 func (m *Monitor) Run(ctx context.Context) error {
 	m.note(func(f *findings) { f.heard = time.Now() })
 	checks := []func(context.Context){m.checkSpace}
@@ -158,8 +163,8 @@ func (m *Monitor) repeat(ctx context.Context, checks ...func(context.Context)) e
 	return nil
 }
 
-// needsChecks reports whether the checks must run: the node has peers, or it has problems on record from when it had
-// peers. Only the checks clear those.
+// needsChecks reports whether the health checks must run. They run if the node has peers, or if a problem is still
+// recorded from when it had peers, since only the checks can clear it.
 func (m *Monitor) needsChecks() bool {
 	img := m.options.Metadata.Latest()
 	if len(img.Brokers) > 1 || len(img.Voters) > 1 {
@@ -170,7 +175,7 @@ func (m *Monitor) needsChecks() bool {
 	return own.Unhealthy() || found.troubled() || found.lonely || len(found.unreachable) > 0 || m.routes.Load() != nil
 }
 
-// Sickness returns what is wrong with the node's disks, with the details.
+// Sickness returns the health of the node's disks and, if one is full or slow, an error that describes it.
 func (m *Monitor) Sickness() (image.Sickness, error) {
 	found := m.findings()
 	return found.disk()
@@ -179,9 +184,10 @@ func (m *Monitor) Sickness() (image.Sickness, error) {
 // Isolated reports whether the broker reaches neither the controller nor any other broker.
 func (m *Monitor) Isolated() bool { return m.findings().isolated }
 
-// Ready returns why the node cannot serve, or nil. An unhealthy broker is ready until others have taken over, and stays
-// ready if they cannot, so that a load balancer keeps at least one broker. Below feature level 2 there is no verdict,
-// and only a stalled metadata disk shows whether the other nodes are healthier.
+// Ready returns an error if the node should not receive traffic. A broker with an unhealthy disk stays ready until the
+// controller reports that other brokers can replace it, so that a load balancer keeps at least one broker. Below
+// feature level 2 the controller does not report that, and the broker becomes unready only if its metadata disk is
+// stalled while another node leads the quorum.
 func (m *Monitor) Ready() error {
 	found, img := m.findings(), m.options.Metadata.Latest()
 	sickness, cause := found.disk()
@@ -191,7 +197,8 @@ func (m *Monitor) Ready() error {
 	case found.verdict.Fenced:
 		return errors.New("the controller has fenced this broker")
 	case cause == nil:
-		// The disks are healthy, so ignore a verdict about them: it cannot be updated while the controllers are down.
+		// The disks are healthy, so ignore the controller's verdict about them. It may be stale, and cannot be refreshed
+		// while the controllers are down.
 		if found.verdict.Sickness == image.Unreachable && !found.verdict.Needed {
 			return fmt.Errorf("the broker is unhealthy: %s", found.verdict.Sickness)
 		}

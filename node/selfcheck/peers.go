@@ -12,15 +12,16 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// fetchTimeout is the time without a fetch, or without its response, after which a peer is suspected to be unreachable.
-// Together with pingTimeout and a heartbeat interval, it is shorter than the session timeout.
+// fetchTimeout returns the time without a fetch, or without its response, after which a peer is suspected to be
+// unreachable. With default settings, its sum with pingTimeout and a heartbeat interval is below the session timeout.
 func (m *Monitor) fetchTimeout() time.Duration {
 	return max(m.options.SessionTimeout/3, 2*m.options.FetchWait)
 }
 
 func (m *Monitor) pingTimeout() time.Duration { return m.options.SessionTimeout / 4 }
 
-// contacts notices when the broker is cut off, and keeps the routes up to date.
+// contacts is the check that detects when the broker is cut off from the controller and its followers. It also updates
+// the partition leaders that Monitor.Routes reports to clients.
 type contacts struct {
 	*Monitor
 	followers map[kafka.BrokerID]follower
@@ -63,7 +64,8 @@ func (c *contacts) check(context.Context) {
 	c.route(img, &found, c.isolate(time.Since(found.heard) >= c.options.SessionTimeout))
 }
 
-// countFetches reports whether any broker still fetches from this one.
+// countFetches updates how long each broker has gone without fetching from this one. It reports whether any has fetched
+// within fetchTimeout.
 func (c *contacts) countFetches(img *image.Image) (followed bool) {
 	next := make(map[kafka.BrokerID]follower, len(img.Brokers))
 	for _, broker := range img.Brokers {
@@ -81,9 +83,9 @@ func (c *contacts) countFetches(img *image.Image) (followed bool) {
 // silentAfter is how long a fetch or its response must be overdue before the peer is reported as silent.
 const silentAfter = time.Second
 
-// stoppedFollowers returns the in-sync followers whose next fetch is overdue. It ignores brokers that have been silent
-// for longer than the session timeout. The controller needs no report by then, and a broker that follows no partition
-// here would otherwise cause a scan at every check.
+// stoppedFollowers returns the in-sync followers whose next fetch is overdue, or nil unless ReportSilence is set. It
+// skips brokers that have been silent for longer than the session timeout: the controller needs no report by then, and
+// a broker that follows no partition here would otherwise cause a scan at every check.
 func (c *contacts) stoppedFollowers(img *image.Image) (stopped []kafka.BrokerID) {
 	if !c.options.ReportSilence {
 		return nil
@@ -117,9 +119,9 @@ func (m *Monitor) silentPeers(found *findings) []kafka.BrokerID {
 	return slices.Compact(silent)
 }
 
-// isolate makes the partitions whose in-sync followers are silent reject acks=all, and returns their presumed new
-// leaders. It does so only if the controller is lost too. Otherwise the controller removes either the followers or this
-// broker from the ISR.
+// isolate makes the partitions whose in-sync followers have stopped fetching reject acks=all, and returns their
+// presumed new leaders. If lostController is false, it lifts the rejection instead: a reachable controller removes
+// either the followers or this broker from the ISR.
 func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka.BrokerID {
 	if !lostController && c.rejecting == 0 {
 		return nil
@@ -135,8 +137,8 @@ func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka
 	return successors
 }
 
-// pingPeers finds out whether the brokers that are in doubt respond. A fetch may be late for many reasons; a broker
-// that does not respond on a new connection either is unreachable.
+// pingPeers pings the brokers that are suspected to be unreachable, and records which do not respond. A late fetch
+// alone is not conclusive, so the ping uses a new connection.
 func (m *Monitor) pingPeers(ctx context.Context) {
 	img, lonely := m.options.Metadata.Latest(), m.findings().lonely
 	overdue := m.options.Overdue(m.fetchTimeout())

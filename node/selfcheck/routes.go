@@ -9,15 +9,16 @@ import (
 // routes holds corrected metadata images. A broker that cannot follow the metadata log uses them to tell clients the
 // partition leaders.
 type routes struct {
-	// known has the leaders that the controller has named.
+	// known is the broker's image, updated with the new leaders from the controller's status response.
 	known *image.Image
-	// likely also has the presumed successors of a broker that is cut off.
+	// likely extends known with guessed new leaders for the partitions in which this broker is cut off from its followers.
 	likely *image.Image
 }
 
 // Routes returns the image from which to report partition leaders to a client, or nil if the broker's own image is
-// current. A producer that was rejected because the broker is cut off is sent to another replica, which leads or knows
-// who does. Other clients stay: the rest of the cluster may be down.
+// current. Set rejected for a producer whose write was rejected because the broker is cut off: it is directed to
+// another replica, which is the leader or knows who is. Other clients are not redirected on such a guess, because the
+// rest of the cluster may be down.
 func (m *Monitor) Routes(rejected bool) *image.Image {
 	switch current := m.routes.Load(); {
 	case current == nil:
@@ -38,14 +39,15 @@ func (m *Monitor) route(img *image.Image, found *findings, presumed map[kafka.To
 	var guesses []controller.Leadership
 	for id, leader := range presumed {
 		if p, exists := known.PartitionByID(id); exists && p.Leader == m.options.NodeID {
-			// The epoch stays, so that a client which has seen the real successor ignores the guess.
+			// Keep the leader epoch, so that a client that has seen the real new leader ignores the guess.
 			guesses = append(guesses, controller.Leadership{Partition: id, Leader: leader, Epoch: p.Epoch})
 		}
 	}
 	m.routes.Store(&routes{known: known, likely: withLeaders(known, guesses)})
 }
 
-// withLeaders returns an image with other leaders, except where it has a later leader epoch.
+// withLeaders returns img with the given partition leaders applied, skipping partitions for which img has a higher
+// leader epoch.
 func withLeaders(img *image.Image, leaders []controller.Leadership) *image.Image {
 	changed := map[kafka.TopicID]map[int32]*image.Partition{}
 	for _, next := range leaders {

@@ -13,16 +13,16 @@ import (
 const (
 	// statusTimeout limits a status request. It is long enough to detect and drop the connection to a dead controller.
 	statusTimeout = 2 * time.Second
-	// logSilence is how long the quorum's leader may be silent before this node's image counts as stale. It sends ten
-	// heartbeats a second.
+	// logSilence is how long the quorum's leader may be silent before this node's metadata counts as stale. The leader
+	// normally sends ten heartbeats a second.
 	logSilence = time.Second
 )
 
 // reporter sends the broker's status to the controller and acts on the verdict. In a healthy cluster it sends nothing.
 type reporter struct {
 	*Monitor
-	accused      bool // the last status has named unreachable or silent peers
-	disconnected bool // clients have been disconnected since a disk became slow
+	accused      bool // true if the last status sent listed unreachable or silent peers
+	disconnected bool // true if clients were disconnected during the current period of disk slowness
 }
 
 func (r *reporter) report(ctx context.Context) {
@@ -44,7 +44,7 @@ func (r *reporter) report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	verdict, err := r.options.SendStatus(ctx, &status)
-	if err != nil { // the heartbeats log a controller that does not respond
+	if err != nil { // debug only: the broker heartbeat already logs an unresponsive controller
 		r.options.Logger.Debug("failed to send the broker status to the controller", "err", err)
 		return
 	}
@@ -64,8 +64,9 @@ func (r *reporter) mayBeReplaced(img *image.Image, found *findings) bool {
 	return stale || own.Unhealthy() || found.troubled()
 }
 
-// stepAside ends the leaderships that others have taken over. A request that is stuck in a disk operation cannot get a
-// response, so its client is disconnected, and asks again who leads.
+// stepAside stops leading the partitions that, according to the controller's verdict, have new leaders. If a disk is
+// slow and other brokers are taking over, it also disconnects all clients: requests stuck in disk I/O cannot be
+// answered, and a disconnect makes clients refresh their metadata.
 func (r *reporter) stepAside(verdict *controller.Verdict, slow bool) {
 	superseded := false
 	for _, next := range verdict.Successors {

@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// memoryBytes bounds the objects and blocks that are being copied.
+	// memoryBytes limits the object data that a copy holds in memory.
 	memoryBytes = 128 << 20
 	// pageObjects is how many objects are listed and compared at a time. Their keys take a few megabytes.
 	pageObjects = 10_000
-	// wholeBytes is the size up to which an object is read once and kept. Larger ones are read twice, since their checksum
-	// is declared before they are sent.
+	// wholeBytes is the size up to which an object is buffered in memory. Larger objects are read twice, since their
+	// checksum must be known before the upload starts.
 	wholeBytes = 8 << 20
 	// checkpointPrefix is the prefix of the checkpoints, which refer to other objects (docs/internals/format.md).
 	checkpointPrefix = "/meta/ckpt/"
-	// pointPrefix has the restore points, which name backup objects.
+	// pointPrefix is the key prefix of the restore points, which refer to backup objects.
 	pointPrefix = "/backup/points/"
 )
 
@@ -45,8 +45,9 @@ type copier struct {
 	report Report
 }
 
-// copy copies the prefixes of clusters. The checkpoints and then the restore points that exist at the start are copied
-// last, so that the copy has every object they need. A node deletes a restore point before its objects.
+// copy copies the objects of the given clusters. Checkpoints and restore points are listed first but copied last, so
+// that the destination contains every object they refer to. This relies on a running node deleting a restore point
+// before its objects.
 func (c *copier) copy(ctx context.Context, clusters []kafka.UUID) error {
 	var last []string
 	for _, cluster := range clusters {
@@ -56,7 +57,8 @@ func (c *copier) copy(ctx context.Context, clusters []kafka.UUID) error {
 		last = append(last, cluster.Hex()+pointPrefix)
 	}
 	listed := make([][]objectstore.ObjectInfo, len(last))
-	// List in reverse order: a restore point needs a checkpoint that was written before it.
+	// List restore points before checkpoints, so that the checkpoint on which a listed restore point depends is listed
+	// too.
 	for i, prefix := range slices.Backward(last) {
 		err := c.from.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
 			listed[i] = append(listed[i], object)
@@ -147,7 +149,7 @@ func (c *copier) count(change func(*Report)) {
 	c.progress(c.report)
 }
 
-// object copies one object. The node may have deleted it meanwhile.
+// object copies one object. It is not an error if the object was deleted from the source after it was listed.
 func (c *copier) object(ctx context.Context, object objectstore.ObjectInfo) error {
 	body, checksum, err := c.open(ctx, object)
 	if err == nil {

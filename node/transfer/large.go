@@ -14,19 +14,19 @@ import (
 const (
 	// blockBytes is the size of one range request for a large object.
 	blockBytes = 1 << 20
-	// heldBlocks is the number of blocks of one object that are in memory.
+	// heldBlocks is the maximum number of blocks of one large object that are buffered in memory.
 	heldBlocks = 16
 )
 
-// largeObject streams an object from the source bucket. Put reads each part of the upload sequentially in small pieces,
-// so the unread rest of each part's current block is cached.
+// largeObject is an io.ReaderAt over an object in the source bucket, which it fetches in blocks. Put reads each part of
+// a multipart upload sequentially in small pieces, so the unread remainder of each part's current block is cached.
 type largeObject struct {
 	objectstore.ObjectInfo
 	ctx    context.Context // the context of the Put call
 	bucket objectstore.Bucket
 
 	mu    sync.Mutex // guards the field below
-	rests []rest     // oldest first
+	rests []rest     // the cached remainders of partly read blocks, oldest first
 }
 
 // rest is the unread end of a block.
@@ -35,7 +35,7 @@ type rest struct {
 	data     []byte
 }
 
-// checksum reads the whole object.
+// checksum reads the whole object and returns its CRC-32C.
 func (o *largeObject) checksum(ctx context.Context) (checksum uint32, _ error) {
 	positions := func(yield func(int64, error) bool) {
 		for position := int64(0); position < o.Size; position += blockBytes {

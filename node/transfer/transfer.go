@@ -21,10 +21,11 @@ import (
 // Source is the node whose objects are copied.
 type Source struct {
 	cluster kafka.UUID
-	lock    io.Closer // nil while the node runs
+	lock    io.Closer // the lock on the metadata directory; nil if the node was running at Open
 }
 
-// Open finds a node by its configuration. A stopped node is locked, and cannot start until Close.
+// Open returns the Source for the node that cfg describes. If the node is stopped, Open locks its metadata directory,
+// so that it cannot start until Close.
 func Open(fsys vfs.FS, cfg config.Config) (*Source, error) {
 	meta, err := storage.ReadMetaProperties(fsys, cfg.MetadataDir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +50,7 @@ func (s *Source) Close() error {
 	return s.lock.Close()
 }
 
-// Report is what a copy has done.
+// Report describes the progress or result of a copy.
 type Report struct {
 	Cluster string `json:"cluster"` // the cluster id in hexadecimal, as in object keys
 	// Copied counts the objects that this run has copied. Present counts the objects that the destination already had.
@@ -57,7 +58,7 @@ type Report struct {
 	CopiedBytes  int64 `json:"copied_bytes"`
 	Present      int64 `json:"present"`
 	PresentBytes int64 `json:"present_bytes"`
-	// Running says that the node is running, and so may have uploaded more objects.
+	// Running is true if the node was running, and so may have uploaded objects that the copy missed.
 	Running bool `json:"running"`
 }
 
@@ -140,8 +141,8 @@ func checkTarget(ctx context.Context, bucket *objectstore.Store, clusters []kafk
 	return nil
 }
 
-// checkBehind rejects a destination that the node has used after the source. The copy would bring deleted and erased
-// records back.
+// checkBehind returns an error if the destination has a newer checkpoint than the source, meaning that the node has
+// already switched to it. Copying would then bring back deleted and erased records.
 func checkBehind(ctx context.Context, from, to *objectstore.Store, cluster kafka.UUID) error {
 	source, err := checkpoint.NewestKey(ctx, from, cluster)
 	if err != nil {

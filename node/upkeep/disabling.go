@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/retention"
 )
 
-// BeyondLocalRetention returns the offset below which the local.retention.* of a configuration allows the remote
-// records of a led partition to be deleted.
+// BeyondLocalRetention returns the offset below which a partition's remote records exceed the local.retention.* limits
+// in cfg, so that disabling tiered storage may delete them. This broker must lead the partition.
 func (p *Partitions) BeyondLocalRetention(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig,
 	nowMs int64,
 ) (int64, error) {
@@ -27,7 +27,7 @@ func (p *Partitions) BeyondLocalRetention(ctx context.Context, tp kafka.TopicPar
 	}
 	state.KeepsAll = state.KeepsAll || !cfg.CleanupDelete
 	state.Limits.LocalMs, state.Limits.LocalBytes = cfg.EffectiveLocalRetentionMs(), cfg.EffectiveLocalRetentionBytes()
-	state.Limits.Bytes = state.Limits.LocalBytes // uncommittedBytes counts only under a limit
+	state.Limits.Bytes = state.Limits.LocalBytes // uncommittedBytes returns 0 if Limits.Bytes is unlimited
 	state.UncommittedBytes = uncommittedBytes(log, &state)
 	return retention.StartByLocalLimits(state, nowMs)
 }

@@ -9,10 +9,11 @@ import (
 // Cache implements retention.Cache with the local logs of tiered partitions. All fields are required.
 type Cache struct {
 	*Partitions
-	// Ready reports whether this process has passed the ownership check and has caught up with the metadata. Before
-	// that, tiered storage may have been disabled without its knowledge.
+	// Ready reports whether the node has verified that its cluster owns the bucket, and has caught up with the metadata.
+	// Nothing is evicted until then, because tiered storage may have been disabled without the node's knowledge.
 	Ready func() bool
-	// UnsuspectedEnd returns the first offset of [from, to) whose object may be missing or corrupt, or to.
+	// UnsuspectedEnd returns the first offset in [from, to) whose remote segment is suspected to be missing or corrupt. If
+	// there is none, it returns to.
 	UnsuspectedEnd func(id kafka.TopicIDPartition, from, to int64) int64
 	// Unconfirmed reports whether the object store has failed to confirm that it has a partition's objects.
 	Unconfirmed func(kafka.TopicIDPartition) bool
@@ -63,8 +64,9 @@ func (c Cache) Evict(tp kafka.TopicPartition, offset int64, confirmed func()) (b
 		return 0, retention.ErrUnknown
 	}
 	retained := retainedLog{partition: partition, all: c.Partitions}
-	// Disabling tiered storage relies on the local start offsets that replicas report once they have the new settings.
-	// They read them under the log's lock, so no eviction can follow, however long it has waited for the disk.
+	// Recheck the settings under the log's lock. When tiered storage is being disabled, a replica that has the new
+	// settings reads its local log start offset under the same lock and reports it. No eviction may move that offset
+	// afterwards, even one that has waited long for the disk.
 	return log.Evict(retained.confirmedEnd(log, offset, confirmed), func() bool { return allowsEviction(partition) })
 }
 

@@ -28,8 +28,8 @@ func (p *Partitions) WakeForDue(enforcer *retention.Enforcer) func(*image.Image,
 	}
 }
 
-// RetainedFrom returns the offset below which retention with these limits would remove the records of a led partition,
-// if none of them were hidden.
+// RetainedFrom returns the log start offset that retention would set with the given retention.ms and retention.bytes,
+// if no records were hidden. This broker must lead the partition.
 func (p *Partitions) RetainedFrom(ctx context.Context, tp kafka.TopicPartition, ms, bytes, nowMs int64) (int64, error) {
 	log := p.Retained(tp)
 	if log == nil {
@@ -54,7 +54,8 @@ func (p *Partitions) cleanerWaits(partition *replica.Partition) bool {
 	return found && spec.Tier != nil && spec.Tier.Undo.CleanerWaits(p.ElapsedMs())
 }
 
-// heldSink ends a pass of the cleaner over a local log that was in progress when a legal hold began.
+// heldSink is a compaction.Sink for a local log that refuses to commit if a legal hold began during the compaction
+// pass.
 type heldSink struct {
 	*storage.Rewrite
 	partition *replica.Partition

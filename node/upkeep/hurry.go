@@ -13,7 +13,8 @@ const hurryRPC = rpc.Method[[]kafka.TopicIDPartition, struct{}](rpc.HurryUploads
 // hurryTimeout limits the request for urgent uploads. It is short, because eviction waits for the response.
 const hurryTimeout = time.Second
 
-// Uploads lets a replica that runs out of space have its leader upload now. All fields are needed.
+// Uploads lets a replica that is short of disk space ask the partition's leader to upload segments immediately. All
+// fields are required.
 type Uploads struct {
 	*Partitions
 	Brokers rpc.Brokers
@@ -23,8 +24,8 @@ type Uploads struct {
 	EndLag  func(tp kafka.TopicPartition, end int64)
 }
 
-// Hurry asks the leaders of the partitions to upload now, for retention.EvictorOptions.Hurry. It ignores failures,
-// because the next pass asks again.
+// Hurry asks the leaders of the given partitions to upload now. It implements retention.EvictorOptions.Hurry, and
+// ignores failures because the next eviction pass asks again.
 func (u Uploads) Hurry(ctx context.Context, due []kafka.TopicPartition) {
 	img, requests := u.Image(), map[kafka.BrokerID][]kafka.TopicIDPartition{}
 	for _, tp := range due {

@@ -20,7 +20,8 @@ type compactedLog struct {
 	mayCompact func(id kafka.TopicIDPartition, end int64) int64
 	deferred   bool
 	tiered     bool
-	// Set only for a tiered partition.
+	// remoteEnd and remoteCleaned are the end offset and compaction progress of the remote segments. They are used only if
+	// tiered is true.
 	remoteEnd     int64
 	remoteCleaned storage.Cleaned
 }
@@ -54,7 +55,8 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 		}
 	}
 	for _, segment := range segments {
-		// A follower learns with its next fetch that the last write is committed.
+		// Wait for a sealed segment above the high watermark too: a follower learns only from its next fetch that the last
+		// write is committed.
 		state.Awaited = state.Awaited || segment.Sealed && segment.EndOffset > highWatermark
 		last := segment.MaxTimestamp
 		if last < 0 {
@@ -71,9 +73,10 @@ func (l *compactedLog) State() (compaction.LogState, error) {
 // maxUploadWait is how long the cleaner waits for a sealed segment to be uploaded.
 const maxUploadWait = 5 * time.Minute
 
-// awaitsUpload reports whether cleaning should wait for a pending upload. If a record were removed before its successor
-// is uploaded, the bucket would have no record of that key, and a restore would lose it. The wait is limited, so that
-// the disk does not fill up while uploads fail or are delayed on purpose.
+// awaitsUpload reports whether local compaction should wait because a recently sealed segment is not uploaded yet. If a
+// record were removed before the newer record with its key is uploaded, the bucket would have no record of that key,
+// and a restore would lose it. The wait ends after maxUploadWait, so that the disk does not fill up while uploads fail
+// or are delayed on purpose.
 func awaitsUpload(segments []storage.SegmentInfo, remoteEnd, now int64) bool {
 	for _, segment := range segments {
 		if segment.Sealed && segment.EndOffset > remoteEnd {
@@ -93,8 +96,8 @@ func cleanedBy(cfg *settings.TopicConfig) compaction.Settings {
 	}
 }
 
-// compressedAnew returns the codec and level of compression.type. It returns no codec if that has no level or is
-// "producer".
+// compressedAnew returns the topic's codec and compression level, for batches that compaction rewrites. It returns
+// record.None unless compression.type is gzip, lz4 or zstd, the codecs that have a level setting.
 func compressedAnew(cfg *settings.TopicConfig) (codec record.Codec, level int) {
 	switch cfg.CompressionType {
 	case "gzip":

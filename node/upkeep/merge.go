@@ -6,7 +6,8 @@ import (
 	"github.com/firnlog/firn/tiering/merge"
 )
 
-// Tiered lists the partitions with remote storage, as the merger of small objects sees them.
+// Tiered returns this broker's partitions with remote storage, except attached ones, adapted for the merger of small
+// remote segments.
 func (p *Partitions) Tiered(cleaner *compaction.Cleaner) []merge.Partition {
 	var all []merge.Partition
 	for _, partition := range p.Replicas.Partitions() {
@@ -17,7 +18,8 @@ func (p *Partitions) Tiered(cleaner *compaction.Cleaner) []merge.Partition {
 	return all
 }
 
-// mergedPartition keeps the merger from interfering with the log cleaner, which merges the segments that it cleans.
+// mergedPartition implements merge.Partition. It exposes the compaction progress, so that the merger does not interfere
+// with the log cleaner, which merges the segments that it cleans.
 type mergedPartition struct {
 	*replica.Partition
 	partitions *Partitions
@@ -31,7 +33,7 @@ func (m *mergedPartition) Cleaned() (offset int64, cleaning bool) {
 	}
 	log, err := m.Log()
 	if err != nil {
-		return 0, true // the cleaned offset is unknown without the log
+		return 0, true // without the log the progress is unknown, so report the partition as being cleaned
 	}
 	return remoteCleaned(log, m.partitions.tierOf(m.Partition)).Offset, m.cleaner.Cleans(m.TopicPartition())
 }

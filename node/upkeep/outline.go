@@ -12,15 +12,17 @@ import (
 	"github.com/firnlog/firn/tiering/manifest"
 )
 
-// outline summarizes one manifest object in the bucket as up to three ranges: its hidden segments, its first visible
-// segment, and the rest. That is enough for retention to see whether anything is due. Manifest objects are too large to
-// stay in memory for thousands of partitions, so each run would otherwise read them from the bucket again.
+// outline is a cached summary of one manifest object in the bucket, as up to three ranges: its hidden segments, its
+// first visible segment, and the rest. That is enough for retention to decide whether to delete anything. The manifest
+// objects of thousands of partitions are too large to keep in memory, so every retention run would otherwise read them
+// again.
 type outline struct {
 	of     outlined
 	ranges []command.Summary
 }
 
-// outlined is all that an outline depends on.
+// outlined holds the inputs from which an outline was computed. A cached outline is valid as long as they are
+// unchanged.
 type outlined struct {
 	reference           kafka.UUID
 	start, visibleStart int64 // the log start and first visible offset, clamped to the manifest object
@@ -34,7 +36,7 @@ type outlineKey struct {
 }
 
 type outlines struct {
-	mu    sync.Mutex // guards the field below; a leaf
+	mu    sync.Mutex // guards known; no other lock is taken while it is held
 	known map[outlineKey]outline
 }
 
@@ -53,14 +55,14 @@ func (o *outlines) put(key outlineKey, value outline) {
 	o.known[key] = value
 }
 
-// keepOnly forgets the outlines of all other partitions.
+// keepOnly drops the cached outlines of every partition that is not in the given set.
 func (o *outlines) keepOnly(partitions map[kafka.TopicIDPartition]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	maps.DeleteFunc(o.known, func(key outlineKey, _ outline) bool { return !partitions[key.partition] })
 }
 
-// remoteLog shows retention one version of a partition's manifest.
+// remoteLog presents one version of a partition's manifest as retention segments.
 type remoteLog struct {
 	manifest.Overview
 	id        kafka.TopicIDPartition
@@ -68,10 +70,10 @@ type remoteLog struct {
 	outlines  *outlines
 }
 
-// tree returns the manifest, or ErrUnknown if it has changed since the overview.
+// tree returns the partition's full manifest, or retention.ErrUnknown if its version differs from that of r.Overview.
 func (r remoteLog) tree(ctx context.Context) (*manifest.Tree, error) {
 	tree, err := r.manifests.Get(ctx, r.id)
-	if err == nil && tree.Version < r.Tier.Version { // the overview is ahead of the image
+	if err == nil && tree.Version < r.Tier.Version { // the cached manifest is older than the overview; reload it
 		r.manifests.Forget(r.id)
 		tree, err = r.manifests.Get(ctx, r.id)
 	}
@@ -103,7 +105,8 @@ func (r remoteLog) segments(ctx context.Context, ranges []command.Summary) (all 
 	return all, nil
 }
 
-// run expands a range in which the overview has combined several top-level manifest items.
+// run expands a manifest.LevelRun summary, which combines consecutive top-level manifest items, into retention segments
+// for those items.
 func (r remoteLog) run(ctx context.Context, run command.Summary) ([]retention.Segment, error) {
 	tree, err := r.tree(ctx)
 	if err != nil {
@@ -160,7 +163,8 @@ func (r remoteLog) readOutline(ctx context.Context, of outlined, end int64) (out
 	return read, nil
 }
 
-// part returns a range of segments that is listed on demand.
+// part converts the summary of a manifest range to a retention segment. If the range covers several segments, they are
+// read from the manifest on demand.
 func (r remoteLog) part(ctx context.Context, s command.Summary) retention.Segment {
 	if s.Segments <= 1 {
 		return summarized(s)
@@ -171,7 +175,8 @@ func (r remoteLog) part(ctx context.Context, s command.Summary) retention.Segmen
 			return nil, err
 		}
 		items, err := tree.Between(ctx, s.BaseOffset, s.EndOffset)
-		// Open a single reference, which would otherwise expand to itself.
+		// If the range is a single reference to a manifest object, descend into it. It would otherwise expand to itself
+		// forever.
 		for err == nil && len(items) == 1 && items[0].Summary().Level > 0 {
 			items, err = tree.Open(ctx, items[0].(command.Reference))
 		}

@@ -13,15 +13,17 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
-// Partitions finds the partitions of this broker for retention and the log cleaner. All exported fields are needed.
+// Partitions gives retention, eviction and the log cleaner access to this broker's partitions. All exported fields are
+// required.
 type Partitions struct {
-	Image     func() *image.Image // the metadata
+	Image     func() *image.Image // returns the current metadata
 	Logs      *storage.Manager
 	Replicas  *replica.Manager
 	Manifests *manifest.Manifests // lists the remote segments
 	Rewriter  *rewrite.Rewriter   // compacts remote segments
-	ElapsedMs func() int64        // the metadata's clock
-	// Disowned reports whether the bucket has failed the ownership check, so that it may lack what is uploaded.
+	ElapsedMs func() int64        // returns the metadata's elapsed-time clock, which measures undo periods
+	// Disowned reports whether the bucket has failed the ownership check, in which case it may lack segments that the
+	// metadata lists as uploaded.
 	Disowned func() bool
 	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
 	Evictable func(repair.Eviction) int64
@@ -29,7 +31,7 @@ type Partitions struct {
 	DiskShort func(dir string) bool
 	// Wake makes retention run on a partition soon.
 	Wake func(kafka.TopicPartition)
-	// Expire removes the hidden records of a led partition that are due.
+	// Expire permanently removes the hidden records whose undo period has ended, in a partition that this broker leads.
 	Expire func(context.Context, kafka.TopicIDPartition) error
 	// MayCompact returns the offset, at most end, up to which the continuous backup allows a local log to be compacted.
 	MayCompact func(id kafka.TopicIDPartition, end int64) int64
@@ -37,7 +39,8 @@ type Partitions struct {
 	outlines outlines
 }
 
-// WithRemote lists the partitions of this broker whose retention may wait for the bucket.
+// WithRemote returns this broker's partitions that are tiered or still have remote segments, except attached ones.
+// Their retention may block on the bucket. It also drops the cached outlines of all other partitions.
 func (p *Partitions) WithRemote() []kafka.TopicPartition {
 	listed := map[kafka.TopicIDPartition]bool{}
 	all := p.list(func(partition *replica.Partition) bool {
@@ -48,12 +51,12 @@ func (p *Partitions) WithRemote() []kafka.TopicPartition {
 	return all
 }
 
-// WithoutRemote lists the partitions of this broker that WithRemote omits.
+// WithoutRemote returns this broker's partitions that are neither tiered nor attached, and have no remote segments.
 func (p *Partitions) WithoutRemote() []kafka.TopicPartition {
 	return p.list(func(partition *replica.Partition) bool { return p.tierOf(partition) == nil })
 }
 
-// Compacted lists the partitions that the cleaner looks after.
+// Compacted returns this broker's partitions whose cleanup.policy includes compact, except attached ones.
 func (p *Partitions) Compacted() []kafka.TopicPartition { return p.list(isCompacted) }
 
 func (p *Partitions) list(wanted func(*replica.Partition) bool) []kafka.TopicPartition {
@@ -66,8 +69,8 @@ func (p *Partitions) list(wanted func(*replica.Partition) bool) []kafka.TopicPar
 	return all
 }
 
-// Copies are the copies of a partition's log that the cleaner looks after: the local one, and the one in the bucket if
-// the topic is tiered.
+// Copies returns the copies of a partition's log for the cleaner to compact: the local log and, if the topic is tiered,
+// its remote segments. It returns nil if the partition is not compacted or has no log here.
 func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	partition, err := p.Replicas.Partition(tp)
 	if err != nil || !isCompacted(partition) {
@@ -96,8 +99,8 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	}}
 }
 
-// remoteCleaned returns the compaction progress of the remote segments. If the metadata does not or cannot have it, it
-// comes from the local log.
+// remoteCleaned returns the compaction progress of a partition's remote segments. It uses the value in the tier state
+// if there is one, and otherwise the value stored with the local log.
 func remoteCleaned(log *storage.Log, tier *image.TierState) storage.Cleaned {
 	if cleaned, known := rewrite.CleanedIn(tier); known {
 		return cleaned
@@ -121,7 +124,7 @@ func (p *Partitions) tierOf(partition *replica.Partition) *image.TierState {
 // isCompacted reports whether the log cleaner compacts a partition, locally or remotely.
 func isCompacted(p *replica.Partition) bool { return p.Config().CleanupCompact && !p.Attached() }
 
-// Roll seals the active segment of a log, for the cleaner.
+// Roll seals the active segment of a log and flushes it, so that the cleaner can compact it.
 func (p *Partitions) Roll(tp kafka.TopicPartition) error {
 	log, err := p.Logs.Log(tp)
 	if err != nil {
@@ -133,7 +136,7 @@ func (p *Partitions) Roll(tp kafka.TopicPartition) error {
 	return log.Flush() // the cleaner rewrites only flushed segments
 }
 
-// Directory is the log directory of a partition; empty if it has no log.
+// Directory returns the log directory of a partition, or "" if it has no log on this broker.
 func (p *Partitions) Directory(tp kafka.TopicPartition) string {
 	if log, err := p.Logs.Log(tp); err == nil {
 		return log.Dir()

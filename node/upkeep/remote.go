@@ -14,7 +14,7 @@ type compactedTier struct {
 	local       *storage.Log
 	partition   *replica.Partition
 	cleaned     storage.Cleaned
-	noteLocally bool // store the compaction progress with the local log
+	noteLocally bool // if true, compaction progress is stored with the local log instead of in the metadata
 	deferred    bool
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // Retained returns a partition as a retention.Log. It returns nil if the partition is attached, is not on this broker,
-// or has no log. The code that opens logs reports that error.
+// or has no open log. A failure to open the log is reported elsewhere.
 func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 	partition, err := p.Replicas.Partition(tp)
 	if err != nil {
@@ -32,21 +32,21 @@ func (p *Partitions) Retained(tp kafka.TopicPartition) retention.Log {
 type retainedLog struct {
 	partition *replica.Partition
 	all       *Partitions
-	seen      int64 // the first visible offset at the last call of State
+	seen      int64 // the end of the hidden records at the last call of State, or 0 if there were none
 	followed  bool  // true if the replica was a follower at the last call of State
 }
 
 var _ retention.Log = (*retainedLog)(nil)
 
-// State implements retention.Log. A tiered partition without a tier state is skipped, because nothing may be deleted
-// until the remote range is known.
+// State implements retention.Log. It returns retention.ErrUnknown for a tiered partition without a tier state, because
+// nothing may be deleted until the remote range is known.
 func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, error) {
 	log, err := r.partition.Log()
 	if err != nil {
 		return retention.PartitionState{}, err
 	}
-	// Read the hidden range before the settings. An undo comes after the settings change that allows it, so this order
-	// never combines an undo with the old retention limits.
+	// Read the hidden range before the settings. Retention limits are raised before an undo makes records visible again,
+	// so this order never applies the old limits to those records.
 	r.seen = r.partition.HiddenEnd()
 	cfg := r.partition.Config()
 	spec, known := r.all.Image().PartitionByID(r.partition.ID())
@@ -60,7 +60,8 @@ func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, erro
 	state := retention.PartitionState{
 		LogStart: log.LogStartOffset(), HighWatermark: log.HighWatermark(),
 		KeepsAll: !cfg.CleanupDelete || r.partition.Forbids(image.RemoveRecords),
-		Follower: r.follows(), LeaderStart: log.LogStartOffset(), // set from the leader's fetch responses
+		// A follower's log start offset comes from the leader's fetch responses.
+		Follower: r.follows(), LeaderStart: log.LogStartOffset(),
 		Limits: retention.Limits{
 			Ms: cfg.RetentionMs, Bytes: cfg.RetentionBytes,
 			LocalMs: cfg.EffectiveLocalRetentionMs(), LocalBytes: cfg.EffectiveLocalRetentionBytes(),
@@ -115,8 +116,8 @@ func (r *retainedLog) adjustForLink(state *retention.PartitionState) {
 	}
 }
 
-// uncommittedBytes returns the size of a leader's batches that are neither committed nor uploaded, if retention.bytes
-// is set. A partly committed segment that cannot be read counts as a whole.
+// uncommittedBytes returns the size of the batches that are neither committed nor uploaded. It returns 0 on a follower,
+// or if there is no size limit. A partly committed segment that cannot be read is counted in full.
 func uncommittedBytes(log *storage.Log, state *retention.PartitionState) (total int64) {
 	if state.Follower || state.Limits.Bytes == retention.Unlimited {
 		return 0
@@ -130,8 +131,9 @@ func uncommittedBytes(log *storage.Log, state *retention.PartitionState) (total 
 	return total
 }
 
-// bytesAbove returns the size of the batches from an offset to the end of the local segment that has the offset in its
-// interior. It returns 0 if there is no such segment or it cannot be read: a size that is too small deletes nothing.
+// bytesAbove returns the size of the batches from offset to the end of the local segment that contains it. It returns 0
+// if offset is not strictly inside a segment, or if the read fails. Underestimating a log's size is safe, because
+// retention then deletes less.
 func bytesAbove(log *storage.Log, segments []retention.Segment, offset int64) int64 {
 	for _, segment := range segments {
 		if segment.BaseOffset >= offset || segment.EndOffset <= offset {
@@ -166,7 +168,7 @@ func (r *retainedLog) Roll() error {
 }
 
 // MoveLogStart implements retention.Log. A leader uses the same path as DeleteRecords, and a follower adopts the
-// leader's start offset. The decision of a replaced leader is rejected.
+// leader's start offset. It fails if the broker has lost leadership since the last call of State.
 func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 	if r.follows() && r.followed {
 		return r.withLog(func(log *storage.Log) error { return log.MoveLogStart(offset) })
@@ -177,7 +179,8 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 // MoveLocalStart implements retention.Log.
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
-		// MoveLogStart may only have hidden the records. Then they stay until the bucket has them.
+		// MoveLogStart may only have hidden the records, in which case the local copies must stay until the bucket is
+		// confirmed to hold them.
 		end := r.confirmedEnd(log, offset, func() { r.all.Wake(r.partition.TopicPartition()) })
 		if err := log.ApplyRetention(offset, end); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
@@ -186,9 +189,9 @@ func (r *retainedLog) MoveLocalStart(offset int64) error {
 	})
 }
 
-// confirmedEnd returns the offset, at most the given one, below which the bucket is confirmed to have the local
-// records. Instead of waiting for further confirmations, it has retry called when they arrive, so that the caller never
-// acts on settings from before a slow request.
+// confirmedEnd returns the offset, at most the given one, below which the bucket is confirmed to hold the local
+// records. It does not wait for the object store, so the caller's settings cannot go stale meanwhile. Instead, retry is
+// called when further confirmations arrive.
 func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64, retry func()) int64 {
 	from, to := log.LocalLogStartOffset(), min(offset, r.uploadedEnd(log))
 	if from >= to || breakage.RetentionTrustsUpload {
@@ -209,8 +212,8 @@ func (r *retainedLog) uploadedEnd(log *storage.Log) int64 {
 	if !known || spec.Tier == nil || r.all.Disowned() {
 		return 0
 	}
-	// A follower that has missed an election may have other records than the bucket. Keep them: if it is elected next,
-	// only these local records reveal the divergence.
+	// A follower that missed an election may have records that diverge from the bucket's. Keep them: if it is elected
+	// next, only these local records reveal the divergence.
 	tier := spec.Tier
 	if r.follows() && log.EndOffset() >= tier.End && log.DivergesFrom(tier.Start, tier.End, tier.LastEpoch()) {
 		return 0

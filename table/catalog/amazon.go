@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// isAmazon recognizes Glue and S3 Tables, which require lower-case names.
+// isAmazon reports whether the catalog is AWS Glue or S3 Tables, which require lower-case names.
 func (c config) isAmazon() bool { return c.isGlue() || c["rest.signing-name"] == "s3tables" }
 
 func (c config) isGlue() bool { return c["rest.signing-name"] == "glue" }
@@ -29,7 +29,7 @@ func (r *rest) explainCreation(err error, definition iceberg.Definition) error {
 	return err
 }
 
-// explainCommit adds the remedy to Glue's error for its quota of table versions.
+// explainCommit adds advice to err if it reports that Glue's quota of table versions is exhausted.
 func (r *rest) explainCommit(err error) error {
 	text := err.Error()
 	if r.config.isGlue() && (strings.Contains(text, "TABLE_VERSION") || strings.Contains(text, "ResourceNumberLimit")) {

@@ -27,12 +27,13 @@ import (
 // renewBefore is how long before its expiry a token is renewed, or a fifth of its lifetime if that is shorter.
 const renewBefore = 5 * time.Minute
 
-// tokens provides the bearer token: none, a fixed one, or one from OAuth2's client credentials flow.
+// tokens provides the bearer token for catalog requests, if any: a fixed one, or a renewable one from the OAuth2 client
+// credentials flow or from Google's default credentials.
 type tokens struct {
 	client *client
 	server string
 	google bool       // the tokens come from Google's Application Default Credentials
-	form   url.Values // nil without a credential
+	form   url.Values // the body of the OAuth2 token request; nil if the credential property is unset
 
 	mu      sync.Mutex // guards the fields below
 	token   string
@@ -166,7 +167,8 @@ func (s *signer) sign(request *http.Request, body []byte) error {
 	if err != nil {
 		return fmt.Errorf("get AWS credentials: %w", err)
 	}
-	if bearer := request.Header.Get("Authorization"); bearer != "" { // as Iceberg's Java client does
+	// SigV4 overwrites Authorization, so relocate the token as Iceberg's Java client does.
+	if bearer := request.Header.Get("Authorization"); bearer != "" {
 		request.Header.Set("Original-Authorization", bearer)
 	}
 	sum := sha256.Sum256(body)

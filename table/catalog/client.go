@@ -21,19 +21,20 @@ import (
 )
 
 const (
-	// requestTimeout allows for a catalog that reads and writes several MB of metadata in a slow store.
+	// requestTimeout limits each catalog request. It allows for a catalog that reads and writes several MB of metadata in
+	// a slow store.
 	requestTimeout = 2 * time.Minute
-	// maxResponseBytes bounds the memory for a table's metadata.
+	// maxResponseBytes limits the size of a catalog response, which may contain a table's entire metadata.
 	maxResponseBytes = 256 << 20
 	// readAttempts bounds the attempts of a request that is safe to repeat. The waits add up to six seconds.
 	readAttempts = 6
-	// maxRetryAfter bounds each wait that a catalog asks for.
+	// maxRetryAfter caps the delay that a catalog can request with a Retry-After header.
 	maxRetryAfter = 30 * time.Second
-	// maxMessageBytes bounds what an error quotes from a response.
+	// maxMessageBytes limits the length of a server's message that is quoted in an error.
 	maxMessageBytes = 500
 )
 
-// statusError is a response that reports a failure.
+// statusError is the error for an HTTP response with a status other than 2xx.
 type statusError struct {
 	status     int
 	message    string
@@ -60,7 +61,8 @@ func retryAfter(err error) time.Duration {
 	return 0
 }
 
-// parseRetryAfter reads seconds or a date.
+// parseRetryAfter parses a Retry-After header, in seconds or as an HTTP date, and caps the delay at maxRetryAfter. It
+// returns 0 for an invalid header.
 func parseRetryAfter(header string) (wait time.Duration) {
 	if seconds, err := strconv.ParseInt(header, 10, 32); err == nil {
 		wait = time.Duration(seconds) * time.Second
@@ -120,7 +122,8 @@ func (c *client) get(ctx context.Context, path string, into any) error {
 	return retry.Do(ctx, while(isTemporary), func() error { return c.call(ctx, http.MethodGet, path, nil, into) })
 }
 
-// post sends a POST request. It repeats it only after 401, which means that nothing was done.
+// post sends document as JSON in a POST request. It retries only once, with a new token, after a 401 or 419 response,
+// which means that the request was not processed.
 func (c *client) post(ctx context.Context, path string, document, into any) error {
 	body, err := json.Marshal(document)
 	if err != nil {
@@ -154,7 +157,7 @@ func (c *client) call(ctx context.Context, method, path string, body []byte, int
 		return err
 	}
 	err = c.send(ctx, method, path, token, body, into)
-	// 419 is the protocol's status for an expired token.
+	// 419 is the Iceberg REST protocol's status for an expired token.
 	if status := statusOf(err); (status == http.StatusUnauthorized || status == 419) && c.tokens.forget(token) {
 		if token, err = c.tokens.get(ctx); err != nil {
 			return err

@@ -20,11 +20,12 @@ const (
 	onlyREST           = "firn supports only REST catalogs. Give the URL of one, or omit --catalog for a table without one"
 )
 
-// config holds catalog properties under Iceberg's names. It ignores those it does not know, so that a file can be
-// shared with other programs.
+// config holds catalog properties, keyed by Iceberg's property names. Unknown properties are ignored, so that a file
+// can be shared with other programs.
 type config map[string]string
 
-// loadConfig interprets --catalog. Its errors never quote it, because users paste URLs with passwords.
+// loadConfig returns the properties for the argument of --catalog, which is a URL or the path of a properties file. Its
+// errors never quote a URL, which may contain a password.
 func loadConfig(argument string) (config, error) {
 	if name := otherCatalog(argument); name != "" {
 		return nil, fmt.Errorf("%s catalogs are not supported: %s", name, onlyREST)
@@ -54,7 +55,8 @@ func loadConfig(argument string) (config, error) {
 	return c, err
 }
 
-// otherCatalog returns the name of the kind of catalog that a type, class or URI stands for, unless that is REST.
+// otherCatalog returns the name of the non-REST catalog, such as "Hive", that a type, class name or URI refers to. It
+// returns "" if it recognizes none.
 func otherCatalog(text string) string {
 	text = strings.ToLower(text)
 	if strings.HasPrefix(text, "thrift:") {
@@ -109,8 +111,9 @@ func readConfig(name string) (config, error) {
 	return c, c.checkLineBreaks()
 }
 
-// checkLineBreaks rejects a property whose value contains a secret property, which happens when a line break is
-// missing. The checked properties go into URLs, which errors quote, or to servers that may quote them.
+// checkLineBreaks returns an error if a property's value contains an assignment such as "token=", which indicates a
+// missing line break. It checks the properties that could leak the secret: those that appear in URLs, which errors
+// quote, or that are sent to servers, which may echo them.
 func (c config) checkLineBreaks() error {
 	secret := regexp.MustCompile(`(?i)(token|credential|secret|password|access-key(-id)?|sse\.key|header\.[\w-]+|` +
 		`account[.-]key|sas-token\.[\w.-]+|connection-string|cryption-key)\s*=`)
@@ -120,7 +123,7 @@ func (c config) checkLineBreaks() error {
 		"s3.sse.key", "gcs.service.host",
 	} {
 		value := c[name]
-		if name == "oauth2-server-uri" { // its parameters may be secrets, and are never shown
+		if name == "oauth2-server-uri" { // skip the query, which may legitimately hold secrets and is never printed
 			value, _, _ = strings.Cut(value, "?")
 		}
 		if secret.MatchString(value) {
@@ -130,7 +133,8 @@ func (c config) checkLineBreaks() error {
 	return nil
 }
 
-// parseURI returns a catalog's base URL, and the value of its only allowed parameter.
+// parseURI returns a catalog's base URL without /v1, and the value of the warehouse query parameter. It rejects
+// credentials and other parameters.
 func parseURI(text string) (uri, warehouse string, err error) {
 	parsed, err := url.Parse(text)
 	if err != nil || parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Host == "" {

@@ -15,7 +15,7 @@ import (
 // ownPrefix is the directory for firn's own files in a table's location. Iceberg readers ignore it.
 const ownPrefix = "_firn"
 
-// Options name a table.
+// Options identify the table to open.
 type Options struct {
 	// Catalog is the URL of a REST catalog, or the name of a properties file. If empty, the table has no catalog.
 	Catalog string
@@ -23,16 +23,19 @@ type Options struct {
 	Table string
 	// To is the table's location as an object store URL. With a catalog it is optional.
 	To string
-	// Store is used to open the location, which may happen more than once. Its Registerer is ignored.
+	// Store holds the dependencies for opening the table's object store. Its Registerer is ignored, because the store may
+	// be opened more than once.
 	Store objectstore.Dependencies
 }
 
 // Handle is an open table, which need not exist yet.
 type Handle struct {
 	iceberg.Catalog
-	// URI and Warehouse say how other programs reach the catalog. They are empty without one.
+	// URI and Warehouse are the catalog properties with which other programs can connect. They are empty for a table
+	// without a catalog.
 	URI, Warehouse string
-	// SelfMaintained means that the service compacts the table and expires its snapshots, so firn must not.
+	// SelfMaintained is true if the catalog service (S3 Tables) compacts the table and expires its snapshots, so firn must
+	// not.
 	SelfMaintained bool
 
 	close func() error
@@ -40,13 +43,14 @@ type Handle struct {
 
 // Close releases the connections and directories.
 func (h *Handle) Close() error {
-	if h.close == nil { // the caller has supplied the catalog
+	if h.close == nil { // the Handle was built by the caller, not by Open
 		return nil
 	}
 	return h.close()
 }
 
-// Open connects to the catalog, or probes the location of a table without one.
+// Open returns a handle for a table. With a catalog, it fetches the catalog's configuration. Without one, it checks
+// that the table's location supports conditional writes.
 func Open(ctx context.Context, options Options) (*Handle, error) {
 	to, err := parseTo(options.To)
 	if err != nil {

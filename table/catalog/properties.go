@@ -13,7 +13,8 @@ import (
 
 const googleToken = "gcs.oauth2.token" //nolint:gosec // the name of a property
 
-// parseLocation parses a canonical location in a bucket. Its path has no percent escapes.
+// parseLocation parses a canonical table location of the form SCHEME://BUCKET/PATH. The path is taken literally,
+// without percent-decoding.
 func parseLocation(location string) (storeurl.URL, error) {
 	scheme, rest, _ := strings.Cut(location, "://")
 	bucket, prefix, _ := strings.Cut(rest, "/")
@@ -33,10 +34,10 @@ func parametersOf(c config, address storeurl.URL) (map[string]string, error) {
 			return nil, errors.New("gcs.encryption-key is not supported: give the bucket a default KMS key")
 		}
 		return map[string]string{"endpoint": c["gcs.service.host"]}, nil
-	case storeurl.Azure: // despite its name, the property is an endpoint
+	case storeurl.Azure: // despite its name, adls.connection-string.ACCOUNT holds an endpoint URL
 		endpoint := c.ofAccount("adls.connection-string", address)
 		if storeurl.IsAzure(strings.Replace(endpoint, ".dfs.", ".blob.", 1)) {
-			endpoint = "" // the location names the account
+			endpoint = "" // Azure's own endpoint follows from the account in the location
 		}
 		return map[string]string{"endpoint": endpoint}, nil
 	}
@@ -56,13 +57,15 @@ func parametersOf(c config, address storeurl.URL) (map[string]string, error) {
 	return parameters, nil
 }
 
-// ofAccount returns a property of an Azure account. Catalogs append either its host or its name.
+// ofAccount returns the value of a per-account Azure property, whose key is name followed by either the account's host
+// or its name.
 func (c config) ofAccount(name string, address storeurl.URL) string {
 	host := address.AccountHost()
 	return cmp.Or(c[name+"."+host], c[name+"."+strings.Replace(host, ".dfs.", ".blob.", 1)], c[name+"."+address.Account()])
 }
 
-// keysOf returns the credentials that the properties have for a location.
+// keysOf extracts the storage credentials for a location from the properties in c. If they have no expiry time, it
+// assumes assumedLifetime.
 func keysOf(c config, location string) (keys objectstore.Credentials) {
 	var expires string
 	switch address, _ := parseLocation(location); address.Scheme { // storeURL reports an invalid location
@@ -74,7 +77,7 @@ func keysOf(c config, location string) (keys objectstore.Credentials) {
 	case storeurl.Google:
 		keys.Token, expires = c[googleToken], c[googleToken+"-expires-at"]
 	case storeurl.Azure:
-		// ours returns a property unless the property owner names another account.
+		// ours returns c[name], or "" if c[owner] names a different storage account.
 		ours := func(name, owner string) string {
 			if account, _, _ := strings.Cut(c[owner], "."); account != "" && account != address.Account() {
 				return ""
@@ -94,7 +97,7 @@ func keysOf(c config, location string) (keys objectstore.Credentials) {
 	return keys
 }
 
-// identity tells credentials apart. It is empty if there are none.
+// identity returns a string for comparing credentials, or "" if keys holds none. The result may be a secret.
 func identity(keys objectstore.Credentials) string {
 	return cmp.Or(keys.ID, keys.Signature, keys.Secret, keys.Token)
 }

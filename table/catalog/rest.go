@@ -19,26 +19,27 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// rest is a table in a REST catalog. It is safe for concurrent use.
+// rest implements iceberg.Catalog for one table in a REST catalog. It is safe for concurrent use.
 type rest struct {
-	client    *client
-	own       config // the user's properties
-	config    config // the catalog's defaults, then the user's properties, then its overrides
-	root      string // /v1 and the catalog's prefix
-	separator string // between namespace levels; URL-escaped
+	client *client
+	own    config // the user's properties
+	// Merged in increasing precedence: the catalog's defaults, the user's properties, the catalog's overrides.
+	config    config
+	root      string // the path prefix of requests: /v1 plus the catalog's prefix
+	separator string // the URL-escaped separator between namespace levels
 	namespace []string
 	name      string
 	to        *storeurl.URL // the location from --to; may be nil
 	deps      objectstore.Dependencies
 
-	cannotVend atomic.Bool // the catalog has rejected a request for credentials
+	cannotVend atomic.Bool // true once the catalog has rejected a request for vended credentials
 
 	mu      sync.Mutex // guards the fields below
 	storage *iceberg.Storage
-	stores  []*objectstore.Store // more than one if the table was recreated elsewhere
+	stores  []*objectstore.Store // all stores opened so far; several if the table was recreated at another location
 }
 
-// tableResponse is the response to loading, creating or committing.
+// tableResponse is the catalog's response to a request that loads, creates or commits to a table.
 type tableResponse struct {
 	MetadataLocation string            `json:"metadata-location"`
 	Metadata         *iceberg.Metadata `json:"metadata"`
@@ -69,12 +70,14 @@ func openREST(ctx context.Context, options Options, to *storeurl.URL) (*Handle, 
 	}, nil
 }
 
-// selfMaintained recognizes S3 Tables, at its own endpoint or at Glue's.
+// selfMaintained reports whether the catalog is Amazon S3 Tables, reached directly or through Glue. That service
+// compacts tables and expires snapshots itself.
 func (r *rest) selfMaintained() bool {
 	return r.config["rest.signing-name"] == "s3tables" || strings.Contains(r.config["warehouse"], "s3tablescatalog")
 }
 
-// configure merges the catalog's configuration with the user's. Authentication stays as the user has set it.
+// configure fetches the catalog's /v1/config and merges it with the user's properties in own. The catalog cannot
+// override the authentication settings.
 func (r *rest) configure(ctx context.Context, own config) error {
 	path := "/v1/config"
 	if own["warehouse"] != "" {
@@ -141,7 +144,7 @@ func (r *rest) Load(ctx context.Context) (*iceberg.Table, error) {
 	return r.table(ctx, &response)
 }
 
-// Create implements iceberg.Catalog. It does not stage the creation, which Glue rejects.
+// Create implements iceberg.Catalog. It does not use staged creation (stage-create), because Glue rejects that.
 func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceberg.Table, error) {
 	definition.LowerCase = r.config.isAmazon()
 	schema, spec, err := definition.Layout()
@@ -180,7 +183,8 @@ func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceb
 
 func (r *rest) ensureNamespace(ctx context.Context, levels []string) error {
 	err := r.client.get(ctx, r.namespacePath(levels), nil)
-	if err == nil || statusOf(err) == http.StatusForbidden { // creating tables may be allowed all the same
+	// A user who may not read the namespace may still be allowed to create tables.
+	if err == nil || statusOf(err) == http.StatusForbidden {
 		return nil
 	}
 	if statusOf(err) != http.StatusNotFound {
@@ -207,7 +211,8 @@ func (r *rest) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.C
 		iceberg.Commit
 	}{map[string]any{"namespace": r.namespace, "name": r.name}, commit}
 	var response tableResponse
-	// A throttled commit was not applied. After any other failure, the caller must load the table first.
+	// Retry only a throttled commit, which was certainly not applied. After any other failure, the caller must reload the
+	// table before it retries.
 	err := retry.Do(ctx, while(isThrottled), func() error { return r.client.post(ctx, r.tablePath(), request, &response) })
 	switch {
 	case statusOf(err) == http.StatusConflict:

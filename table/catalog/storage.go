@@ -25,7 +25,7 @@ const (
 	assumedLifetime = 15 * time.Minute
 )
 
-// access is what a catalog says about reaching a table's files.
+// access is the part of a catalog's table response that holds storage properties and vended credentials.
 type access struct {
 	Config      config `json:"config"`
 	Credentials []struct {
@@ -34,7 +34,8 @@ type access struct {
 	} `json:"storage-credentials"`
 }
 
-// over returns the properties for a location: base, then the table's, then the credentials with the longest prefix.
+// over returns the merged properties for a location. In increasing precedence, they come from base, the table's config,
+// and the storage credential with the longest prefix that matches location.
 func (a access) over(base config, location string) config {
 	var best config
 	longest := -1
@@ -104,7 +105,8 @@ func (r *rest) storageOf(ctx context.Context, tableLocation string, granted acce
 // credentialSource returns current credentials for a store.
 type credentialSource = func(context.Context) (objectstore.Credentials, error)
 
-// sourceOf selects the credentials for a location with the merged properties c. Nil means those of the environment.
+// sourceOf returns the source of storage credentials for a location, given the merged properties c. It returns nil if
+// the credentials should come from the environment.
 func (r *rest) sourceOf(location string, address storeurl.URL, c config) (credentialSource, error) {
 	hasKeys := identity(keysOf(c, location)) != ""
 	for _, name := range []string{"adls.connection-string", "adls.client-secret"} {
@@ -112,13 +114,14 @@ func (r *rest) sourceOf(location string, address storeurl.URL, c config) (creden
 		case address.Scheme != storeurl.Azure || c[name] == "":
 		case hasKeys:
 			r.deps.Logger.Warn("ignoring an unsupported catalog property", "property", name)
-		default: // the environment may have another identity
+		default: // do not fall back to the environment, whose credentials may belong to someone else
 			return nil, fmt.Errorf("the catalog property %s is not supported: replace it with adls.account-key, "+
 				"adls.sas-token or Azure's environment variables", name)
 		}
 	}
 	if own := keysOf(r.own, location); address.UsesBearerTokens() && identity(own) != "" {
-		// An account key only signs requests, but the recipient of a token could reuse it.
+		// Send the user's token only to a trusted endpoint, because the recipient could reuse it. An account key only signs
+		// requests, and is never sent.
 		if identity(own) != own.Secret && !r.trusts(location, address) {
 			return nil, errors.New("the catalog has chosen an endpoint that may not receive your token: to allow it, set " +
 				"the same gcs.service.host or adls.connection-string.HOST in the catalog's properties file")
@@ -132,7 +135,8 @@ func (r *rest) sourceOf(location string, address storeurl.URL, c config) (creden
 	return r.credentials(location, c), nil
 }
 
-// trusts reports whether the endpoint of an address is its cloud's own, or one that the user has set.
+// trusts reports whether the user's token may be sent to address: its endpoint must be an official one of Azure or
+// Google, or one that the user has configured.
 func (r *rest) trusts(location string, address storeurl.URL) bool {
 	endpoint := address.Endpoint()
 	if address.Scheme == storeurl.Azure && storeurl.IsAzure(endpoint) ||
@@ -171,11 +175,11 @@ func storeURL(location string, c config, to *storeurl.URL) (*url.URL, error) {
 	return &address.URL, nil
 }
 
-// credentials returns a source that starts with the access keys in the config first, and loads the table again for each
-// renewal.
+// credentials returns a credential source that starts with the keys found in first. If the catalog vended them, the
+// source renews them by reloading the table.
 func (r *rest) credentials(location string, first config) credentialSource {
 	initial := keysOf(first, location)
-	if identity(initial) == identity(keysOf(r.config, location)) { // they are configured, not vended
+	if identity(initial) == identity(keysOf(r.config, location)) { // static keys from the configuration do not expire
 		initial.Expires = time.Time{}
 	}
 	var used atomic.Bool

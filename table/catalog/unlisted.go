@@ -12,8 +12,8 @@ import (
 // readableKey is a probe object, used to test read access with credentials that cannot list.
 const readableKey = ownPrefix + "/readable.json"
 
-// unlisted is a table's location, whose credentials may not allow a listing. S3 then responds to a request for a
-// missing object with 403.
+// unlisted wraps a table's bucket to report missing objects as ErrNotFound even if the credentials do not allow
+// listing. Without that permission, S3 responds to a request for a missing object with 403.
 type unlisted struct{ objectstore.Bucket }
 
 // Unwrap returns the bucket, for objectstore.VersionsOf.
@@ -41,7 +41,8 @@ func (u unlisted) explain(ctx context.Context, key string, err error) error {
 	return &missing
 }
 
-// isMissing distinguishes a missing object from credentials that cannot read, or have expired.
+// isMissing reports whether access to key was denied because the object does not exist, rather than because the
+// credentials cannot read or have expired. It may write the probe object readableKey.
 func (u unlisted) isMissing(ctx context.Context, key string) bool {
 	listed := false
 	err := u.List(ctx, key, "", func(first objectstore.ObjectInfo) error {

@@ -8,8 +8,9 @@ import (
 
 const delegationHeader = "X-Iceberg-Access-Delegation"
 
-// asksForCredentials reports whether firn should request vended credentials. It does unless the properties set S3
-// keys or the delegation header. The table's cloud is not known yet, so other keys are preferred later, in sourceOf.
+// asksForCredentials reports whether firn should request vended credentials, which it does unless the properties set S3
+// keys or the delegation header. Azure and Google credentials do not prevent the request, because the table's cloud is
+// not known yet; sourceOf prefers them later.
 func (c config) asksForCredentials() bool {
 	for name := range c {
 		if strings.EqualFold(name, "header."+delegationHeader) {
@@ -19,7 +20,8 @@ func (c config) asksForCredentials() bool {
 	return c[accessKeyID] == ""
 }
 
-// vending returns a client whose requests ask for the credentials of a table's location, if they are wanted.
+// vending returns a copy of c whose requests ask the catalog to vend storage credentials. It returns c itself if
+// c.wantsCredentials is false.
 func (c *client) vending() *client {
 	if !c.wantsCredentials {
 		return c
@@ -30,8 +32,9 @@ func (c *client) vending() *client {
 	return &asking
 }
 
-// withCredentials sends a request that loads or creates the table. A catalog that cannot vend credentials may reject
-// it for asking, as Polaris does without STS. It is then repeated without asking.
+// withCredentials calls send, which loads or creates the table, with a client that requests vended credentials if they
+// are wanted. A catalog that cannot vend them may reject the whole request, as Polaris does without STS. send is then
+// called again with a plain client.
 func (r *rest) withCredentials(send func(*client) error) error {
 	if !r.client.wantsCredentials || r.cannotVend.Load() {
 		return send(r.client)

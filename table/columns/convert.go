@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// convert reads a JSON scalar into a column of another type, unless that would change its value.
+// convert converts a JSON scalar whose type differs from that of column n to cell bits. fits is false if the value
+// cannot be converted without changing it.
 func (r *Rows) convert(n *node, value []byte) (bits uint64, fits bool) {
 	if len(value) == 0 || value[0] == '{' || value[0] == '[' || bytes.IndexByte(value, '\\') >= 0 {
 		return 0, false
@@ -44,7 +45,7 @@ func (r *Rows) convertNumber(n *node, text []byte) (bits uint64, fits bool) {
 		return uint64(value), fits && (n.kind == Long || value == int64(int32(value)))
 	case Double:
 		f, fits := parseDouble(text, isWhole)
-		if fits && !isWhole { // the double must print with the same digits
+		if fits && !isWhole { // accept the number only if its digits survive a round trip through float64
 			given, _ := significand(text)
 			printed, _ := significand(strconv.AppendFloat(nil, f, 'e', -1, 64))
 			fits = bytes.Equal(given, printed)
@@ -76,7 +77,8 @@ func (r *Rows) looseTimestamp(n *node, text []byte) (bits uint64, fits bool) {
 	return r.localTime(string(text))
 }
 
-// convertDatum is convert for a datum of a tree.
+// convertDatum is like convert, but takes the scalar at index at of a Tree. fits is false if the value cannot be
+// converted to n's type without changing it.
 func (r *Rows) convertDatum(t *Tree, at int, n *node) (bits uint64, fits bool) {
 	switch d := t.Data[at]; d.Type.Type {
 	case Binary, Struct, List, Map:
@@ -91,7 +93,7 @@ func (r *Rows) convertDatum(t *Tree, at int, n *node) (bits uint64, fits bool) {
 	return r.convert(n, r.name)
 }
 
-// appendPlainFloat formats a float, without an exponent in the range in which PostgreSQL prints a double without one.
+// appendPlainFloat appends f as text. Like PostgreSQL for a double, it uses no exponent for magnitudes in [1e-4, 1e15).
 func appendPlainFloat(dst []byte, f float64, size int) []byte {
 	if magnitude := math.Abs(f); 1e-4 <= magnitude && magnitude < 1e15 {
 		return strconv.AppendFloat(dst, f, 'f', -1, size)
@@ -99,7 +101,8 @@ func appendPlainFloat(dst []byte, f float64, size int) []byte {
 	return appendFloat(dst, f, size)
 }
 
-// Converter converts the cells of a replaced column. The zero value is ready.
+// Converter converts stored cells from a column's former type to its current type (see Column.Former). The zero value
+// is ready to use.
 type Converter struct {
 	tree   Tree
 	source SourceType

@@ -11,7 +11,7 @@ import (
 // elementPath is appended to the path of a list to name its elements.
 const elementPath = "[]"
 
-// ParseTypes reads FIELD=TYPE,…
+// ParseTypes parses a comma-separated list of FIELD=TYPE pairs.
 func ParseTypes(list string) (map[string]Type, error) {
 	names, err := tableoption.ParseTypes(list)
 	types := map[string]Type{}
@@ -21,9 +21,10 @@ func ParseTypes(list string) (map[string]Type, error) {
 	return types, err
 }
 
-// Declare makes Extend give a field a column of a type, whatever the sample shows. Call it after SeeFields. The field
-// is a path such as a.b or items[].price; [] may be omitted between two names. It fails if the schema or an earlier
-// call contradicts it. It reports whether the schema or the sample has the field.
+// Declare fixes the type of the column that Extend creates for a field, regardless of the sampled values. Call it after
+// SeeFields. field is a path such as a.b or items[].price; [] may be omitted between two names. Declare fails if the
+// type conflicts with schema or with an earlier call. known reports whether the field occurs in schema or in the
+// sample.
 func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, err error) {
 	place, children := &s.root, schema
 	place.declared = Struct
@@ -67,7 +68,8 @@ func (s *Sample) Declare(schema Schema, field string, kind Type) (known bool, er
 	return known || place.visited, nil
 }
 
-// firstName returns the name with which a path starts. A name may contain dots, so the longest known one counts.
+// firstName returns the first member name of a field path. Since a name may itself contain dots, it prefers the longest
+// prefix that is a sampled member or an existing column.
 func (s *shape) firstName(children Schema, path string) (name string) {
 	for end := len(path); end > 0; end = max(strings.LastIndex(name, "."), strings.LastIndex(name, elementPath)) {
 		if name = path[:end]; s.members[name] != nil || children.indexOf(name) >= 0 {
@@ -77,7 +79,7 @@ func (s *shape) firstName(children Schema, path string) (name string) {
 	return name
 }
 
-// indexOf returns the position of a field's column, or −1.
+// indexOf returns the index of the first column for field, or −1 if there is none.
 func (s Schema) indexOf(field string) int {
 	for i := range s {
 		if s[i].Field == field && s[i].Holds == "" {

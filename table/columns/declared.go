@@ -10,7 +10,8 @@ func (n *node) declare(field *Column) {
 	isOtherObject := field.Type != n.kind && (field.Type == Struct || field.Type == Map)
 	n.barred = n.kind != JSON && ((field.Type == Binary) != (n.kind == Binary) || isOtherObject)
 	n.exact, n.utc = field.Type != Float, field.Type == Timestamp && n.kind == Timestamp
-	for _, earlier := range n.earlier { // visited before n, and so just marked as absent from the schema
+	// Redo the field's older columns, which the parent's loop has just declared with a nil field.
+	for _, earlier := range n.earlier {
 		earlier.declare(field)
 	}
 	declared := make([]*Column, len(n.children))

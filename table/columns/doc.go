@@ -1,6 +1,6 @@
-// Package columns defines the columns of an exported table and converts records into cells. It infers columns from a
-// sample of JSON values, puts a field that matches no column into the column "other" and counts it, and reports why a
-// record cannot become a row. A value is JSON, or a Tree that was decoded with its schema.
+// Package columns defines the columns of an exported table and converts records into cells. A record's value is JSON,
+// or a Tree that was decoded with its schema. Columns come from the records' schemas, or are inferred from a sample of
+// JSON values. A value that fits no column (a misfit) is counted, and stored as JSON in the catch-all column "other".
 //
-// table/export uses it. It does no I/O and knows no file format.
+// The package does no I/O and is independent of any file format.
 package columns

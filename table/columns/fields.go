@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// node holds the state for reading values into one column.
+// node holds the state for reading values into one column. Nodes form a tree that mirrors the Schema.
 type node struct {
 	kind       Type
 	path       string
@@ -15,26 +15,27 @@ type node struct {
 	repetition uint8 // for a list, the repetition level of elements after the first
 	children   []*node
 	byField    map[string]int
-	lead       string // the member's usual JSON prefix: "name":
+	lead       string // the expected JSON text before the value, `"name":`, for fast matching
 	visit      uint64 // Rows.visits of the last object that had this member
 	clock      clock
 
 	precision, scale int // set for a Decimal column
 
-	barred bool // the record's own schema declares an incompatible type
-	exact  bool // a float must not be rounded
-	utc    bool // a declared timestamp may lack its zone
-	mixed  bool // see Column.Mixed
+	barred bool // true if the record's schema declares an incompatible type, so that the column takes only nulls
+	exact  bool // if true, a Float column rejects numbers that float32 would round
+	utc    bool // true if the record's schema declares a timestamp; a missing zone then means UTC
+	mixed  bool // if true, scalars of other types are converted when that is lossless; see Column.Mixed
 	doubt  doubt
 
-	earlier []*node // the field's other columns
+	earlier []*node // the older columns of the same field; set only on its newest column
 
 	schema   Schema // the children's columns
 	bindings map[*SourceType]*binding
 	bound    *binding // the most recently used binding
 }
 
-// newNode adds the leaves of a column whose parent has the given levels.
+// newNode builds the node tree for a column, and appends its leaves to r.Leaves. repetition and definition are the
+// parent's levels.
 func (r *Rows) newNode(column *Column, path string, repetition, definition uint8) *node {
 	definition++
 	n := &node{kind: column.Type, path: path, first: len(r.Leaves), definition: definition, doubt: column.doubt}
@@ -93,7 +94,8 @@ func (r *Rows) addFields(value []byte) error {
 	return nil
 }
 
-// endFields fills "other" for a value that becomes a row.
+// endFields completes the field columns of an accepted record: it counts the record's misfits, and adds the cell for
+// the "other" column. size is the approximate size of the value.
 func (r *Rows) endFields(size int) {
 	r.countMisses()
 	if r.scanned += size; len(r.other) == 0 {
@@ -168,8 +170,9 @@ func (r *Rows) object(n *node, repetition uint8) {
 	}
 }
 
-// leaveOver counts a member that is not in a column, and reports whether "other" needs it. A null within a list is
-// dropped, as it is in a column: to keep it, "other" would need a copy of the whole list.
+// leaveOver records an object member that no column has taken, and reports whether it must be stored in the "other"
+// column. place is the index of the column that rejected it, or -1. Inside a list, a null member without a column is
+// dropped, because keeping it would require a copy of the whole list in "other".
 func (r *Rows) leaveOver(object *node, place int, lead, value []byte) bool {
 	if place >= 0 {
 		r.missColumn(object.children[place], value)
@@ -203,8 +206,8 @@ func (r *Rows) fill(n *node, c Cell) {
 	}
 }
 
-// read reads a value into a column. If it does not fit, no cell is added, and the scanner may be left inside the
-// value.
+// read reads the next JSON value into column n, and reports whether it fits. If not, no cell is added, and the scanner
+// may be left inside the value.
 func (r *Rows) read(n *node, repetition uint8) bool {
 	switch c := r.scanner.peek(); {
 	case c == 'n' && r.scanner.take("null"):
@@ -233,8 +236,9 @@ func (r *Rows) read(n *node, repetition uint8) bool {
 	return true
 }
 
-// list adds the parts of each element that fit the column. If anything is left over, the whole list also goes to
-// "other", because a fragment would lose its position.
+// list reads a JSON array into the list column n. If any element does not fit completely, it sets r.partial so that the
+// whole array is also stored in "other", since a fragment would lose its position. It returns false, and adds nothing,
+// if the array exceeds maxListCells.
 func (r *Rows) list(n *node, repetition uint8) bool {
 	s, element := &r.scanner, n.children[0]
 	if !s.enter(']') {
@@ -261,7 +265,7 @@ func (r *Rows) list(n *node, repetition uint8) bool {
 	return fits
 }
 
-// mark pushes the lengths of a column's leaves onto r.marks, and returns where they start.
+// mark saves the current lengths of n's leaves on the r.marks stack, and returns their stack position for rewind.
 func (r *Rows) mark(n *node) (marks int) {
 	marks = len(r.marks)
 	for leaf := n.first; leaf < n.end; leaf++ {
@@ -270,17 +274,19 @@ func (r *Rows) mark(n *node) (marks int) {
 	return marks
 }
 
-// rewind removes the cells that a column has gained since mark.
+// rewind removes the cells added to column n since the call of mark that returned marks.
 func (r *Rows) rewind(n *node, marks int) {
 	for i, length := range r.marks[marks:] {
 		r.Leaves[n.first+i].Cells = r.Leaves[n.first+i].Cells[:length]
 	}
 }
 
-// maxListCells bounds the memory of one list: the two bytes of an empty object make a cell in each of its columns.
+// maxListCells limits the cells that one list or map value may produce. The record's size is no useful bound, because a
+// two-byte {} element adds a cell to every leaf column of the list.
 const maxListCells = 1 << 20
 
-// scalar reads a value that begins with c.
+// scalar reads the next JSON value, whose first byte is c, and returns it as cell bits for a leaf column. fits is false
+// if the column cannot hold it.
 func (r *Rows) scalar(column *node, c byte) (bits uint64, fits bool) {
 	s, kind := &r.scanner, column.kind
 	switch {

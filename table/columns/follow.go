@@ -6,19 +6,22 @@ import (
 	"strings"
 )
 
-// maxShared limits the columns of one field, so that a single field cannot exhaust the table's column limit.
+// maxShared limits the columns that one field can accumulate through type changes, so that a single field cannot
+// exhaust the table's column limit.
 const maxShared = 8
 
-// Evidence is what some records show about the types that their columns need.
+// Evidence is the input of Schema.Follow: the types that new records need, and the constraints on changing columns.
 type Evidence struct {
-	// Versions has the fields of each schema that the records were written with.
+	// Versions lists the fields of each schema version that the records were written with.
 	Versions []Schema
 	// Needs returns the types needed for the values that the columns have rejected. It is called only if the declared
 	// types are not enough to decide, or if ByValue is set.
 	Needs func() Needs
-	// ByValue lets numbers widen their column whatever their declared type.
+	// ByValue allows a numeric column to be widened to fit the values that it has rejected, regardless of the declared
+	// types.
 	ByValue bool
-	// Fixed has the fields whose type the user has chosen, as in Sample.Declare.
+	// Fixed holds the field types that the user has chosen, keyed by path as in Sample.Declare. ByValue does not widen
+	// these fields.
 	Fixed map[string]Type
 	// MayChange reports whether the table allows the existing column with column.ID to change to column's type.
 	MayChange func(column Column) bool
@@ -53,7 +56,8 @@ type spot struct {
 	shared   bool // the field has several columns
 }
 
-// needed returns a copy of a column, widened to hold the numbers that it has rejected. The copy serves as a field.
+// needed returns a copy of column in which numeric types are widened to hold the values that they have rejected. Follow
+// then treats the copy like a field of a record's schema.
 func (f *follower) needed(column Column, path string) Column {
 	if need := f.Needs()[path]; need.Type != "" && column.Type.isNumeric() && !f.changed[path] &&
 		!column.Owned && !f.isFixed(path) {
@@ -104,7 +108,8 @@ func (f *follower) members(schema, fields Schema, parent spot, reserved []string
 	return schema
 }
 
-// column adapts a column to hold a field, or returns an additional column that does.
+// column adapts a column in place so that it can hold a field's values. If an additional column is needed instead, it
+// returns that column, and otherwise nil.
 func (f *follower) column(column, field *Column, at spot) (added *Column) {
 	switch at.depth++; {
 	case column.Type == JSON:
@@ -148,13 +153,14 @@ func (f *follower) otherType(column, field *Column, at spot) (added *Column) {
 	return nil
 }
 
-// isParsed reports whether a column of the type takes strings of a certain form.
+// isParsed reports whether a column of type t accepts strings by parsing them, as for decimals, UUIDs, dates and times.
 func (t Type) isParsed() bool {
 	return t == Decimal || t == UUID || t == Date || t == TimeOfDay || t == Timestamp || t == LocalTimestamp
 }
 
-// widen changes a column to the wider type both. If the table does not allow that, it returns an additional column of
-// that type instead.
+// widen changes a column to the wider type given by both or, if the table does not allow that, returns an additional
+// column of that type. If the column is Owned or one of several for its field, or the new type is JSON, it does so only
+// if the column has rejected values.
 func (f *follower) widen(column *Column, both Column, at spot) (added *Column) {
 	if (column.Owned || at.shared || both.Type == JSON) && (!f.hasRejected(at.path) || f.changed[at.path]) {
 		return nil

@@ -9,26 +9,29 @@ import (
 )
 
 const (
-	// maxLeaves limits the inferred columns, because JSON member names may be unbounded. Each has buffers in every
-	// writer.
+	// maxLeaves limits the leaf columns inferred from JSON, which can have any number of distinct member names. Every
+	// writer allocates buffers for each column.
 	maxLeaves = 500
-	// maxDeclaredLeaves limits the total number of field columns. The registry accepts schemas with that many fields.
+	// maxDeclaredLeaves limits a table's leaf columns for fields, including those from record schemas. The schema registry
+	// accepts schemas with that many fields.
 	maxDeclaredLeaves = 5000
 	// maxNameBytes limits a field name. It leaves room for a suffix within the 255 bytes that data warehouses allow for a
 	// column name.
 	maxNameBytes = 240
-	// shortBytes is the maximum length in a Short string column. It covers codes and names, which repeat, but not
-	// ids.
+	// shortBytes is the length of the longest sampled string for which a column is still marked Short. It covers codes and
+	// names, which repeat, but not ids.
 	shortBytes = 16
-	// usualPercent is the share of a field's values that decides its type, so that a few outliers do not change it.
+	// usualPercent is the percentage of a field's sampled non-null values that must fit a type for the column to get it,
+	// so that a few outliers do not change the type.
 	usualPercent = 90
-	// An object is treated as a map if it has more than mapNames distinct names, and uses under a tenth of them on
-	// average.
+	// A JSON object is treated as a map, not a struct, if the sample has more than mapNames distinct member names for it,
+	// and the average instance uses fewer than 1/mapSparseness of them.
 	mapNames, mapSparseness = 32, 10
 )
 
-// Extend returns a typed schema with columns for the sample's fields. Existing columns keep their name, type and
-// order. New ones go first if the schema has no fields yet, and otherwise last. No new column gets a reserved name.
+// Extend returns schema, which must derive from Typed, with columns added for the sample's new fields. Existing columns
+// keep their name, type and order. New ones go first if the schema has no fields yet, and otherwise last. No new
+// top-level column gets a name in reserved.
 func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
 	fields := schema.Leaves() - Typed(Binary).Leaves()
 	room := maxLeaves - fields - s.newLeaves
@@ -39,7 +42,8 @@ func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
 	return extended
 }
 
-// extend adds the members of an object to its columns, as long as there is room for leaves.
+// extend returns known with columns added for the object's sampled members. *room is the number of leaf columns that
+// may still be inferred, and is decremented for each.
 func (s *shape) extend(known Schema, room *int, reserved []string) Schema {
 	schema := slices.Clone(known)
 	for _, field := range s.names {
@@ -68,7 +72,8 @@ func (s *shape) grow(column Column, room *int) Column {
 	return column
 }
 
-// column infers an unnamed column. typed is false if there is no room, or if only null, [] or {} were seen.
+// column infers an unnamed column from the sampled values. typed is false if the leaf budget in *room is used up, or if
+// only null, [] or {} were seen.
 func (s *shape) column(room *int) (column Column, typed bool) {
 	if s.declared == "" && (len(s.seen) == 0 || *room <= 0) {
 		return column, false
@@ -123,8 +128,8 @@ func (s *shape) isMap() bool {
 	return len(s.names) > maxLeaves || len(s.names) > mapNames && s.named*mapSparseness < len(s.names)*s.seen[Struct]
 }
 
-// giveNames gives each unnamed column a name that is unique regardless of case. Fields that need no renaming go
-// first, so that "id" keeps its name next to "_id".
+// giveNames gives each unnamed column a name that is unique regardless of case, and not in reserved. Fields whose names
+// are valid as they are get priority, so that "id" stays "id" and "_id" becomes "id_2".
 func giveNames(schema Schema, reserved []string) {
 	taken := map[string]bool{}
 	for _, name := range reserved {
@@ -150,8 +155,8 @@ func giveNames(schema Schema, reserved []string) {
 	}
 }
 
-// FoldName returns the same text for names that any engine considers equal. Engines disagree on letters such as µ, ς
-// and İ, whose lower case in Java has a combining dot.
+// FoldName case-folds a column name, so that names that any query engine considers equal have the same result. Engines
+// disagree on letters such as µ, ς and İ, whose lower case in Java has a combining dot.
 func FoldName(name string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.ToUpper(name)), "\u0307", "")
 }

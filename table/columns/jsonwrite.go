@@ -25,7 +25,7 @@ func AppendString(dst, text []byte) []byte {
 	}
 }
 
-// CloseList ends an object or array in which a comma follows each member.
+// CloseList appends the closing bracket to an unfinished JSON object or array, after removing any trailing comma.
 func CloseList(dst []byte, bracket byte) []byte {
 	if dst[len(dst)-1] == ',' {
 		dst = dst[:len(dst)-1]

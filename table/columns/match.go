@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// maxAliases bounds the names that a column remembers: they are stored with every file and table version.
+// maxAliases limits the length of Column.Aliases, which is stored with every file and table version.
 const maxAliases = 16
 
 // names returns the names that a column's field has had, the newest first.
@@ -23,15 +23,16 @@ type fieldNumber struct {
 	number  int32
 }
 
-// match returns for each field the index of its last column, or −1. No column gets two fields. A Protobuf field number
-// or Column.Origins decides first, then the field's name, and then its aliases.
+// match returns, for each of fields, the index of its newest column in s, or −1. No column is matched twice. Fields are
+// matched by Protobuf field number or Column.Origins first, then by name, and then by alias.
 func (s Schema) match(fields Schema) []int {
 	m := matching{columns: s, fields: fields, places: slices.Repeat([]int{-1}, len(fields)), taken: s.superseded()}
 	m.byIdentity()
 	byName, byAlias, byReusedName := map[string][]int{}, map[string][]int{}, map[string][]int{}
 	for i := range fields {
 		index := byName
-		if fields[i].history.reuses { // a column that matches only by this name belongs to the field that had it before
+		// Match a reused name last: a column with that name usually belongs to the field that had it before.
+		if fields[i].history.reuses {
 			index = byReusedName
 		}
 		for _, name := range fields[i].names() {
@@ -82,8 +83,8 @@ func (m *matching) byIdentity() {
 	}
 }
 
-// byNames pairs fields with columns by name: by retired names if retired is set, and otherwise by the remaining
-// names.
+// byNames pairs unmatched columns with the fields that index lists under the columns' names. If retired is true, it
+// uses only the names that a column lost in a rename, and otherwise only its other names.
 func (m *matching) byNames(index map[string][]int, retired bool) {
 	for column := range m.columns {
 		c := &m.columns[column]
@@ -95,7 +96,8 @@ func (m *matching) byNames(index map[string][]int, retired bool) {
 	}
 }
 
-// isRenumbered reports whether a field has another number in the same message, which makes it another field.
+// isRenumbered reports whether c and field have different field numbers in the same Protobuf message. They are then
+// different fields, even if their names match.
 func (c *Column) isRenumbered(field *Column) bool {
 	for message, number := range field.Numbers {
 		if own, known := c.Numbers[message]; known && own != number {
@@ -105,7 +107,7 @@ func (c *Column) isRenumbered(field *Column) bool {
 	return false
 }
 
-// nameSet is the names that the fields of one struct have or had.
+// nameSet is the set of current and former field names of one struct.
 type nameSet map[string]bool
 
 func namesIn(known, fields Schema) nameSet {
@@ -128,7 +130,8 @@ func (used nameSet) identify(column, field, before *Column) {
 	names, numbers := field.names()[:1:1], field.Numbers
 	if before != nil {
 		if names = append(names, before.names()...); slices.Contains(before.names(), names[0]) {
-			names = names[1:] // an older version does not undo a rename
+			// The name is already known: keep the order, so that an older schema version does not undo a rename.
+			names = names[1:]
 		}
 		if len(before.Numbers) > 0 {
 			numbers = maps.Clone(before.Numbers)

@@ -2,13 +2,15 @@ package columns
 
 import "slices"
 
-// Merge returns a typed schema with columns for the fields that a record's own schema describes. The entries of fields
-// have a Field and no Name. Existing columns keep their name and order, and their type unless widen is set: then an int
-// may become a long, a float a double, and a decimal wider. Like Extend, it limits the number and depth of the columns.
+// Merge returns s, which must derive from Typed, with columns added for the fields of a record's schema. The entries of
+// fields have a Field and no Name. Existing columns keep their name and order, and their type unless widen is set: then
+// an int may become a long, a float a double, and a decimal wider. Like Extend, it limits the number and depth of the
+// columns.
 func (s Schema) Merge(fields Schema, widen bool, reserved ...string) Schema {
 	known := s.Leaves() - Typed(Binary).Leaves()
 	m := merger{room: maxDeclaredLeaves - known, depth: maxDeclaredDepth, widen: widen}
-	if fields.Leaves() > maxDeclaredLeaves { // the first deep fields would leave no room for the others
+	// Flatten deep fields to JSON, or the first ones would use up the column limit.
+	if fields.Leaves() > maxDeclaredLeaves {
 		m.depth = maxDepth
 	}
 	merged := m.members(s, fields, 0, reserved)
@@ -51,7 +53,7 @@ func (m *merger) grow(column, field Column, depth int) Column {
 			column.Type = field.Type
 		}
 	case column.Type != field.Type:
-	case column.Type == Decimal && m.widen: // Iceberg cannot change a scale
+	case column.Type == Decimal && m.widen: // raise only the precision: Iceberg cannot change a decimal's scale
 		column.Precision = min(max(column.Precision, field.Precision-field.Scale+column.Scale), MaxPrecision)
 	case column.Type == Struct:
 		column.Children = m.members(column.Children, field.Children, depth+1, nil)
@@ -63,7 +65,8 @@ func (m *merger) grow(column, field Column, depth int) Column {
 	return column
 }
 
-// admit fits a new column into the limits, and reports whether anything is left of it.
+// admit trims a new column to the limits: containers that are nested too deeply become JSON, and leaves beyond m.room
+// are dropped. It returns false if no leaf remains.
 func (m *merger) admit(column *Column, depth int) bool {
 	if depth >= m.depth && len(column.Children) > 0 {
 		column.Type, column.Children = JSON, nil

@@ -11,20 +11,22 @@ import (
 )
 
 const (
-	// maxMisfits limits the fields whose misfits are counted by name, because JSON member names may be unbounded.
+	// maxMisfits limits the fields whose misfits are counted separately, because JSON can have any number of distinct
+	// member names.
 	maxMisfits = 100
-	// OtherFields is the Field under which misfits are counted once maxMisfits is reached.
+	// OtherFields is the Misfit.Field of a catch-all count, used for example for further fields once maxMisfits is
+	// reached.
 	OtherFields = "*"
 )
 
 // MisfitKind classifies a Misfit. It is empty for values that fit no column and are only in the column "other".
 type MisfitKind string
 
-// The kinds of misfits besides the empty default.
+// The non-empty values of MisfitKind.
 const (
 	Placeholder MisfitKind = "placeholder" // a row has Debezium's placeholder for an unchanged value
-	Unapplied   MisfitKind = "unapplied"   // a change of the source was not applied
-	Split       MisfitKind = "split"       // a field has several columns, which counts as one change
+	Unapplied   MisfitKind = "unapplied"   // a change event from the source database was not applied
+	Split       MisfitKind = "split"       // a type change has split a field into several columns; Values is 1
 )
 
 // Misfit counts the values of a field that did not fit a table's columns, or the source changes that were not
@@ -35,11 +37,13 @@ type Misfit struct {
 	Values int64      `json:"values"`
 	Fits   Type       `json:"fits"` // a column type that would hold the values
 	Kind   MisfitKind `json:"kind,omitempty"`
-	// Advice replaces the usual advice for the kind. A table stores it, so it must not quote a record.
+	// Advice, if set, replaces the default remedy that is shown to the user for this Kind. It is stored in the table, so
+	// it must not quote record contents.
 	Advice string `json:"advice,omitempty"`
 }
 
-// AddMisfit adds a count to a list that is sorted by field.
+// AddMisfit merges more into list, which is sorted by field, type and kind, and returns the updated list. Once the list
+// has maxMisfits entries, new fields without a column are counted under OtherFields.
 func AddMisfit(list []Misfit, more Misfit) []Misfit {
 	at, found := slices.BinarySearchFunc(list, more, func(a, b Misfit) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Kind, b.Kind))
@@ -56,7 +60,8 @@ func AddMisfit(list []Misfit, more Misfit) []Misfit {
 	return slices.Insert(list, at, more)
 }
 
-// widen returns the narrowest type that holds the values of both types. The first may be empty.
+// widen returns a type for the values of both a and b: Double for Long and Double, String for String and Timestamp, and
+// JSON for any other mix. If a is empty, it returns b.
 func widen(a, b Type) Type {
 	switch low, high := min(a, b), max(a, b); {
 	case a == "" || a == b:
@@ -69,19 +74,20 @@ func widen(a, b Type) Type {
 	return JSON
 }
 
-// misfitPlace identifies a column or, if lead is set, a member of that column's objects.
+// misfitPlace is the key of a misfit counter. It identifies a column that rejected values or, if lead is set, a member
+// of that struct column that has no column of its own.
 type misfitPlace struct {
 	column *node
 	lead   string // the member's JSON prefix: "name":
 }
 
-// miss is a value of the current record that is not in a column. It counts only if the record becomes a row.
+// miss is a pending misfit of the current record. It is added to count only if the record becomes a row.
 type miss struct {
 	count *Misfit
 	kind  Type
 }
 
-// TakeMisfits returns the counts since the last call, sorted by field. Reset does not affect them.
+// TakeMisfits returns and clears the misfit counts, sorted by field. Reset does not clear them.
 func (r *Rows) TakeMisfits() (list []Misfit) {
 	var counts []Misfit
 	for _, count := range r.misfits {
@@ -122,7 +128,8 @@ func (r *Rows) missMember(object *node, lead, value []byte) {
 	if count == nil {
 		place, field := misfitPlace{}, OtherFields
 		if len(r.misfits) < maxMisfits && len(lead) <= maxNameBytes {
-			_ = json.Unmarshal(bytes.TrimRight(lead, ": \t\r\n"), &field) // invalid JSON rejects the whole record
+			// Ignore the error: a record with invalid JSON is rejected as a whole.
+			_ = json.Unmarshal(bytes.TrimRight(lead, ": \t\r\n"), &field)
 			place, field = misfitPlace{object, string(lead)}, joinPath(object.path, field)
 		}
 		if count = r.misfits[place]; count == nil {

@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// ErrRequired rejects a record that has a null for a NotNull column.
+// ErrRequired is returned by Rows.Add if a record would leave a NotNull column null.
 var ErrRequired = errors.New("the record has no value that fits the required column")
 
-// Place says where the cells of a column are.
+// Place describes a column's position in a schema, and where Rows stores its cells.
 type Place struct {
 	*Column
-	Path       string // the names of its parents and its own, joined by dots
+	Path       string // the column's full name, such as address.city
 	First, End int    // the range of its leaves in Rows.Leaves
 	Definition uint8  // definition level of a non-null value
-	Repeated   bool   // it is in a list or a map
+	Repeated   bool   // true if the column is nested in a list or a map
 }
 
 // Places returns the places of all columns at any depth, each before its children.
@@ -42,7 +42,7 @@ func (s Schema) NotNull() []Place {
 	return slices.DeleteFunc(s.Places(), func(p Place) bool { return !p.NotNull })
 }
 
-// checkNotNull removes the last row if it has a null in a NotNull column.
+// checkNotNull removes the last row and returns ErrRequired if the row has a null in a NotNull column.
 func (r *Rows) checkNotNull() error {
 	for _, p := range r.notNull {
 		cells := r.Leaves[p.First].Cells

@@ -5,11 +5,12 @@ import "slices"
 // maxOrigins limits Column.Origins. It equals the number of schema versions that an export plan reads.
 const maxOrigins = 1000
 
-// fieldHistory is what Unite learns about a field from its versions. Names are tracked only for Avro fields.
+// fieldHistory records how a field's type and name changed across the schema versions that Unite has combined. Names
+// are tracked only for Avro fields.
 type fieldHistory struct {
 	wasBytes, wasText bool
 
-	latest  string   // its name in the last version, if there were several
+	latest  string   // the field's name in the newest schema version; empty if only one version was seen
 	retired []string // its former names; a later field with such a name is a different field
 	reuses  bool     // true if its name is a former name of another field
 }
@@ -19,7 +20,8 @@ func (h *fieldHistory) seeType(version *Column) {
 	h.wasBytes, h.wasText = h.wasBytes || kind == Binary, h.wasText || kind == String
 }
 
-// continueHistory sets the history of a field that is united from an older and a newer version.
+// continueHistory sets the name history and Origins of c, the result of uniting the older and newer versions of a
+// field. If the field was renamed, its previous name is recorded as retired.
 func (c *Column) continueHistory(older, newer *Column) {
 	c.history, c.Origins = older.history, older.Origins
 	if len(newer.Origins) == 0 || slices.Contains(older.Origins, newer.Origins[0]) {
@@ -42,7 +44,9 @@ func (s Schema) hasRetired(name string) bool {
 	return false
 }
 
-// neededOrigins returns the Origins that a field's column must keep, given its current ones.
+// neededOrigins returns the Column.Origins to store for the column of s[field], given the ones already stored in kept.
+// It returns nil if kept is empty and names identify the field, that is, if no name has passed between it and another
+// field.
 func (s Schema) neededOrigins(field int, kept []uint64) []uint64 {
 	needed := len(kept) > 0 || s[field].history.reuses
 	for _, name := range s[field].history.retired {

@@ -7,29 +7,32 @@ import (
 	"strconv"
 )
 
-// Repair moves the values of stored rows from "other" into the columns that can take them now.
+// Repair moves values of stored rows out of the catch-all column "other" and into columns that were added or widened
+// since the rows were written.
 type Repair struct {
 	parsed  *Rows // one row, parsed from the stored row's "other"
 	leaves  []Place
-	better  []Place // the leaves in which parsed has more than the stored row
-	skipped int64   // rows that had to stay as they are
+	better  []Place // the leaves for which parsed supplies values that the stored row lacks
+	skipped int64   // the number of rows that could not be repaired
 }
 
-// doubt classifies values in "other" whose JSON fits a column although their declared type may not.
+// doubt identifies the values that a Repair must not move from "other" into a column: their JSON form fits the column,
+// but their original type may not.
 type doubt uint8
 
 const (
 	noDoubt     doubt = iota
-	doubtBase64       // text or bytes
-	doubtObject       // either a whole object, or just the members that did not fit a struct
-	doubtFloat        // a float, or a double that would be rounded
-	doubtAll          // see Freeze
+	doubtBase64       // a valid base64 string, which may have been either text or bytes
+	doubtObject       // an object, which may be complete or only the members that did not fit a struct
+	doubtFloat        // a number that float32 would round, and so may have been a double
+	doubtAll          // every value; see Column.Freeze
 )
 
 // Freeze keeps a repair from putting values into the column.
 func (c *Column) Freeze() { c.doubt = doubtAll }
 
-// WithFields returns a table's columns with the field information from the export's columns of the same ids.
+// WithFields returns a copy of s, the columns of an Iceberg table, annotated with the record fields that feed them. It
+// takes that information from the columns of export with the same ids. A column that export lacks matches no field.
 func (s Schema) WithFields(export Schema) Schema {
 	s = slices.Clone(s)
 	for i := range s {
@@ -53,8 +56,8 @@ func (s Schema) WithFields(export Schema) Schema {
 }
 
 // mayConfuseBytes reports whether "other" may hold both base64 bytes and text for the column, which a repair could not
-// tell apart. all lists the columns of the same field. If the first of them has never changed its type, its values are
-// not in "other", so it causes no confusion.
+// tell apart. all lists the columns of the same field, oldest first. The oldest causes no ambiguity unless it is Mixed,
+// because it has taken all values of its own type.
 func (c *Column) mayConfuseBytes(all []*Column) bool {
 	own := c.innermost().Type
 	if c.Field == "" || len(all) == 0 || own != String && own != Binary {
@@ -77,8 +80,9 @@ func (c *Column) innermost() *Column {
 	return c
 }
 
-// NewRepair returns a repair for the rows of one file of a typed schema. declared is true if the values came with
-// schemas. The function had reports whether a leaf column existed when the file was written. needs may be nil.
+// NewRepair returns a Repair for the rows of one data file. schema must derive from Typed. declared is true if the
+// records had schemas. had reports whether a leaf column existed when the file was written. needs, if not nil, collects
+// the types needed for the values that still do not fit.
 func NewRepair(schema Schema, declared bool, had func(leaf int) bool, needs Needs) *Repair {
 	p := &Repair{parsed: NewRows(schema, "")}
 	p.parsed.stored = make([][]Cell, len(p.parsed.Leaves))
@@ -95,7 +99,8 @@ func NewRepair(schema Schema, declared bool, had func(leaf int) bool, needs Need
 func (n *node) prepareRepair(had func(leaf int) bool) {
 	switch {
 	case n.doubt == doubtAll:
-	case (n.kind == String || n.kind == Binary) && had(n.first): // the column already rejected the value
+	case (n.kind == String || n.kind == Binary) && had(n.first):
+		// The column existed and rejected the value, so text and bytes may be confused.
 		n.doubt = doubtBase64
 	case n.kind == Float:
 		n.doubt = doubtFloat
@@ -115,8 +120,9 @@ func (n *node) prepareRepair(had func(leaf int) bool) {
 	}
 }
 
-// acceptAliases finds the members of a struct by any name that only one field has had: within a list, "other" has the
-// names of the record's own schema.
+// acceptAliases makes the struct node n match members by their current and former names, except names that several
+// fields have had. This is needed inside lists, which are stored in "other" with the field names of the record's own
+// schema.
 func (n *node) acceptAliases() {
 	byName := map[string]int{}
 	for _, at := range n.byField {
@@ -137,7 +143,7 @@ func (r *Rows) isDoubtful(n *node, c byte) bool {
 	s, stored, at := r.scanner, r.stored[n.first], len(r.Leaves[n.first].Cells)
 	switch {
 	case len(n.children) == 0 && at < len(stored) && stored[at].Definition == n.definition:
-		return false // "other" has the whole list, and the column has taken this element
+		return false // the stored row already has this list element in the column, so it is known to fit
 	case n.doubt == doubtBase64 && c == '"':
 		text, _ := s.text()
 		text, _ = unescape(nil, text)
@@ -145,7 +151,7 @@ func (r *Rows) isDoubtful(n *node, c byte) bool {
 		return err == nil
 	case n.doubt == doubtFloat && beginsNumber(c):
 		text, _ := s.number()
-		f, _ := strconv.ParseFloat(string(text), 32) // an overflow prints differently
+		f, _ := strconv.ParseFloat(string(text), 32) // ignore the error: an overflow yields Inf, whose digits do not match
 		given, _ := significand(text)
 		printed, _ := significand(strconv.AppendFloat(nil, f, 'e', -1, 32))
 		return !bytes.Equal(given, printed)
@@ -153,8 +159,8 @@ func (r *Rows) isDoubtful(n *node, c byte) bool {
 	return n.doubt == doubtAll || n.doubt == doubtObject && c == '{'
 }
 
-// Apply repairs the last row of rows. It reports whether a column has gained a value, and returns a hash that is the
-// same for rows with the same kinds of misfits, and 0 for a row without any.
+// Apply repairs the last row of rows, and reports whether it moved any value into a column. kinds is a hash of the
+// fields and types of the row's remaining misfits, or 0 if there are none.
 func (p *Repair) Apply(rows *Rows) (moved bool, kinds uint64) {
 	r := p.parsed
 	other := &rows.Leaves[r.value].Cells[len(rows.Leaves[r.value].Cells)-1]
@@ -195,7 +201,8 @@ func (p *Repair) Apply(rows *Rows) (moved bool, kinds uint64) {
 	return moved, kinds
 }
 
-// compare sets p.better, and reports whether "other" agrees with the stored row and leaves no required column null.
+// compare sets p.better to the leaves that would gain values from the parsed "other". It returns false if the row must
+// stay unchanged, because a parsed value contradicts a stored one or a required column would be null.
 func (p *Repair) compare(rows *Rows) bool {
 	p.better = p.better[:0]
 	for _, leaf := range p.leaves {

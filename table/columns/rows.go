@@ -19,52 +19,55 @@ type Record struct {
 	Key, Value    []byte
 	Headers       []Header
 
-	// Declared is the struct that a JSON value's own schema describes; records of one schema share the pointer. It also
-	// makes the strings "NaN", "Infinity" and "-Infinity" fit a Float or Double, as Kafka Connect writes them.
+	// Declared is the struct type from a JSON value's own schema, or nil if it has none. Records with the same schema
+	// share the pointer. If it is set, Float and Double columns also accept the strings "NaN", "Infinity" and "-Infinity",
+	// which Kafka Connect writes.
 	Declared *Column
-	// Tree is the decoded Value if that is not JSON. It is a struct.
+	// Tree is the decoded value if Value is in a binary format, such as Avro, and nil otherwise. Its root must be a
+	// struct.
 	Tree *Tree
 }
 
 // Header is a header of a record.
 type Header struct{ Key, Value []byte }
 
-// Cell is one value of a column without children. Its levels are those of Dremel's encoding of nested data.
+// Cell is one value of a leaf column, with repetition and definition levels as in Parquet.
 //
-// A Float holds math.Float32bits. A Decimal holds its unscaled value, and above LongPrecision the location in Rows of
-// a big-endian two's complement of DecimalBytes. A Map has the levels of a List, and its key is defined wherever an
-// entry is.
+// For a Float, Bits holds math.Float32bits. For a Decimal, it holds the unscaled value or, if the precision exceeds
+// LongPrecision, refers to that value as a big-endian two's complement of DecimalBytes(precision) bytes. A Map has the
+// same levels as a List, and its key is non-null in every entry.
 type Cell struct {
 	Bits       uint64 // a number, or the location of bytes: see Rows.Bytes
 	Repetition uint8
 	Definition uint8
 }
 
-// Leaf is the cells of a column without children.
+// Leaf holds the cells of a leaf column, which is a column without children.
 type Leaf struct {
 	Type  Type
 	Cells []Cell
 }
 
-// Rows collects records as cells. It copies what it keeps. It is not for concurrent use.
+// Rows buffers records in columnar form, as cells. It copies all record data that it stores. It is not safe for
+// concurrent use.
 type Rows struct {
 	Leaves []Leaf // depth first, in the order of the schema
 	Count  int
 
 	topicBytes         int
-	bytes              []byte // the topic's name, then what cells refer to
+	bytes              []byte // the topic name, followed by the strings and bytes that cells refer to
 	keyText, valueText bool
-	value              int // leaf of the value, or of "other"
+	value              int // the leaf index of the value column or, in a Typed schema, of "other"
 	key, topic         int // the leaf indexes of key and topic; partition, offset and so on follow the topic
 
-	fields  *node // nil if values are kept as they are
+	fields  *node // the root node of the field columns; nil for a Raw schema
 	scanner scanner
 	scanned int    // bytes of JSON parsed
 	other   []byte // the current record's value for "other"
 	name    []byte // buffer for unescaping a member name
 	marks   []int  // stack of leaf lengths, for rewind
 	visits  uint64 // number of objects read
-	partial bool   // the column has only a part of the value just read, so "other" needs all of it
+	partial bool   // true if the column took only part of the value just read, so "other" must store all of it
 	misses  []miss // the current record's misfits
 	misfits map[misfitPlace]*Misfit
 	needs   Needs    // nil unless Collect was called
@@ -178,7 +181,8 @@ func (r *Rows) check(record *Record) error {
 	return nil
 }
 
-// Bytes returns what a cell of text or bytes holds, valid until Reset.
+// Bytes returns the data of a cell that refers to bytes, such as a String or Binary cell. The result is valid until
+// Reset.
 func (r *Rows) Bytes(c Cell) []byte { return r.bytes[c.Bits>>32 : uint32(c.Bits)] }
 
 // Size returns the approximate size of the records added since Reset.
@@ -192,7 +196,7 @@ func (r *Rows) Reset() {
 	}
 }
 
-// Put adds a cell to a leaf, for rows that are not made of records. The caller adds to Count.
+// Put appends a cell to a leaf, for building rows without Add. The caller must increment Count for each row.
 func (r *Rows) Put(leaf int, c Cell) { r.put(leaf, c) }
 
 // Keep copies bytes and returns the Bits of a cell that holds them.
@@ -203,7 +207,8 @@ func (r *Rows) put(leaf int, c Cell) {
 	l.Cells = append(l.Cells, c)
 }
 
-// optional returns a cell for data, or null if data is nil.
+// optional returns the cell of a nullable column: the given null cell if data is nil, and otherwise a cell that holds a
+// copy of data, one definition level higher.
 func (r *Rows) optional(data []byte, null Cell) Cell {
 	if data == nil {
 		return null

@@ -12,18 +12,19 @@ const (
 	// maxDeclaredDepth limits the nesting of columns that come from a schema, in which recursion is explicit. It keeps
 	// definition levels within 7 bits.
 	maxDeclaredDepth = 32
-	// maxShapes bounds the memory of a sample, and maxMembers the distinct member names of one object.
+	// maxShapes limits the distinct field paths that a Sample tracks, and so its memory. maxMembers limits the distinct
+	// member names of one object.
 	maxShapes  = 50_000
 	maxMembers = 2 * maxLeaves
 )
 
-// Sample learns from records which columns they need. The zero value is ready.
+// Sample collects statistics from records, from which it infers table columns. The zero value is ready to use.
 type Sample struct {
 	binaryKey, binaryValue bool
 	root                   shape
 	shapes                 int
 	newLeaves              int   // leaves added by Declare
-	objects                int   // values that are JSON objects
+	objects                int   // the number of sampled values that are JSON objects
 	firstFault             error // the error for the first value that is not a JSON object
 	scanner                scanner
 }
@@ -37,12 +38,12 @@ type shape struct {
 	named   int // total members over all objects
 	element *shape
 
-	visited      bool // seen at all, even as null
+	visited      bool // true if the path occurred in the sample, even if only as null
 	declared     Type // set by Declare, for the field and for the structs and lists on its path
 	declaredOnly bool // the object is used as a map, so only its declared members get columns
 }
 
-// SeeBytes notes whether a key and a value are text.
+// SeeBytes records whether a record's key and value are text, for Types.
 func (s *Sample) SeeBytes(key, value []byte) {
 	s.binaryKey = s.binaryKey || !IsText(key)
 	s.binaryValue = s.binaryValue || !IsText(value)
@@ -58,13 +59,15 @@ func IsText(data []byte) bool {
 	return utf8.Valid(data)
 }
 
-// Types returns String for keys or values that were all text, and otherwise Binary.
+// Types returns the column types for raw keys and values: String if all that SeeBytes saw were text, and otherwise
+// Binary.
 func (s *Sample) Types() (key, value Type) {
 	types := map[bool]Type{false: String, true: Binary}
 	return types[s.binaryKey], types[s.binaryValue]
 }
 
-// SeeFields notes the fields of a value. A value that is not a JSON object does not affect the columns.
+// SeeFields adds the fields of a JSON value to the sample. A value that is not a JSON object does not affect the
+// columns.
 func (s *Sample) SeeFields(value []byte) {
 	if value == nil {
 		return
@@ -84,7 +87,8 @@ func (s *Sample) SeeFields(value []byte) {
 	s.see(&s.root, 0)
 }
 
-// Fault returns the first value's error if no sampled value was a JSON object.
+// Fault returns the parse error of the first non-null sampled value if none of them was a JSON object, and nil
+// otherwise.
 func (s *Sample) Fault() error {
 	if s.objects > 0 {
 		return nil
@@ -128,7 +132,8 @@ func (s *Sample) see(place *shape, depth int) {
 	place.seen[kind]++
 }
 
-// member reads a name and returns its shape; nil if there is no room for it.
+// member reads a member name and returns its shape in object. It returns nil if the name is invalid or too long, or if
+// a new shape would exceed maxShapes or maxMembers.
 func (s *Sample) member(object *shape) *shape {
 	name, escaped := s.scanner.name()
 	sound := true
@@ -147,7 +152,7 @@ func (s *Sample) member(object *shape) *shape {
 	return member
 }
 
-// add returns the shape of a member, which may be new.
+// add returns the shape of the named member, creating it if necessary.
 func (s *shape) add(name string) *shape {
 	if s.members == nil {
 		s.members = map[string]*shape{}
@@ -158,7 +163,8 @@ func (s *shape) add(name string) *shape {
 	return s.members[name]
 }
 
-// scalarType reads a scalar that starts with c and is not null. length is set only for a string.
+// scalarType consumes a non-null scalar whose first byte is c, and returns the column type inferred for it. length is
+// set only for a string.
 func (s *scanner) scalarType(c byte) (kind Type, length int) {
 	switch {
 	case c == '"':

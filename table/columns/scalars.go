@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// escape reads the escape sequence that text begins with; the size is 0 if there is none.
+// escape decodes the JSON escape sequence at the start of text. size is its length, or 0 if there is no valid one.
 func escape(text []byte) (r rune, size int) {
 	if len(text) < 2 || text[0] != '\\' {
 		return 0, 0
@@ -53,7 +53,8 @@ func unescape(dst, text []byte) ([]byte, bool) {
 // safeDigits is the most digits that always fit into an int64.
 const safeDigits = 18
 
-// parseLong parses a scanned number with an integer value, including forms such as 5.0.
+// parseLong parses a valid JSON number as an int64. It accepts a zero fraction, as in 5.0, but no exponent. whole must
+// be true if text has neither fraction nor exponent.
 func parseLong(text []byte, whole bool) (n int64, fits bool) {
 	if !whole {
 		if text, whole = bytes.CutSuffix(bytes.TrimRight(text, "0"), []byte(".")); !whole {
@@ -75,7 +76,8 @@ func parseLong(text []byte, whole bool) (n int64, fits bool) {
 	return sign * n, true
 }
 
-// parseDouble parses a scanned number unless a double would lose precision, as for a large id or a long decimal.
+// parseDouble parses a valid JSON number as a float64. It returns false for an integer beyond ±2⁵³, for more than 17
+// significant digits, and on overflow or underflow. whole must be true if text has neither fraction nor exponent.
 func parseDouble(text []byte, whole bool) (float64, bool) {
 	const exactIntegers, mostDigits = 1 << 53, 17
 	if whole {
@@ -94,7 +96,7 @@ func parseDouble(text []byte, whole bool) (float64, bool) {
 	return f, digits == 0 || f != 0 && digits <= mostDigits
 }
 
-// parseTime reads a time of RFC 3339, and truncates it to microseconds.
+// parseTime parses an RFC 3339 timestamp, and truncates it to Unix microseconds.
 func parseTime(text []byte) (micros int64, fits bool) {
 	if len(text) < len("2006-01-02T15:04:05Z") || len(text) > len(time.RFC3339Nano) || text[len(time.DateOnly)] != 'T' {
 		return 0, false
@@ -106,7 +108,8 @@ func parseTime(text []byte) (micros int64, fits bool) {
 	return t.UnixMicro(), true
 }
 
-// isFinerThanMicros reports whether parseTime has dropped a digit other than 0.
+// isFinerThanMicros reports whether an RFC 3339 timestamp has non-zero digits beyond microseconds, which parseTime
+// drops.
 func isFinerThanMicros(text []byte) bool {
 	const fraction, micros = len("2006-01-02T15:04:05."), len("2006-01-02T15:04:05.000000")
 	if len(text) <= micros+1 {
@@ -119,7 +122,7 @@ func isFinerThanMicros(text []byte) bool {
 // clock parses a column's timestamps. It caches the last date, which consecutive values usually share.
 type clock struct {
 	date     [len("2006-01-02T")]byte
-	midnight int64 // of that date in UTC, in microseconds
+	midnight int64 // the start of date in UTC, in Unix microseconds
 }
 
 // parse is like parseTime, but uses the cached date.
@@ -135,7 +138,8 @@ func (c *clock) parse(text []byte) (micros int64, fits bool) {
 	return micros, fits
 }
 
-// sinceMidnight reads 15:04:05Z, with up to six digits of a fraction.
+// sinceMidnight parses a time of the form 15:04:05Z, with up to six fractional digits, into microseconds since
+// midnight. plain is false for any other form.
 func sinceMidnight(text []byte) (micros int64, plain bool) {
 	const highest = "29:59:59.999999"
 	last := len(text) - 1

@@ -44,7 +44,8 @@ func (s *scanner) end() error {
 
 func (s *scanner) fail() { s.at, s.failed = len(s.data), true }
 
-// pass advances to a position that jsonscan has found, and returns the bytes skipped.
+// pass advances to end, the result of a jsonscan function, and returns the bytes skipped. If end is jsonscan.Invalid,
+// it marks the scan as failed.
 func (s *scanner) pass(end int) (text []byte) {
 	if end == jsonscan.Invalid {
 		s.fail()
@@ -54,7 +55,7 @@ func (s *scanner) pass(end int) (text []byte) {
 	return text
 }
 
-// peek skips white space and returns the next byte; 0 at the end.
+// peek skips white space and returns the next byte without consuming it, or 0 at the end of the input.
 func (s *scanner) peek() byte {
 	for ; s.at < len(s.data); s.at++ {
 		if c := s.data[s.at]; !jsonscan.IsSpace(c) {

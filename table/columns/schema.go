@@ -29,8 +29,8 @@ const (
 	Date           Type = "date"            // days since 1970
 	TimeOfDay      Type = "time"            // microseconds since midnight
 	LocalTimestamp Type = "local_timestamp" // microseconds, without a time zone
-	UUID           Type = "uuid"            // UUIDBytes, filled from text; only a table's owner creates such a column
-	Map            Type = "map"             // its two children are a required String, the key, and the value
+	UUID           Type = "uuid"            // 16 bytes; occurs only in columns that the table's owner has created
+	Map            Type = "map"             // has two children: the key, which is a required String, and the value
 )
 
 // The highest Decimal precisions that are stored as an int and as a long, and the overall maximum.
@@ -53,8 +53,8 @@ const (
 	Time          Part = "timestamp"
 	TimestampType Part = "timestampType"
 	Headers       Part = "headers"
-	Deleted       Part = "deleted" // the value is null
-	Other         Part = "other"   // the fields that no column takes
+	Deleted       Part = "deleted" // a boolean that is true for a tombstone
+	Other         Part = "other"   // a JSON object of the fields that fit no column
 )
 
 // Column is a column of a table, or a child of one.
@@ -62,7 +62,7 @@ type Column struct {
 	Name     string `json:"name"`
 	Type     Type   `json:"type"`
 	Holds    Part   `json:"holds,omitempty"`
-	Field    string `json:"field,omitempty"` // its name in the JSON value
+	Field    string `json:"field,omitempty"` // the name of the record field that the column holds
 	Required bool   `json:"required,omitempty"`
 	Short    bool   `json:"short,omitempty"` // short strings, which get a dictionary and min/max statistics
 	Children Schema `json:"children,omitempty"`
@@ -72,37 +72,43 @@ type Column struct {
 	Scale     int  `json:"scale,omitempty"`     // set for a Decimal
 	Bounded   bool `json:"bounded,omitempty"`   // needs min/max statistics although its values may be long
 
-	// NotNull marks a column that a table requires although a record may lack it. Its cells have the levels of an
-	// optional column, and a record with a null for it is rejected.
+	// NotNull marks a column that the Iceberg table requires, although records may lack the field. Its cells use the
+	// definition levels of an optional column, and Rows.Add rejects a record that leaves it null.
 	NotNull bool `json:"not_null,omitempty"`
-	// Unbound marks a column that a table's owner has created, until a field is found for it. See Schema.Bind.
+	// Unbound marks a column that the table's owner created outside firn, and that is not matched to a record field yet.
+	// See Schema.Bind.
 	Unbound bool `json:"unbound,omitempty"`
-	// Owned marks a column that a table's owner has created. It is never replaced, and is widened only for a record's
-	// schema, not for its values.
+	// Owned marks a column that the table's owner created outside firn. It is never replaced, and is widened only to
+	// follow a record's schema, not to fit observed values.
 	Owned bool `json:"owned,omitempty"`
-	// Mixed marks a column whose field has had several declared types. It takes each scalar that converts exactly.
+	// Mixed marks a column whose field has had several declared types. It accepts any scalar that converts to its type
+	// without loss.
 	Mixed bool `json:"mixed,omitempty"`
-	// BytesOrText marks a field that has had both the bytes and the string type, which look alike in "other".
+	// BytesOrText marks a field that has been declared both as bytes and as a string. The two cannot be told apart in the
+	// JSON of the "other" column.
 	BytesOrText bool `json:"bytes_or_text,omitempty"`
-	// Former is the column with another id and type that this one has replaced. Older files may still have it.
+	// Former is the column that this one replaced in a type change, or nil. It has a different id, and older data files
+	// may still contain it.
 	Former *Column `json:"former,omitempty"`
 
 	// Aliases are the names that schemas have had for the field, the newest first. If it is empty, the only name is Field.
 	Aliases []string `json:"aliases,omitempty"`
-	// Numbers has the field's number in Protobuf, by the full name of its message.
+	// Numbers maps the full name of a Protobuf message to the field's number in that message.
 	Numbers map[string]int32 `json:"numbers,omitempty"`
-	// Origins identify an Avro field in each schema that has it. A column keeps them only if a name is not enough.
+	// Origins holds an identifier of the field for each Avro schema that contains it. A table's column stores them only if
+	// names are ambiguous, because one field has reused another's former name.
 	Origins []uint64 `json:"origins,omitempty"`
 
 	history fieldHistory
 	doubt   doubt // used only by Repair
 }
 
-// Schema is the columns of a table, in order. A field has several columns if its values have outgrown one that could
-// not be replaced. Each of them takes the values that fit it, and the last one is the field's current column.
+// Schema lists the columns of a table, in order. A field has several columns if its type changed and the existing
+// column could not be widened or replaced. Each of them takes the values that fit it, and the last one is the field's
+// current column.
 type Schema []Column
 
-// Raw is the schema that keeps values as they are. The types are String or Binary.
+// Raw returns the schema that stores record keys and values unparsed. key and value must each be String or Binary.
 func Raw(key, value Type) Schema {
 	schema := Schema{
 		{Holds: Key, Type: key},
@@ -125,13 +131,13 @@ func Raw(key, value Type) Schema {
 
 const elementName = "element"
 
-// ListOf returns a list without a name.
+// ListOf returns an unnamed List column with the given element.
 func ListOf(element Column) Column {
 	element.Name = elementName
 	return Column{Type: List, Children: Schema{element}}
 }
 
-// MapOf returns a map without a name.
+// MapOf returns an unnamed Map column with String keys and the given value.
 func MapOf(value Column) Column {
 	value.Name = "value"
 	return Column{Type: Map, Children: Schema{{Name: "key", Type: String, Required: true}, value}}
@@ -146,7 +152,8 @@ func (s Schema) Clone() Schema {
 	return clone
 }
 
-// Typed returns the initial schema for JSON values. It has no field columns yet: Sample.Extend adds them.
+// Typed returns the initial schema for a table with one column per field of the record value. It contains only "other"
+// and the kafka_* metadata columns. Sample.Extend and Schema.Merge add the field columns.
 func Typed(key Type) Schema {
 	schema := Schema{{Name: string(Other), Holds: Other, Type: JSON}}
 	for _, column := range append(Raw(key, Binary), Column{Holds: Deleted, Type: Boolean, Required: true}) {

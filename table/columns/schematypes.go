@@ -13,7 +13,8 @@ import (
 
 const microsPerDay = 24 * 60 * 60 * 1000 * microsPerMilli
 
-// schemaScalar reads a value that starts with c into a column of a type that only comes from a schema.
+// schemaScalar reads the next JSON value, whose first byte is c, for the conversions that only a record's schema calls
+// for, such as to Int, Float, Decimal, Binary or Date. fits is false if the column cannot hold the value.
 func (r *Rows) schemaScalar(column *node, c byte) (bits uint64, fits bool) {
 	s := &r.scanner
 	switch kind := column.kind; {
@@ -79,19 +80,21 @@ func (r *Rows) parseText(column *node, text []byte) (bits uint64, fits bool) {
 	return 0, false
 }
 
-// localTime reads a date and time without a zone, and truncates it to microseconds.
+// localTime parses a date and time without a zone into microseconds. It sets r.partial if that truncates the value.
 func (r *Rows) localTime(text string) (bits uint64, fits bool) {
 	t, err := time.Parse("2006-01-02T15:04:05", text)
 	r.partial = err == nil && t.Nanosecond()%int(time.Microsecond) != 0
 	return uint64(t.UnixMicro()), err == nil
 }
 
-// DecimalBytes returns the size of the two's complement that holds every decimal of a precision.
+// DecimalBytes returns the number of bytes needed to store any unscaled decimal of the given precision in two's
+// complement.
 func DecimalBytes(precision int) int {
 	return int(math.Ceil((float64(precision)*(math.Ln10/math.Ln2) + 1) / 8))
 }
 
-// decimal reads a scanned number, unless it has more digits than the column.
+// decimal converts a valid JSON number to the cell bits of a Decimal column. fits is false if the number exceeds the
+// column's precision or scale.
 func (r *Rows) decimal(column *node, text []byte) (bits uint64, fits bool) {
 	shift := column.scale
 	if at := bytes.IndexAny(text, "eE"); at >= 0 {
@@ -126,7 +129,8 @@ func (r *Rows) decimal(column *node, text []byte) (bits uint64, fits bool) {
 	return r.keep(unscaled.FillBytes(make([]byte, size))), fits
 }
 
-// entries reads an object into a map. Unless all of it fits, no cell is added.
+// entries reads a JSON object into the Map column n. It returns false, and adds no cell, if any entry does not fit
+// completely or a key is repeated.
 func (r *Rows) entries(n *node, repetition uint8) bool {
 	s, key, value := &r.scanner, n.children[0], n.children[1]
 	if !s.enter('}') {

@@ -9,7 +9,8 @@ const noField = "\xff"
 func (s Schema) superseded() []bool {
 	is, later := make([]bool, len(s)), map[string]bool{}
 	for i := len(s) - 1; i >= 0; i-- {
-		if c := &s[i]; c.Holds == "" && c.Name != "" { // the fields of Unite have no names yet, and are all different
+		// Skip unnamed entries: they come from Unite, and are all distinct fields.
+		if c := &s[i]; c.Holds == "" && c.Name != "" {
 			is[i], later[c.Field] = later[c.Field], true
 		}
 	}
@@ -26,7 +27,8 @@ func (s Schema) columnsOf(field string) (list []*Column) {
 	return list
 }
 
-// SplitFields returns the paths of the columns of each field that has several in a table, the oldest first.
+// SplitFields finds the fields that have several columns in the Iceberg table. For each, it returns the paths of those
+// columns, oldest first.
 func (s Schema) SplitFields() (fields [][]string) {
 	for i, superseded := range s.superseded() {
 		if superseded && s.columnsOf(s[i].Field)[0] == &s[i] {
@@ -53,7 +55,8 @@ func (s Schema) SplitFields() (fields [][]string) {
 	return fields
 }
 
-// closest returns the index of the field's column whose type suits it best. last is the field's newest column.
+// closest returns the index of the column whose type best matches field, among the columns of that field. last is the
+// index of the newest one, which wins a tie.
 func (s Schema) closest(last int, field *Column) int {
 	best := last
 	for i := last - 1; i >= 0; i-- {
@@ -89,8 +92,8 @@ func (n *node) supersede(earlier *node) {
 	earlier.earlier, earlier.lead = nil, noField
 }
 
-// share offers a value to all columns of a field, and reports whether it was taken. If an earlier column takes the
-// whole value, nothing goes to "other". Otherwise the last column decides the result.
+// share calls read for each column of a field that has several, of which last is the newest. If an older column takes
+// the whole value, share returns true and nothing is stored in "other". Otherwise it returns the result of read(last).
 func (r *Rows) share(last *node, repetition uint8, read func(*node) bool) (taken bool) {
 	other, misses, needs := len(r.other), len(r.misses), r.needs
 	var rejected Needs

@@ -13,7 +13,7 @@ func (s Schema) TimesAsText() Schema {
 	return fields
 }
 
-// fromTimeOfDay converts a time for a column of times or of text.
+// fromTimeOfDay converts a time of day, given as a count of units, to cell bits for a TimeOfDay or String column.
 func (r *Rows) fromTimeOfDay(count int64, unit time.Duration, n *node) (bits uint64, fits bool) {
 	switch n.kind {
 	case TimeOfDay:

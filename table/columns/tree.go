@@ -7,32 +7,34 @@ import (
 	"time"
 )
 
-// maxSourceFields bounds the fields that one schema is expanded to: a type that is used twice at each level doubles
-// them. It is well above the column limit.
+// maxSourceFields limits the number of fields that one record schema expands to. The expansion can be exponential, if
+// each level uses a nested type twice. The limit is well above the column limit.
 const maxSourceFields = 10_000
 
-// SourceType is a type in the schema that a value was written with. It may contain itself.
+// SourceType is a type in the schema that a record value was written with. It may be recursive.
 type SourceType struct {
-	Type             Type          // JSON if values have various types; empty if it needs no column
-	Short            bool          // a String with few values
-	Precision, Scale int           // for a Decimal; may exceed what any column can hold
-	Integer          bool          // a Decimal that is a number in JSON, like the narrower integers that it may replace
-	Unit             time.Duration // the unit of a date or time value
-	Members          []Member      // set for a Struct
-	Element          *SourceType   // the element type of a List, or the value type of a Map
-	Tag              string        // in JSON the value is wrapped in an object with this member, unless it is empty
+	Type             Type // JSON if values have various types; empty if it needs no column
+	Short            bool // true for a String with few distinct values, such as an enum
+	Precision, Scale int  // for a Decimal; may exceed what any column can hold
+	// True for an integer Decimal, which AppendJSON writes as a number like narrower integers, not as a string.
+	Integer bool
+	Unit    time.Duration // the unit of a date or time value
+	Members []Member      // set for a Struct
+	Element *SourceType   // the element type of a List, or the value type of a Map
+	Tag     string        // for a Struct in a union, the branch name; AppendJSON then writes {"Tag": value}
 }
 
 // Member is a field of a SourceType.
 type Member struct {
 	Name    string
 	Aliases []string         // its former names
-	Numbers map[string]int32 // as in Column
-	Origins []uint64         // as in Column
+	Numbers map[string]int32 // Protobuf field numbers; see Column.Numbers
+	Origins []uint64         // Avro field identifiers; see Column.Origins
 	Type    *SourceType
 }
 
-// Fields returns the members of a struct for Unite and Merge.
+// Fields converts the members of a struct type to unnamed columns, the input of Unite and Schema.Merge. Recursive and
+// too deeply nested types become JSON columns.
 func (t *SourceType) Fields() Schema {
 	room := maxSourceFields
 	if fields := t.column(nil, &room, maxDeclaredDepth).Children; room > 0 {
@@ -54,7 +56,7 @@ func (t *SourceType) column(parents []*SourceType, room *int, depth int) Column 
 	case t.Type == Map:
 		return MapOf(t.Element.column(append(parents, t), room, depth))
 	}
-	column := Column{Type: JSON} // Parquet has no empty struct
+	column := Column{Type: JSON} // a struct without members stays JSON, because Parquet has no empty struct
 	for _, member := range t.Members {
 		if *room--; member.Type.Type != "" {
 			column.Type = Struct
@@ -65,7 +67,7 @@ func (t *SourceType) column(parents []*SourceType, room *int, depth int) Column 
 	return column
 }
 
-// identify gives a column the names and the number of the member.
+// identify returns column with the member's name, aliases, Protobuf numbers and Avro origins.
 func (m Member) identify(column Column) Column {
 	if column.Field, column.Numbers, column.Origins = m.Name, m.Numbers, slices.Clip(m.Origins); len(m.Aliases) > 0 {
 		column.Aliases = append([]string{m.Name}, m.Aliases...)
@@ -73,9 +75,10 @@ func (m Member) identify(column Column) Column {
 	return column
 }
 
-// Tree is a value that was decoded from a binary format. Its memory is reused for the next value.
+// Tree is a record value decoded from a binary format, such as Avro or Protobuf. Its memory is reused for the next
+// value.
 type Tree struct {
-	Data  []Datum // the first is the whole value
+	Data  []Datum // all nodes of the tree; Data[0] is the root
 	Bytes []byte
 
 	entries []int
@@ -89,13 +92,13 @@ type Tree struct {
 type Datum struct {
 	Type *SourceType
 	Bits uint64
-	next int // the following element or entry
+	next int // the index of the next list element or map entry, or 0
 }
 
-// Span returns the Bits of Tree.Bytes[start:end].
+// Span returns the Datum.Bits value that refers to Tree.Bytes[start:end].
 func Span(start, end int) uint64 { return uint64(start)<<32 | uint64(end) }
 
-// Grow adds nulls and returns the index of the first.
+// Grow appends count null datums to t.Data, and returns the index of the first.
 func (t *Tree) Grow(count int) (first int) {
 	first = len(t.Data)
 	t.Data = slices.Grow(t.Data, count)[:first+count]
@@ -103,7 +106,7 @@ func (t *Tree) Grow(count int) (first int) {
 	return first
 }
 
-// Set replaces a datum. An element keeps its position in its list.
+// Set sets the type and bits of t.Data[at]. If the datum is a list element, it stays linked in its list.
 func (t *Tree) Set(at int, kind *SourceType, bits uint64) {
 	d := &t.Data[at]
 	d.Type, d.Bits = kind, bits
@@ -112,7 +115,8 @@ func (t *Tree) Set(at int, kind *SourceType, bits uint64) {
 // Content returns the bytes of a String, a Binary or a Decimal.
 func (t *Tree) Content(at int) []byte { return t.Bytes[t.Data[at].Bits>>32 : uint32(t.Data[at].Bits)] }
 
-// Link appends an element to a list, or an entry to a map. An entry is a String, and the datum after it is its value.
+// Link appends an element to a list, or an entry to a map. Both arguments are indexes into t.Data. For a map, element
+// is the String key, and the value is at element+1.
 func (t *Tree) Link(list, element int) {
 	first := t.First(list)
 	if first == 0 {
@@ -123,10 +127,10 @@ func (t *Tree) Link(list, element int) {
 	t.Data[list].Bits, t.Data[element].next = Span(first, element), 0
 }
 
-// First returns the first element of a list or entry of a map, or 0.
+// First returns the index of the first element of a list or entry of a map, or 0 if it is empty.
 func (t *Tree) First(list int) int { return int(t.Data[list].Bits >> 32) }
 
-// Next returns the element or entry after another, or 0.
+// Next returns the index of the list element or map entry that follows element, or 0 at the end.
 func (t *Tree) Next(element int) int { return t.Data[element].next }
 
 // Member returns the index of a member of a struct, or 0 if it is missing or null.

@@ -12,12 +12,14 @@ import (
 const (
 	// Day is the unit of a Date.
 	Day = 24 * time.Hour
-	// MaxPlainScale is PostgreSQL's highest scale. Decimals beyond it are written with an exponent.
+	// MaxPlainScale is the highest decimal scale that AppendDecimal writes without an exponent. It equals PostgreSQL's
+	// maximum scale.
 	MaxPlainScale = 16383
 )
 
-// AppendJSON appends a datum as compact JSON. Bytes are base64, and decimals, dates and times are strings. The keys of
-// upserts are stored in this form, so it must not change.
+// AppendJSON appends t.Data[at] to dst as compact JSON. Bytes are written in base64. Dates, times and decimals are
+// strings, except for out-of-range dates and times and Integer decimals. Upsert keys are stored in this form, so it
+// must not change.
 func (t *Tree) AppendJSON(dst []byte, at int) []byte {
 	d := t.Data[at]
 	if d.Type == nil {

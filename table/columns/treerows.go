@@ -1,19 +1,20 @@
 package columns
 
-// maxBindings limits the bindings that a struct column caches. It exceeds the schema versions in use at one time.
+// maxBindings limits the source types whose member-to-column bindings a struct column caches. It is well above the
+// number of schema versions normally in use at once.
 const maxBindings = 1000
 
 // binding assigns the members of a SourceType to the children of a struct column.
 type binding struct {
 	source  *SourceType
 	columns []*node      // each member's column, or nil
-	leads   [][]byte     // by member: its JSON prefix in "other"
+	leads   [][]byte     // each member's JSON prefix, `"name":`, for the "other" column
 	direct  []directCopy // indexed by member
-	absent  []*node      // the children without a member
+	absent  []*node      // the child columns for which the source type has no member
 }
 
-// directCopy holds the source type, if any, whose values are copied into a column without conversion. This is the
-// common case.
+// directCopy enables the fast path for a member whose values need no conversion. number is set to the member's type if
+// Datum.Bits can be copied into the cell, and bytes if its content can. Otherwise both are nil.
 type directCopy struct{ number, bytes *SourceType }
 
 func directCopyOf(source *SourceType, n *node) (direct directCopy) {
@@ -85,7 +86,8 @@ func (r *Rows) addTree(t *Tree) {
 	r.endFields(len(t.Data))
 }
 
-// treeStruct gives every child a value. If members are left over, it appends an object of them to r.other.
+// treeStruct adds the struct t.Data[at] to column n, with a value or null for every child. Members that fit no column
+// are appended to r.other as a JSON object.
 func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
 	b, first, separator := n.bind(t.Data[at].Type), int(t.Data[at].Bits), byte('{')
 	null := Cell{Repetition: repetition, Definition: n.definition}
@@ -116,7 +118,8 @@ func (r *Rows) treeStruct(t *Tree, at int, n *node, repetition uint8) {
 	}
 }
 
-// treeMember adds member i of the struct that n is bound to, and reports whether it has appended to r.other.
+// treeMember adds t.Data[at], the ith member of the current struct, to its column under n. Whatever does not fit is
+// appended to r.other, after separator; leftOver reports whether that happened.
 func (r *Rows) treeMember(t *Tree, at int, n *node, i int, repetition, separator uint8) (leftOver bool) {
 	child, lead, before := n.bound.columns[i], n.bound.leads[i], len(r.other)
 	if child != nil && child.kind == Struct { // in "other", nest the struct's misfits under its name
@@ -148,7 +151,7 @@ func (r *Rows) treeMember(t *Tree, at int, n *node, i int, repetition, separator
 	return true
 }
 
-// treeValue adds a datum that is not null to a column. If it does not fit, no cell is added.
+// treeValue adds the non-null datum t.Data[at] to column n, and reports whether it fits. If not, no cell is added.
 func (r *Rows) treeValue(t *Tree, at int, n *node, repetition uint8) bool {
 	switch source := t.Data[at].Type; {
 	case len(n.children) == 0:
@@ -164,7 +167,7 @@ func (r *Rows) treeValue(t *Tree, at int, n *node, repetition uint8) bool {
 		return false
 	case n.kind == Struct:
 		r.treeStruct(t, at, n, repetition)
-		r.partial = source.Tag != "" // the column does not show which branch of a union it is
+		r.partial = source.Tag != "" // also store a union's value in "other", because the column does not record the branch
 	case t.First(at) == 0:
 		r.fill(n, Cell{Repetition: repetition, Definition: n.definition})
 	default:
@@ -173,8 +176,8 @@ func (r *Rows) treeValue(t *Tree, at int, n *node, repetition uint8) bool {
 	return true
 }
 
-// treeList adds the elements of a list or the entries of a map, as far as they fit. It sets r.partial if anything is
-// left over.
+// treeList adds a list or map to column n, with nulls for the values that do not fit. It sets r.partial if any value
+// does not fit completely. It returns false, and adds nothing, if the result would exceed maxListCells.
 func (r *Rows) treeList(t *Tree, at int, n *node, repetition uint8) bool {
 	keys := len(n.children) - 1
 	element := n.children[keys]
@@ -202,7 +205,7 @@ func (r *Rows) treeList(t *Tree, at int, n *node, repetition uint8) bool {
 	return fits
 }
 
-// cellsSince counts the cells that a column has gained since mark.
+// cellsSince counts the cells added to column n since the call of mark that returned marks.
 func (r *Rows) cellsSince(n *node, marks int) (count int) {
 	for i, length := range r.marks[marks:] {
 		count += len(r.Leaves[n.first+i].Cells) - length

@@ -8,13 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// Dates and times of the years 1 to 9999 fit a column: many readers fail on others.
+// The range [firstMicros, endMicros) covers the years 1 to 9999 in Unix microseconds. Decoded dates and timestamps
+// outside it are treated as misfits, because many readers fail on them.
 const (
 	firstMicros = -62_135_596_800_000_000
 	endMicros   = 253_402_300_800_000_000
 )
 
-// treeScalar converts a datum for a column without children, unless that would change its value.
+// treeScalar converts t.Data[at] to cell bits for the leaf column n. fits is false if the column cannot hold the value.
+// A time that is finer than microseconds is truncated, and sets r.partial.
 func (r *Rows) treeScalar(t *Tree, at int, n *node) (bits uint64, fits bool) {
 	d := &t.Data[at]
 	if n.kind == JSON {
@@ -87,7 +89,8 @@ func (r *Rows) fromText(text []byte, n *node) (bits uint64, fits bool) {
 	return r.parseText(n, text)
 }
 
-// fromCount converts a date or time, and truncates it to microseconds.
+// fromCount converts a date or time, given as a count of units, to cell bits: days for a Date, and otherwise
+// microseconds. It sets r.partial if it drops nanoseconds. fits is false if the value is out of range.
 func (r *Rows) fromCount(count int64, unit time.Duration, n *node) (bits uint64, fits bool) {
 	micros, finer := count, int64(0)
 	if unit == time.Nanosecond {
@@ -95,7 +98,7 @@ func (r *Rows) fromCount(count int64, unit time.Duration, n *node) (bits uint64,
 			micros--
 		}
 	} else if micros *= unit.Microseconds(); math.Abs(float64(count)*float64(unit.Microseconds())) > 2*endMicros {
-		return 0, false // it may have overflowed
+		return 0, false // far out of range; the multiplication may have overflowed
 	}
 	if micros < firstMicros || micros >= endMicros || n.kind == TimeOfDay && uint64(micros) >= microsPerDay {
 		return 0, false

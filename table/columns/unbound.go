@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Bind returns a copy of the schema in which Unbound columns are assigned to the matching fields. A field without a
-// column of its exact name takes a column whose name it would collide with: ORDER_ID or order-id takes order_id.
+// Bind returns a copy of the schema in which Unbound columns are assigned to the matching fields. A field without an
+// exact match takes an Unbound column whose name differs only in case or punctuation: ORDER_ID or order-id takes
+// order_id.
 func (s Schema) Bind(fields Schema) Schema {
 	bound, places := slices.Clone(s), s.match(fields)
 	for i, at := range places {
@@ -25,7 +26,7 @@ func (s Schema) Bind(fields Schema) Schema {
 	return bound
 }
 
-// IsNamed reports whether the column has the name that a field would get, in any letter case.
+// IsNamed reports whether the column's name equals field, or the sanitized column name derived from it, ignoring case.
 func (c *Column) IsNamed(field string) bool {
 	return strings.EqualFold(c.Name, field) || strings.EqualFold(c.Name, portable(field))
 }
@@ -41,7 +42,8 @@ func (c *Column) bindTo(field *Column) {
 	}
 }
 
-// Outline returns the sample's fields for Bind, including those that are always null.
+// Outline returns the names and nesting of the sampled fields, without their scalar types, as input for Schema.Bind. It
+// includes fields that were always null.
 func (s *Sample) Outline() Schema { return s.root.outline().Children }
 
 func (s *shape) outline() Column {

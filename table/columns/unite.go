@@ -1,6 +1,7 @@
 package columns
 
-// DecimalOf returns the column for numbers with so many digits before and after the point. Either may be negative.
+// DecimalOf returns a Decimal column with the given numbers of digits before and after the decimal point. A negative
+// count is treated as 0. It returns a String column if the total exceeds MaxPrecision.
 func DecimalOf(whole, fraction int) Column {
 	precision := max(whole, 0) + max(fraction, 0)
 	if precision > MaxPrecision {
@@ -9,8 +10,9 @@ func DecimalOf(whole, fraction int) Column {
 	return Column{Type: Decimal, Precision: precision, Scale: max(fraction, 0)}
 }
 
-// Unite returns the fields of two versions of a schema, for Merge. It may modify and retain both. A field gets its
-// newer name, and a type for the values of both. If there is none, the newer type wins: later records will have it.
+// Unite returns the union of the fields of two schema versions, as input for Merge. It may modify and retain both
+// arguments. A field in both gets its newer name. It gets the wider type for int and long, float and double, or two
+// decimals that fit in one. Otherwise the newer type wins, because future records will have it.
 func Unite(older, newer Schema) Schema {
 	used := namesIn(older, newer)
 	for i, at := range older.match(newer) {

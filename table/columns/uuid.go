@@ -2,7 +2,7 @@ package columns
 
 import "encoding/hex"
 
-// UUIDBytes is the size of the cell of a UUID.
+// UUIDBytes is the size of a UUID value in bytes.
 const UUIDBytes = 16
 
 // parseUUID reads the form 123e4567-e89b-12d3-a456-426614174000, in any letter case.

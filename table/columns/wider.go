@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The most digits of an int and a long.
+// The maximum number of decimal digits of an int32 and an int64.
 const intDigits, longDigits = 10, 19
 
 func (t Type) isNumeric() bool {
@@ -59,17 +59,18 @@ func widerNumber(a, b *Column) Column {
 	return Column{Type: Long}
 }
 
-// mayLack reports whether a column that wider leaves unchanged may still reject some values of a field.
+// mayLack reports whether the numeric column c, which cannot be widened further for field, may still reject some of its
+// values. For example, a double cannot hold every long.
 func (c *Column) mayLack(field *Column) bool {
 	return c.Type == Double && (field.Type == Long || field.Type == Decimal) ||
 		c.Type == Decimal && field.wholeDigits() > c.wholeDigits()
 }
 
-// Needs has an entry for the path of each column that has rejected a value. If those include numbers that a wider
-// numeric column would take, the entry has its type.
+// Needs has an entry for each column that has rejected a value, keyed by field path. The entry's Type is the numeric
+// type that would hold the rejected numbers, or empty if there is none.
 type Needs map[string]Column
 
-// Collect makes r record rejected values in needs from now on.
+// Collect makes r record in needs which columns reject values from now on, and which numeric types would hold them.
 func (r *Rows) Collect(needs Needs) { r.needs = needs }
 
 func (needs Needs) add(column *node, value []byte) {
@@ -82,7 +83,8 @@ func (needs Needs) add(column *node, value []byte) {
 	needs[column.path] = need
 }
 
-// numberFor returns the type for a value that a numeric column has rejected. It is empty if there is none.
+// numberFor returns a numeric column type that can hold a value that column has rejected. It returns the zero Column if
+// there is none, or if column is not numeric.
 func numberFor(column *node, value []byte) Column {
 	if column.kind == Decimal {
 		value = bytes.Trim(value, `"`)

@@ -26,12 +26,14 @@ var (
 	errNoRow     = errors.New("which changes no row")
 )
 
-// IsNoChange reports whether the reason for a dead letter shows that the record was not meant to change a row.
+// IsNoChange reports whether a decoding error means that the record was not meant to change a row: it is not a change
+// event, or its operation affects no row.
 func IsNoChange(reason error) bool {
 	return errors.Is(reason, errNoRow) || errors.Is(reason, errNoEvent)
 }
 
-// openEnvelope checks and reads a change event, and returns its row. The row is nil for a deletion or truncation.
+// openEnvelope validates a Debezium change event, stores its metadata in e, and returns the JSON of its "after" row.
+// The row is nil for a deletion or truncation.
 func (e *Event) openEnvelope(envelope []byte) (after []byte, err error) {
 	if envelope[0] != '{' {
 		return nil, errNoEvent
@@ -101,8 +103,8 @@ func (e *Event) checkRow(after []byte) error {
 	return errNoAfter
 }
 
-// isPlaceholder recognizes Debezium's placeholder as text, bytes, hstore, and arrays of text, bytes, integers and
-// UUIDs.
+// isPlaceholder reports whether a JSON value is Debezium's placeholder for an unchanged value, encoded as text, bytes,
+// hstore, or an array of text, bytes, integers or UUIDs.
 func isPlaceholder(value []byte) bool {
 	if len(value) < len(placeholder) || len(value) > maxPlaceholderBytes {
 		return false

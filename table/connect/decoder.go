@@ -21,7 +21,8 @@ var (
 
 // Event is a decoded record.
 type Event struct {
-	// Record has the payloads as key and value. Its value is a JSON object, or nil for a deletion or truncation.
+	// Record is the input record with its key and value replaced by their payloads. A decoded value is the row as a JSON
+	// object, or nil for a deletion or truncation.
 	Record columns.Record
 	// Truncate is set if the source table was emptied.
 	Truncate bool
@@ -31,13 +32,15 @@ type Event struct {
 	Unavailable []string
 	// Processed is when Debezium processed the event, in Unix nanoseconds, or 0.
 	Processed int64
-	// Source names the table of a change event, as Debezium names its topic by default. It may be empty.
+	// Source identifies the source table of a change event by Debezium's default topic name for it, such as
+	// server.schema.table. It may be empty.
 	Source []byte
 	// LSN is the position of a change in PostgreSQL's log, or 0. It stays the same if Debezium repeats the event.
 	LSN int64
-	// Row and Key are what the schemas of a change event say about its table. They may be nil.
+	// Row and Key describe the source table's columns and key columns, according to the change event's schemas. They are
+	// nil without a schema.
 	Row, Key *Shape
-	// KeySchema is equal for keys with the same schema, and nil for a key without one.
+	// KeySchema is an opaque, comparable identifier of the key's schema, or nil if the key has none.
 	KeySchema any
 	// KeyZeros is the set of key members whose value is equivalent to leaving the member out. Each entry consists of the
 	// quoted names on the member's path, followed by the value. A decoder never removes entries.
@@ -46,7 +49,8 @@ type Event struct {
 	row, key *Schema // the schemas of the row and the key; nil if absent
 }
 
-// Decoder decodes one record at a time. With neither option set, it changes nothing.
+// Decoder decodes Kafka Connect JSON records, one at a time. If neither Schemas nor Debezium is set, Decode passes
+// records through unchanged.
 type Decoder struct {
 	// Schemas requires each value to embed its schema, as {"schema":…,"payload":…}.
 	Schemas bool
@@ -60,8 +64,8 @@ type Decoder struct {
 	undeclared   columns.Column // used as Record.Declared if the schema is null
 }
 
-// Decode returns the event of a record, or the reason why it has none. The event refers to the record's bytes, and is
-// valid until the next call.
+// Decode decodes a record into an event, or returns an error if it is not in the expected format. The event aliases the
+// record's bytes, and is valid until the next call.
 func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	e := d.begin(record)
 	if !d.Schemas && !d.Debezium {
@@ -88,8 +92,8 @@ func (d *Decoder) Decode(record *columns.Record) (*Event, error) {
 	return d.decodePayload(s, payload)
 }
 
-// decodeUsual is a fast path for a change event that starts as Debezium writes it, with the last schema or without
-// one. If it reports false, the event is unchanged.
+// decodeUsual is a fast path for a change event whose payload starts with {"before":, and that has either the previous
+// record's schema or none. If it returns false, d.event is unchanged.
 func (d *Decoder) decodeUsual(value []byte) bool {
 	var s *Schema
 	if rest, same := bytes.CutPrefix(value, d.values.lead); same && len(d.values.lead) > 0 {
@@ -116,18 +120,18 @@ func (d *Decoder) begin(record *columns.Record) *Event {
 	return &d.event
 }
 
-// DecodeJSON is Decode for a value that is valid JSON without surrounding space, and whose schema is known. It does not
-// change the key.
+// DecodeJSON is like Decode, but takes the schema as an argument. record.Value must be the bare payload: valid JSON
+// without surrounding white space. The key is left unchanged.
 func (d *Decoder) DecodeJSON(record *columns.Record, s *Schema) (*Event, error) {
 	d.begin(record)
 	return d.decodePayload(s, record.Value)
 }
 
-// decodePayload completes the event with a valid JSON value and its schema, which may be nil.
+// decodePayload fills d.event from payload, which must be valid JSON, and its schema s, which may be nil.
 func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error) {
 	e := &d.event
 	switch e.row = s; {
-	case isNull(payload): // some converters write a tombstone in this way
+	case isNull(payload): // some converters write a tombstone as a null payload
 		e.Record.Value, e.row = nil, nil
 		return e, nil
 	case d.Debezium:
@@ -182,13 +186,14 @@ func isNull(value []byte) bool { return string(value) == "null" }
 type schemaCache struct {
 	parsed map[string]*Schema
 	bytes  int
-	lead   []byte // the previous text, up to its payload
+	lead   []byte // the bytes before the payload in a previous input; an input with this prefix has the schema in last
 	last   *Schema
 }
 
 var errBadSchema = errors.New("the schema is invalid")
 
-// open returns a valid JSON value and its schema, which is nil if it is null.
+// open splits a {"schema":…,"payload":…} object into its parsed schema and its validated payload. The schema is nil if
+// it is JSON null.
 func (c *schemaCache) open(text []byte) (s *Schema, payload []byte, err error) {
 	text = bytes.TrimSpace(text)
 	if rest, same := bytes.CutPrefix(text, c.lead); same && len(c.lead) > 0 {

@@ -10,11 +10,12 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// maxDoubleBytes is the length of a number with 17 digits and a decimal point.
+// maxDoubleBytes is the length of a number with 17 digits and a decimal point. appendPlain reformats longer doubles,
+// because columns.Rows rejects more than 17 significant digits.
 const maxDoubleBytes = 18
 
-// appendPlain appends a valid JSON value in the form that columns.Rows reads. A value that contradicts its schema is
-// appended unchanged, so that it becomes a misfit.
+// appendPlain appends a valid JSON value to dst, converting logical types such as dates and decimals to the strings
+// that columns.Rows parses. A value that contradicts its schema is appended unchanged, so that it becomes a misfit.
 func (s *Schema) appendPlain(dst, value []byte) []byte {
 	if s == nil {
 		return append(dst, value...)
@@ -69,7 +70,8 @@ func (s *Schema) appendNested(dst, value []byte) []byte {
 	return append(dst, value...)
 }
 
-// appendPairs appends a map whose keys are not strings as an object. Connect writes it as an array of pairs.
+// appendPairs converts an array of [key, value] pairs, Connect's encoding of a map with non-string keys, to a JSON
+// object and appends it. A malformed array is appended unchanged.
 func (s *Schema) appendPairs(dst, value []byte) []byte {
 	object, valid := append(dst, '{'), true //nolint:gocritic // dst is still needed if the value is invalid
 	elements(value, func(element []byte) {
@@ -90,8 +92,9 @@ func (s *Schema) appendPairs(dst, value []byte) []byte {
 	return columns.CloseList(object, '}')
 }
 
-// appendDecimal appends a decimal as a JSON string, which fits both a decimal and a text column. If unscaled is
-// invalid, it appends the original value, whole.
+// appendDecimal appends a decimal as a JSON string, which fits both a decimal and a text column. unscaled is the base64
+// unscaled value, or the decimal as a JSON number. If it is invalid, the original JSON value in whole is appended
+// instead.
 func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
 	if jsonscan.SkipNumber(unscaled, 0) == len(unscaled) { // decimal.format=NUMERIC
 		return append(append(append(dst, '"'), unscaled...), '"')
@@ -104,7 +107,7 @@ func appendDecimal(dst, whole, unscaled []byte, scale int) []byte {
 	return append(columns.AppendDecimal(append(dst, '"'), complement, scale), '"')
 }
 
-// elements visits the elements of a valid value, if it is an array.
+// elements calls visit for each element of a valid JSON array. It does nothing for other JSON values.
 func elements(array []byte, visit func([]byte)) {
 	if array[0] != '[' {
 		return
@@ -116,7 +119,8 @@ func elements(array []byte, visit func([]byte)) {
 	}
 }
 
-// member returns a member of a valid value, or nil.
+// member returns the raw value of the named member of a JSON object, or nil if it is missing or the input is not an
+// object.
 func member(object []byte, wanted string) (found []byte) {
 	if jsonscan.ByteAt(object, 0) == '{' {
 		jsonscan.Members(object, func(name, value []byte) {
@@ -128,7 +132,7 @@ func member(object []byte, wanted string) (found []byte) {
 	return found
 }
 
-// unquote returns the text of a valid value, or nil if it is not a string.
+// unquote decodes a valid JSON string. It returns nil for any other JSON value.
 func unquote(value []byte) []byte {
 	if jsonscan.ByteAt(value, 0) != '"' {
 		return nil

@@ -2,7 +2,7 @@ package connect
 
 import "github.com/firnlog/firn/table/columns"
 
-// Sample collects the fields of the schemas of events. The zero value is ready.
+// Sample accumulates the union of the fields in the row schemas of events. The zero value is ready to use.
 type Sample struct {
 	fields columns.Schema
 	last   *Schema
@@ -15,5 +15,5 @@ func (s *Sample) See(event *Event) {
 	}
 }
 
-// Fields returns the fields for columns.Schema.Merge.
+// Fields returns the union of the fields seen so far, as input for columns.Schema.Merge.
 func (s *Sample) Fields() columns.Schema { return s.fields }

@@ -11,11 +11,12 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// Schema is a schema as Connect's JSON converter writes it. A null stays null, whatever the default.
+// Schema is a Kafka Connect schema, as the JSON converter writes it. Decoding does not replace null values with
+// Default.
 type Schema struct {
 	Type       string                     `json:"type"`
 	Name       string                     `json:"name"`  // the name of a logical type
-	Field      string                     `json:"field"` // its name in a struct
+	Field      string                     `json:"field"` // the field name, if this schema is a member of a struct
 	Fields     []*Schema                  `json:"fields"`
 	Items      *Schema                    `json:"items"`
 	Keys       *Schema                    `json:"keys"`
@@ -23,28 +24,30 @@ type Schema struct {
 	Parameters map[string]json.RawMessage `json:"parameters"`
 	Optional   json.RawMessage            `json:"optional"`
 	Default    json.RawMessage            `json:"default"`
-	// Plain replaces Type for a value that is written as columns.Rows reads it. It has no children.
+	// Plain is the column type to use if Type is not a Connect type. It must be a scalar type whose JSON values
+	// columns.Rows reads without conversion.
 	Plain columns.Column `json:"-"`
 
 	column  columns.Column // the column type, without children
 	form    form
-	unit    time.Duration // for formCount
+	unit    time.Duration // the unit of a date or time, if form is formCount
 	byField map[string]*Schema
-	whole   *columns.Column // see declared
+	whole   *columns.Column // the column type with its children, cached by declared
 	shape   *Shape
 
 	precision, scale int // set for a decimal
 }
 
-// VariableScaleDecimal is Debezium's name for a struct of "scale" and the unscaled "value".
+// VariableScaleDecimal is the name of Debezium's logical type for a decimal without a fixed scale: a struct of "scale"
+// and the unscaled "value".
 const VariableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
 
-// form is how a payload writes a value.
+// form identifies how a value is encoded in a JSON payload, and thus which conversion appendPlain applies.
 type form uint8
 
 const (
 	formPlain           form = iota // the value and all values within it need no conversion
-	formNested                      // a struct, array or map that has values of other forms
+	formNested                      // a map, or a struct or array that contains values that need conversion
 	formCount                       // a date or time as a count of units
 	formUTC                         // a date or time as text, followed by Z
 	formDouble                      // a double, which older JDKs may write with 18 digits
@@ -128,7 +131,7 @@ func (s *Schema) resolveLogical() error {
 	switch s.Name {
 	case connect + "Decimal":
 		return s.resolveDecimal()
-	case VariableScaleDecimal: // no decimal column holds every scale
+	case VariableScaleDecimal: // stored as a string, because a decimal column has a fixed scale
 		set(columns.String, formVariableDecimal, 0)
 	case connect + "Date", debezium + "Date":
 		set(columns.Date, formCount, columns.Day)
@@ -158,8 +161,8 @@ func (s *Schema) resolveLogical() error {
 	return nil
 }
 
-// LogicalType returns the date, time or decimal that Connect or Debezium means by a name, or nil. A date or time
-// without a unit is written as text.
+// LogicalType returns the date, time or fixed-scale decimal type for the name of a Connect or Debezium logical type, or
+// nil for any other name. A date or time with a zero Unit is encoded as text.
 func LogicalType(name string, parameters map[string]json.RawMessage) *columns.SourceType {
 	s := Schema{Name: name, Parameters: parameters}
 	switch err := s.resolveLogical(); {
@@ -198,14 +201,15 @@ func (s *Schema) after() *Schema {
 	return s.byField["after"]
 }
 
-// Share makes a resolved schema safe for use by several decoders.
+// Share fills the lazily computed fields of a resolved schema, so that several decoders can use it concurrently.
 func (s *Schema) Share() {
 	if s.declared(); s.after() != nil {
 		s.after().Shape()
 	}
 }
 
-// RowFields returns the fields of a struct, or those of the row in Debezium's envelope.
+// RowFields returns the fields of the row: those of s itself or, if debezium is true, of its "after" member. It returns
+// nil if that is not a struct.
 func (s *Schema) RowFields(debezium bool) columns.Schema {
 	if debezium {
 		s = s.after()
@@ -224,7 +228,7 @@ func (s *Schema) declared() *columns.Column {
 	return s.whole
 }
 
-// toColumn returns a column without a name.
+// toColumn converts a resolved schema to an unnamed column, including its children.
 func (s *Schema) toColumn() columns.Column {
 	column := s.column
 	switch column.Type {

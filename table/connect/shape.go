@@ -6,18 +6,19 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// Shape is what a schema says about the top-level fields of a row or key. Events of one schema share the pointer.
+// Shape describes the top-level fields of a row or key schema. Events with the same schema share one *Shape.
 type Shape struct{ Fields []Field }
 
 // Field is a column of a source table.
 type Field struct {
-	Column   columns.Column // as in columns.Record.Declared
+	Column   columns.Column // the field's name and declared type
 	Required bool
-	Default  []byte // JSON as columns.Rows reads it, or nil
+	Default  []byte // the default value as JSON in the form that columns.Rows reads, or nil
 }
 
-// Initial returns the value that existing rows got when the column was added, which is nil for null. It is not known
-// for a required column without a default, or if the default is what Debezium sends for now() or gen_random_uuid().
+// Initial returns the value that existing source rows received when the column was added; nil means null. known is
+// false for a required column without a default, and for the zero values that Debezium reports for computed defaults
+// such as now() or gen_random_uuid().
 func (f *Field) Initial() (value []byte, known bool) {
 	text := string(f.Default)
 	if text == "" || text == "null" {
@@ -39,7 +40,7 @@ func (f *Field) MayBeSerial() bool {
 	return f.Required && string(f.Default) == "0" && (f.Column.Type == columns.Int || f.Column.Type == columns.Long)
 }
 
-// Shape returns the shape of a resolved schema, or nil if that is nil.
+// Shape returns the top-level fields of a resolved schema, or nil if s is nil. The result is cached.
 func (s *Schema) Shape() *Shape {
 	if s == nil {
 		return nil

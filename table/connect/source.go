@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	// oldKeyHeader is on the event that creates a row whose primary key has changed.
+	// oldKeyHeader is the record header that carries a row's previous key, on the create event that Debezium emits when a
+	// primary key changes.
 	oldKeyHeader = "__debezium.oldkey"
-	// routedField is added to keys by Debezium's ByLogicalTableRouter. It has the name of the original topic.
+	// routedField is the key field, added by Debezium's ByLogicalTableRouter, that holds the name of the original topic.
 	routedField = "__dbz__physicalTableIdentifier"
 )
 
-// sourceBlock has the members of an event's "source" that name a table.
+// sourceBlock holds the members of a change event's "source" object that identify the source table.
 type sourceBlock struct{ connector, name, db, schema, table []byte }
 
 // member returns a pointer to the field for a JSON member name, or nil.
@@ -60,7 +61,8 @@ func (e *Event) readSource(object []byte) {
 			if kept := b.member(string(name[1 : len(name)-1])); kept != nil {
 				*kept = unquote(value)
 			} else if string(name) == `"lsn"` && value[0] != 'n' {
-				e.LSN, _ = strconv.ParseInt(string(value), 10, 64) // databases other than PostgreSQL use text, which gives 0
+				// A non-numeric LSN, from a database other than PostgreSQL, parses as 0.
+				e.LSN, _ = strconv.ParseInt(string(value), 10, 64)
 			}
 		})
 	}
@@ -80,18 +82,20 @@ func (e *Event) readTreeSource(t *columns.Tree, at int) {
 	e.Source = b.appendName(e.Source[:0])
 }
 
-// IsFrom reports whether a record comes from the table source (see Event.Source), judging by its topic and decoded key.
-// known is false if they do not tell.
+// IsFrom reports whether a record comes from the table named by source (see Event.Source), judging by its topic and
+// decoded key. known is false if these are inconclusive.
 func IsFrom(source, topic string, key []byte) (is, known bool) {
 	routed := unquote(member(key, routedField))
 	if routed != nil {
 		topic = string(routed)
 	}
 	is = strings.HasSuffix("."+topic, "."+strings.Map(inTopicName, source))
-	return is, is || bytes.Count(routed, []byte(".")) >= 2 // the router can also be told to shorten the name
+	// A mismatch is conclusive only for a full name: the router can be configured to shorten it.
+	return is, is || bytes.Count(routed, []byte(".")) >= 2
 }
 
-// IsRouted reports whether a decoded key names its source table.
+// IsRouted reports whether a decoded key contains the field with which Debezium's ByLogicalTableRouter identifies the
+// source table.
 func IsRouted(key []byte) bool { return member(key, routedField) != nil }
 
 func inTopicName(c rune) rune {
@@ -101,8 +105,9 @@ func inTopicName(c rune) rune {
 	return '_'
 }
 
-// OldKey returns the key that the row had before its primary key changed, or nil. Headers have their own converter and
-// are not routed, so the result is the event's key with the header's values.
+// OldKey returns the key that the row had before its primary key changed, or nil. It substitutes the values of the
+// __debezium.oldkey header into the event's key. The header cannot be used directly, because it is written by a
+// different converter and lacks the router's table field.
 func (e *Event) OldKey() []byte {
 	r := &e.Record
 	at := slices.IndexFunc(r.Headers, func(h columns.Header) bool { return string(h.Key) == oldKeyHeader })
@@ -121,10 +126,10 @@ func (e *Event) OldKey() []byte {
 		if before == nil {
 			return
 		}
-		if value[0] == '"' && before[0] != '"' { // a decimal or a date
+		if value[0] == '"' && before[0] != '"' { // the key holds decimals and dates as strings, so quote the header's value
 			before = columns.AppendString(nil, before)
 		}
-		start := cap(r.Key) - cap(value) // both slices share one backing array
+		start := cap(r.Key) - cap(value) // value is a subslice of r.Key, so the capacities give its position
 		old, copied = append(append(old, r.Key[copied:start]...), before...), start+len(value)
 	})
 	if old = append(old, r.Key[copied:]...); bytes.Equal(old, r.Key) {

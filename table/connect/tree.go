@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// DecodeTree is Decode for a tombstone, or a record whose value is in its Tree. It does not change the key.
+// DecodeTree is like Decode, for a tombstone or a record whose value is already decoded into record.Tree. For a
+// Debezium event, it replaces the tree's root with the "after" row. The key is left unchanged.
 func (d *Decoder) DecodeTree(record *columns.Record) (*Event, error) {
 	e, t := d.begin(record), record.Tree
 	if !d.Debezium || t == nil {

@@ -49,8 +49,8 @@ func TypeOf(column *columns.Column) string {
 	return string(column.Type)
 }
 
-// Columns returns all columns of a table, each as the field of its own name. It fails for a type that firn cannot
-// write, such as fixed.
+// Columns converts the fields of an Iceberg schema to columns, each with its Field set to its name. It fails for a type
+// that firn cannot write, such as fixed.
 func Columns(fields []iceberg.Field) (schema columns.Schema, err error) {
 	for _, f := range fields {
 		c := columns.Column{ID: f.ID, Name: f.Name, Field: f.Name, Required: f.Required, Type: columns.Type(f.Type)}

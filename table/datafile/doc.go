@@ -1,4 +1,3 @@
-// Package datafile converts between firn's columns and Parquet files and their descriptions in an Iceberg table.
-//
-// The packages that write data files of a table use it. It does no I/O.
+// Package datafile translates between firn's columns and Iceberg metadata. It converts schemas in both directions,
+// builds the manifest entries of Parquet files, and computes the partition values of rows. It does no I/O.
 package datafile

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// Partitioner computes the partitions of rows. It is not for concurrent use.
+// Partitioner computes the Iceberg partition values of rows. It is not safe for concurrent use.
 type Partitioner struct {
 	transforms []iceberg.Transform
 	sources    []columns.Place // each transform's source column; Column is nil if the result is always null
@@ -35,7 +35,8 @@ func NewPartitioner(table *iceberg.Metadata, specID int, schema columns.Schema) 
 	return p, nil
 }
 
-// OfLast returns the iceberg.Tuple of the last row. It is valid until the next call.
+// OfLast returns the partition values of the last row in rows, encoded as an iceberg.Tuple. The result is valid until
+// the next call.
 func (p *Partitioner) OfLast(rows *columns.Rows) []byte {
 	p.tuple = p.tuple[:0]
 	for i := range p.transforms {

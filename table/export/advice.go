@@ -17,7 +17,7 @@ import (
 // explainedMisfits limits the misfits that Explain lists, so that they fit on one screen.
 const explainedMisfits = 20
 
-// CountMisfits returns the number of values and changes in a list.
+// CountMisfits returns the sum of the misfits' Values, ignoring negative counts.
 func CountMisfits(misfits []columns.Misfit) (count int64) {
 	for _, m := range misfits {
 		count += max(m.Values, 0)
@@ -32,7 +32,8 @@ func (l Layout) Tolerates(misfits []columns.Misfit) bool {
 	return most < 0 || CountMisfits(misfits) <= most && !slices.ContainsFunc(misfits, isSplit)
 }
 
-// Explain returns a line for each misfit, the most frequent first, followed by what to do about them.
+// Explain describes misfits to the user: one line each for up to 20 of them, followed by advice on fixing them. Fields
+// with several columns come first, then the most frequent misfits.
 func (l Layout) Explain(misfits []columns.Misfit, isTable bool) (lines []string) {
 	misfits = slices.DeleteFunc(slices.Clone(misfits), func(m columns.Misfit) bool { return m.Values <= 0 })
 	slices.SortStableFunc(misfits, func(a, b columns.Misfit) int { return cmp.Compare(weightOf(b), weightOf(a)) })
@@ -57,7 +58,8 @@ func weightOf(m columns.Misfit) int64 {
 	return m.Values
 }
 
-// Advise explains a table's misfits, unless its options accept them.
+// Advise returns lines that describe a table's misfits and how to fix them. It returns nil if they are within the
+// table's --max-misfits.
 func Advise(table *iceberg.Table) []string {
 	layout, misfits := layoutOf(table), ReportedMisfits(table)
 	if layout.Tolerates(misfits) {
@@ -130,7 +132,8 @@ func suggestTypes(declared map[string]columns.Type, misfits []columns.Misfit) st
 		types[m.Field] = m.Fits
 	}
 	for _, m := range misfits {
-		if m.Type == columns.Struct || m.Type == columns.List { // it becomes JSON text, which has no columns within
+		// The field becomes a JSON column, so drop the types of its nested fields.
+		if m.Type == columns.Struct || m.Type == columns.List {
 			maps.DeleteFunc(types, func(field string, _ columns.Type) bool {
 				return strings.HasPrefix(field, m.Field+".") || strings.HasPrefix(field, m.Field+"[]")
 			})

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// maxStalePlans limits how many outdated plans one run discards, for example while leaders or other writers keep
-// causing conflicts.
+// maxStalePlans limits how often one export run starts over because its plan became outdated, for example through
+// leader changes or conflicts with other writers.
 const maxStalePlans = 3
 
 // Destination stores an export's plans and commits them. A plan is open from Begin until its commit. Ledger and Table
@@ -20,8 +20,9 @@ const maxStalePlans = 3
 type Destination interface {
 	// Last returns the newest plan, or nil, and reports whether it is committed.
 	Last(ctx context.Context) (plan *Plan, committed bool, err error)
-	// Begin records the plan that follows a committed one, or fails with ErrBusy if another process was faster. A pin
-	// that is not nil is kept until the commit, so that every task reads the same objects.
+	// Begin stores the next plan, once the previous one is committed. It fails with ErrBusy if another process has stored
+	// one first. pin, if not nil, describes the pinned remote segments, and is kept until the commit so that every task
+	// reads the same objects.
 	Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error
 	// Commit commits a plan whose files are all written. It is idempotent.
 	Commit(ctx context.Context, plan *Plan) (Totals, error)
@@ -29,11 +30,13 @@ type Destination interface {
 	GiveUp(ctx context.Context, plan *Plan) (Totals, error)
 }
 
-// Topic is what a run needs from the cluster besides records.
+// Topic provides an export with the source topic's offsets, and with pins that keep its remote segments from being
+// deleted. Records are read separately.
 type Topic interface {
-	// Complete sets the offsets of the request for the plan after last, which may be nil. It may pin objects.
+	// Complete fills in request with the topic's offsets for the next plan. last is the previous plan, or nil. Complete
+	// may pin remote segments.
 	Complete(ctx context.Context, last *Plan, request *Request) error
-	// Resume prepares to read the rest of a plan that an earlier run has left.
+	// Resume prepares to read the records of a plan that an earlier run left uncommitted.
 	Resume(ctx context.Context, plan *Plan) error
 	// Pin returns the pin that Complete has taken, or nil.
 	Pin() json.RawMessage
@@ -41,24 +44,25 @@ type Topic interface {
 	Release()
 }
 
-// Result is what a run has committed. It is valid even if the run failed afterwards.
+// Result describes what an export run has committed. It is valid even if the run failed afterwards.
 type Result struct {
 	Totals
 	Commits int // number of plans committed
 	Layout  Layout
-	// AsOf is a time such that the destination has all wanted records that were committed before it. The time since then
-	// is the lag. It is zero if the run failed before it got there, or is waiting.
+	// AsOf is the time up to which the export is complete: the destination contains all selected records that were
+	// committed before it. It is zero if the run failed before catching up, or if Waiting is not empty.
 	AsOf time.Time
-	// Diverged are offsets whose rows the destination keeps, although the log has lost their records.
+	// Diverged lists exported offset ranges whose records the log has since lost. Their rows stay in the destination.
 	Diverged []Range
-	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
+	// Unverified lists exported offset ranges that could not be checked against the log, which may now hold different
+	// records there. They are not exported again.
 	Unverified []Range
-	// Waiting are deleted records that an undo can still bring back. A table does not continue past them while an
-	// undo is possible.
+	// Waiting lists the ranges of hidden records, whose deletion can still be undone. A table export does not proceed past
+	// them while an undo is possible.
 	Waiting []Range
 }
 
-// Destination returns the table, or else the ledger.
+// Destination returns e.Table if it is set, and otherwise e.Ledger, the destination for plain files.
 func (e *Export) Destination() Destination {
 	if e.Table != nil {
 		return e.Table
@@ -66,8 +70,8 @@ func (e *Export) Destination() Destination {
 	return e.Ledger
 }
 
-// Work returns the Ledger that stores pins, and the receipts that mark ranges as written. For a table, it is known once
-// a plan is open.
+// Work returns the Ledger that stores the export's working state: pins, and the receipts that mark ranges as written.
+// For a table, call it only once the table is loaded, as it is while a plan is open.
 func (e *Export) Work() Ledger {
 	if e.Table != nil {
 		return e.Table.ledger()
@@ -81,11 +85,11 @@ func (e *Export) note(format string, args ...any) {
 	}
 }
 
-// All does a whole export run: it finishes any plan that an earlier run has left open, and then makes and commits a new
-// plan. The request needs no offsets. For a table it then repairs misfits, and runs maintenance if it has committed, or
-// otherwise once an hour.
+// All performs a complete export run: it finishes any plan that an earlier run left uncommitted, then creates and
+// commits a new plan. It gets the request's offsets from topic. For a table, it then repairs misfits and runs
+// maintenance. A run that committed nothing does maintenance at most once an hour.
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
-	if e.Table != nil { // a table is locked (see Ledger.Alone) per plan, because it may have no location yet
+	if e.Table != nil { // lock a table per plan, in finish: the lock is stored in its location, which may not exist yet
 		if err = e.all(ctx, topic, request, &result); err != nil {
 			return result, err
 		}
@@ -167,8 +171,9 @@ func (e *Export) write(ctx context.Context, plan *Plan, jobs int) (Totals, error
 	return e.Destination().Commit(ctx, plan)
 }
 
-// checkRead returns why the records that were read for a plan must not be committed. A log that has diverged meanwhile
-// also explains a failed read.
+// checkRead returns an error if the records read for a plan must not be committed: the read failed (failure), the log
+// has diverged, or records for a table were hidden meanwhile. A divergence takes precedence over failure, which it may
+// have caused.
 func (e *Export) checkRead(ctx context.Context, plan *Plan, read Totals, failure error) error {
 	if err := e.Verify(ctx, plan); err != nil && (failure == nil || errors.Is(err, errStale)) {
 		return err
@@ -183,8 +188,8 @@ func (e *Export) checkRead(ctx context.Context, plan *Plan, read Totals, failure
 	return err
 }
 
-// Open returns the plan that is not committed, or else begins the next one. If there is nothing to do, the plan has the
-// number 0.
+// Open resumes the destination's uncommitted plan or, if there is none, begins the next one. If there is nothing to
+// export, the returned plan's Number is 0.
 func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *Plan, resumed bool, err error) {
 	last, committed, err := e.last(ctx, request)
 	if err == nil {
@@ -237,7 +242,8 @@ func (e *Export) last(ctx context.Context, request Request) (last *Plan, committ
 	return last, committed, err
 }
 
-// accept returns why a request does not belong to the destination whose newest plan is last.
+// accept returns an error if request is incompatible with last, the destination's newest plan, for example because the
+// topic or layout differs. If a table's topic was renamed, it updates last.Topic.
 func (e *Export) accept(last *Plan, request Request) error {
 	if window := last.Layout.Window; !window.IsZero() && !request.Once {
 		return fmt.Errorf("the table was created with %s, so it cannot be exported continuously: use %s", window,

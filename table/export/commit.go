@@ -13,17 +13,19 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// receipt is the document that is stored once all files of a range are written.
+// receipt is the JSON document that marks one offset range of a plan as finished. It is stored once all of the range's
+// files are written.
 type receipt struct {
 	Totals
 	Sizes map[string]int64 `json:"sizes"` // the sizes of the data and dead-letter files, by key
-	// DataFiles are the files as an Iceberg table lists them.
+	// DataFiles holds the Iceberg manifest entries of the range's data files.
 	DataFiles []iceberg.DataFile `json:"data_files,omitempty"`
 }
 
 func receiptKey(plan *Plan, r Range) string { return plan.workFolder() + plan.name(r) + ".json" }
 
-// receipt reads the receipt of a range. It is nil if there is none, or if a file has gone since.
+// receipt reads the receipt that marks range r as written. It returns nil if there is none, or if a file that it lists
+// no longer exists.
 func (l Ledger) receipt(ctx context.Context, plan *Plan, r Range) (*receipt, error) {
 	var made receipt
 	if found, err := l.read(ctx, receiptKey(plan, r), &made); !found {
@@ -39,7 +41,8 @@ func (l Ledger) receipt(ctx context.Context, plan *Plan, r Range) (*receipt, err
 	return &made, nil
 }
 
-// UnfinishedError names the splits that keep a plan from being committed.
+// UnfinishedError reports that a plan cannot be committed because the listed splits, its units of work, are not written
+// yet.
 type UnfinishedError struct{ Splits []int }
 
 func (e *UnfinishedError) Error() string {
@@ -65,7 +68,8 @@ func (l Ledger) commit(ctx context.Context, plan *Plan, ifUnfinished func(splits
 	if err != nil {
 		return Totals{}, err
 	}
-	// Check after gathering, because a concurrent commit may have deleted the receipts.
+	// Check for a finished commit only after reading the receipts: they may be missing because a concurrent commit deleted
+	// them.
 	if before, done, err := l.Done(ctx, plan); done || err != nil {
 		return before, err
 	}
@@ -126,6 +130,6 @@ func (l Ledger) sweep(ctx context.Context, plan *Plan) {
 		return nil
 	})
 	if errors.Join(err, l.Bucket.Delete(ctx, keys...)) == nil {
-		cursor.swept = plan.Number // a slower task may still add files to this plan
+		cursor.swept = plan.Number // the next sweep includes this plan again, because a slow task may still add files to it
 	}
 }

@@ -13,16 +13,17 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// maxCountedBytes limits the data read to count misfits, so that an upgrade does not delay a large table for long.
+// maxCountedBytes limits the data that countOther reads to count the misfits left by an earlier release, so that the
+// first export of a large table after an upgrade is not delayed for long.
 const maxCountedBytes = 1 << 30
 
 // countedOnly is the value of repairMark.basis after misfits were counted but not repaired. A later repair must still
 // read all files.
 const countedOnly = 1
 
-// countOther counts the values that an earlier release has left in "other", for a table that is not to be repaired. It
-// has to read the files that the column statistics select, because "other" also holds nulls and empty lists, which are
-// not misfits.
+// countOther counts the misfits that an earlier release stored in the "other" column without counting them. It is used
+// for tables that are not being repaired. Column statistics are not enough, so it reads the files in which "other" is
+// non-null: that column also holds null members and empty lists, which are not misfits.
 func (e *Export) countOther(ctx context.Context, plan *Plan) error {
 	t, other := e.Table, plan.Columns.Of(columns.Other)
 	if other == nil || other.ID == 0 {
@@ -44,7 +45,7 @@ func (e *Export) recount(ctx context.Context, plan *Plan, other *columns.Column)
 	if err != nil {
 		return err
 	}
-	slices.Reverse(live.data) // types drift, so the newest files have the most misfits
+	slices.Reverse(live.data) // newest files first: field types drift over time, so these tend to have the most misfits
 	room, skipped := min(maxCountedBytes, plan.Layout.rewriteBytes()), int64(0)
 	files := live.where(func(f *iceberg.DataFile) bool {
 		if _, err := t.loaded.Storage.Key(f.Path); err != nil || !f.Plain() || room <= 0 || slices.ContainsFunc(

@@ -7,16 +7,19 @@ import (
 )
 
 const (
-	// usualSplitBytes is the default split size. It suits query engines, and a failed split costs only seconds.
+	// usualSplitBytes is the default size of a split, a plan's unit of work. It yields files that suit query engines, and
+	// repeating a failed split takes only seconds.
 	usualSplitBytes = 256 << 20
 	// leastSplitBytes is the minimum size when splits are shrunk to keep all CPUs busy.
 	leastSplitBytes = 32 << 20
-	// maxRanges keeps a plan below maxDocumentBytes. At the default split size, that allows 256 TiB.
+	// maxRanges limits the offset ranges of a plan, to keep the stored plan below maxDocumentBytes. At the default split
+	// size, that allows 256 TiB.
 	maxRanges = 1 << 20
 )
 
-// withSizes divides a range into parts with sizes: known for remote segments, and estimated for the rest. In the
-// rest, only the ranges in filled have records.
+// withSizes divides r into consecutive ranges with their sizes in bytes. objects are the ranges of remote segments,
+// whose sizes are known. Other offsets count as bytesPerOffset each if they lie within filled, the ranges that contain
+// records, and otherwise as empty.
 func withSizes(r Range, objects, filled []Range, bytesPerOffset float64) (parts []Range) {
 	add := func(to int64, each float64) {
 		if r.From < to {
@@ -49,8 +52,8 @@ func splitBytesFor(partitions [][]Range, jobs int) int64 {
 	return min(max(sumBytes(slices.Concat(partitions...))/int64(max(jobs, 1))+1, leastSplitBytes), usualSplitBytes)
 }
 
-// limitRows groups each partition's ranges into runs, each with an estimated record count of at most the limit most. A
-// file never spans two runs. The estimate assumes at least one offset and one byte per record.
+// limitRows divides each partition's ranges into consecutive groups whose estimated record counts do not exceed the
+// limit in most. A file never spans two groups. The estimate assumes at least one offset and one byte per record.
 func limitRows(partitions [][]Range, most int64) (runs [][]Range, _ error) {
 	for _, parts := range partitions {
 		room := int64(0)
@@ -74,8 +77,8 @@ func limitRows(partitions [][]Range, most int64) (runs [][]Range, _ error) {
 	return runs, nil
 }
 
-// cut groups the partitions' offset ranges into splits of about size bytes. The largest come first, so that no large
-// split starts when the others are done.
+// cut groups the partitions' offset ranges into splits (units of work) of about size bytes. The largest ranges come
+// first, so that the export does not end with one worker busy on a large range.
 func cut(partitions [][]Range, size int64) ([]Split, error) {
 	if total := sumBytes(slices.Concat(partitions...)); total/size > maxRanges {
 		return nil, fmt.Errorf("%d bytes would need more than %d splits: use a larger --split-size", total, maxRanges)
@@ -96,8 +99,8 @@ func cut(partitions [][]Range, size int64) ([]Split, error) {
 	return splits, nil
 }
 
-// cutPartition divides a partition into ranges of even size, to avoid a tiny last one. It cuts at a nearby part
-// boundary if there is one.
+// cutPartition divides one partition's consecutive ranges, given in parts, into ranges of up to about size bytes. It
+// evens out their sizes to avoid a tiny last one, and prefers to cut at a nearby boundary of the input ranges.
 func cutPartition(parts []Range, size int64) (ranges []Range) {
 	left := sumBytes(parts)
 	count := max((left-1)/size+1, 1)

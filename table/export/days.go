@@ -21,16 +21,18 @@ type day int32
 
 const (
 	millisPerDay = 24 * 60 * 60 * 1000
-	year1        = -62_135_596_800_000 // Unix milliseconds
+	year1        = -62_135_596_800_000 // 0001-01-01 UTC, in Unix milliseconds
 	year10000    = 253_402_300_800_000
 
-	// sortBytes of records are sorted by day at a time. Even with 2,000 days, each day's share fills a disk page.
+	// sortBytes is the size of the buffer in which records are sorted by day before they are written to disk. Even with
+	// 2,000 days, each day's share fills a disk page.
 	sortBytes = 16 << 20
-	// blockBytes of records are compressed at a time.
+	// blockBytes is the target size of the blocks in which sorted records are compressed for the scratch file.
 	blockBytes = 256 << 10
 )
 
-// dayOf returns a timestamp's day, clamped to the years 1 to 9999, because pandas rejects a null partition directory.
+// dayOf returns the UTC day of a timestamp, counted from the year 1. It clamps timestamps to the years 1 to 9999
+// instead of using a null partition directory, which pandas rejects.
 func dayOf(timestamp int64) day {
 	return day((min(max(timestamp, year1), year10000-1) - year1) / millisPerDay)
 }
@@ -38,7 +40,8 @@ func dayOf(timestamp int64) day {
 // noDay is the partition of an Iceberg table for records without a timestamp.
 const noDay day = math.MinInt32
 
-// dayOf returns the day of a record's file. An Iceberg table needs the exact one, because readers skip files by it.
+// dayOf returns the day partition for a record timestamp. For an Iceberg table the day is not clamped, because readers
+// use it to skip files.
 func (l *laterDays) dayOf(timestamp int64) day {
 	switch {
 	case !l.exact:
@@ -48,20 +51,20 @@ func (l *laterDays) dayOf(timestamp int64) day {
 	case timestamp < 0:
 		return day((timestamp+1)/millisPerDay - 1)
 	}
-	return day(timestamp / millisPerDay) // it overflows only for dead letters
+	return day(timestamp / millisPerDay) // overflows only for timestamps so large that the record becomes a dead letter
 }
 
 func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + year1).UTC() }
 
-// laterDays holds the records that do not belong in the file being written, and sorts them by day on disk. The records
-// of one day keep their order.
+// laterDays buffers the records that belong to other days than the file being written, and sorts them by day in a
+// scratch file. The records of one day keep their order.
 type laterDays struct {
 	spool         spill.File
 	memoryBytes   int
 	exact         bool      // true if days are numbered as in an Iceberg table
 	memory        []byte    // encoded records
-	runs          []stretch // ranges in memory
-	blocks        []stretch // ranges in spool
+	runs          []stretch // the ranges of the memory buffer, each with consecutive records of one day
+	blocks        []stretch // the compressed blocks in spool, each with records of one day
 	plain, packed []byte    // buffers for one block, uncompressed and compressed
 }
 
@@ -90,7 +93,7 @@ func (l *laterDays) addTo(d day, r *columns.Record) error {
 	return l.spill()
 }
 
-// spill sorts the buffered records by day and writes them to the spool.
+// spill sorts the buffered records by day, and appends them to the scratch file as compressed blocks.
 func (l *laterDays) spill() error {
 	slices.SortFunc(l.runs, byDayAndPlace)
 	l.plain = l.plain[:0]
@@ -109,7 +112,8 @@ func (l *laterDays) spill() error {
 	return nil
 }
 
-// drain decodes each record into r and visits it, in order of days, and then empties l.
+// drain decodes each buffered record into r and calls visit, in order of days. It calls endOfDay after the last record
+// of each day, and finally empties l.
 func (l *laterDays) drain(r *columns.Record, visit func(*columns.Record) error, endOfDay func() error) error {
 	if err := l.spill(); err != nil {
 		return err
@@ -165,7 +169,7 @@ func appendBytes(dst, data []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(data))), data...)
 }
 
-// encoded is the unread rest of appendRecord's output.
+// encoded is a read cursor over records that appendRecord has encoded.
 type encoded []byte
 
 func (e *encoded) record(r *columns.Record) {

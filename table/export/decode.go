@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/table/upsert"
 )
 
-// schemas returns a cache for reading one plan, or nil if the layout needs no registry.
+// schemas returns a new cache of registry schemas for decoding one plan's records, or nil if the layout does not use a
+// schema registry.
 func (e *Export) schemas(ctx context.Context, l Layout) (*typed.Schemas, error) {
 	if l.Schema != SchemaRegistry {
 		return nil, nil
@@ -50,8 +51,8 @@ type sampled struct {
 	glances    []glance
 	key, value columns.Type
 	fields     columns.Schema // the fields from the records' own schemas
-	decoded    bool           // at least one value was decoded
-	reason     error          // why the first record that was not decoded is a dead letter
+	decoded    bool           // true if at least one non-null value was decoded
+	reason     error          // the first decoding error, or nil
 }
 
 func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sampled, error) {
@@ -99,7 +100,8 @@ func (s *sampled) decode(glances []glance, decoder upsert.Decoder, see func(*con
 	return nil
 }
 
-// check rejects a first plan whose records would all be dead letters.
+// check returns an error if no sampled value can be decoded with the layout's --schema and --mode. It keeps an export
+// from starting with options under which all records would become dead letters.
 func (s *sampled) check(l Layout) error {
 	switch {
 	case s.reason != nil && !s.decoded && l.Schema == SchemaRegistry:
@@ -118,7 +120,7 @@ func (s *sampled) check(l Layout) error {
 	return nil
 }
 
-// addRow adds a record to the job's rows, or returns why it is a dead letter.
+// addRow decodes a record and adds it to the job's rows. If that fails, it returns the reason.
 func (j *job) addRow(r *columns.Record) (reason error) {
 	if j.decoder == nil {
 		return j.rows.Add(r)

@@ -1,8 +1,8 @@
-// Package export writes a topic to Parquet files or an Iceberg table, each offset exactly once. It records a plan,
-// writes the files that the plan lists, and commits. Any step may be killed and repeated by any process, because the
-// destination has all state: a ledger beside plain files, or the table's own metadata. docs/internals/format.md
+// Package export writes a topic to Parquet files or an Iceberg table, each offset exactly once. It records a plan of
+// offset ranges, writes the files for them, and commits. Any step may be killed and repeated by any process, because
+// the destination holds all state: a ledger next to plain files, or the table's own metadata. docs/internals/format.md
 // describes both.
 //
-// `firn export` and the export process that a broker starts use it. It does not know where records come from
-// (table/source), and never modifies a published Parquet file.
+// It is used by `firn export` and by the export process that a broker starts. Reading records is left to table/source.
+// A published Parquet file is never modified.
 package export

@@ -29,26 +29,28 @@ type Erasure struct {
 	OrderedMs int64
 	// Epochs are the leader epochs at OrderedMs, by partition.
 	Epochs map[int32]int32
-	// Selects reports whether a record is to be erased. The key is as the topic has it, or as TableKeys returns it.
-	// It is called concurrently.
+	// Selects reports whether a record is to be erased. key is either the record's raw key or the decoded form that a
+	// table stores (see TableKeys). Selects is called concurrently.
 	Selects func(partition int32, offset int64, key []byte) bool
 }
 
-// erasing is one attempt of an Erasure.
+// erasing holds the state of one call of Export.Erase.
 type erasing struct {
 	*Export
 	Erasure
 	last      *Plan
 	lost      Marks
-	epochEnds map[int32]epochs.End // where each of Erasure.Epochs ends
+	epochEnds map[int32]epochs.End // the end offsets of the leader epochs in Erasure.Epochs, by partition
 
-	mu      sync.Mutex                  // guards the field below
-	cleared map[string][]columns.Misfit // the misfit counts that go away with the erased rows, by file path
+	mu sync.Mutex // guards the field below
+	// The misfit counts of the erased rows, to remove from the table's totals, by file path.
+	cleared map[string][]columns.Misfit
 }
 
-// Erase removes records from the table of a request's topic: their rows and dead letters, all earlier snapshots,
-// uncommitted files and object versions. The Source must no longer have the records. It can be repeated, and returns
-// the number of rows and dead letters that all attempts have removed.
+// Erase removes the selected records from the table of request's topic. It deletes their rows and dead letters, and
+// also all earlier snapshots, uncommitted files and old object versions, which may contain them. The records must
+// already be erased from the Source. Erase can be retried, and returns the number of rows and dead letters removed by
+// all attempts.
 func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (rows int64, err error) {
 	if last, _, err := e.Table.Last(ctx); last == nil {
 		return 0, err
@@ -98,7 +100,8 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	return rows, nil
 }
 
-// lostEnds returns the offsets in a table's keyLostEnd, raised to the ends of the diverged ranges.
+// lostEnds returns, for each partition, the end of the highest exported range that the log has lost. It combines the
+// table's keyLostEnd property with the newly found ranges in diverged.
 func lostEnds(table *iceberg.Table, diverged []Range) (ends Marks) {
 	_ = ends.UnmarshalText([]byte(table.Properties[keyLostEnd])) // on an error, the entries parsed so far are kept
 	for _, r := range diverged {
@@ -129,7 +132,8 @@ func (x *erasing) erases(partition int32, offset, timestampMs int64, key []byte)
 	return older && x.Selects(partition, offset, key)
 }
 
-// filter implements maintain.Erasure.Filter.
+// filter rewrites a data file without the erased rows, if it contains any. It returns their number and the replacement
+// files. It implements maintain.Erasure.Filter.
 func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
 	int64, []iceberg.DataFile, error,
 ) {
@@ -164,7 +168,8 @@ func (x *erasing) filter(ctx context.Context, table *iceberg.Table, file iceberg
 	return erased.Len(), rest, err
 }
 
-// clearMarks implements maintain.Erasure.Amend.
+// clearMarks amends change to remove the erased rows' misfits from the table's counts. It implements
+// maintain.Erasure.Amend.
 func (x *erasing) clearMarks(change *iceberg.Change, table *iceberg.Table) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -224,7 +229,8 @@ func (x *erasing) findRows(ctx context.Context, table *iceberg.Table, file *iceb
 	return found, nil
 }
 
-// wholePosition returns the summary of a snapshot that has the position of all partitions.
+// wholePosition returns snapshot summary properties that record the export position of every partition, so that the
+// position survives the removal of earlier snapshots. It returns nil if nothing was exported yet.
 func wholePosition(table *iceberg.Table) (map[string]string, error) {
 	switch p, _, err := positionOf(table); {
 	case err != nil:
@@ -237,8 +243,9 @@ func wholePosition(table *iceberg.Table) (map[string]string, error) {
 	return nil, nil
 }
 
-// abandon implements maintain.Erasure.Abandon. It lists before it drops the open plans, so each listed file belongs to
-// a plan that is committed or dropped.
+// abandon drops the table's uncommitted plans, and returns the paths of the files that firn has written for the table.
+// It lists the files first, so each one belongs to a plan that is committed or dropped. It implements
+// maintain.Erasure.Abandon.
 func (t *Table) abandon(ctx context.Context) (paths []string, err error) {
 	data, dataErr := t.list(ctx, "data/")
 	metadata, metadataErr := t.list(ctx, "metadata/")
@@ -250,7 +257,8 @@ func (t *Table) abandon(ctx context.Context) (paths []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// The name of a plan's file does not tell its table, and a catalog may give several tables the same location.
+	// A catalog may give several tables the same location, and a file's name identifies only its plan. In a shared
+	// location, therefore, include only the plans known to belong to this table.
 	shared = !t.loaded.InDirectory && (shared || slices.ContainsFunc(metadata, t.loaded.MayBeOfOther))
 	for _, key := range slices.Concat(data, metadata, work) {
 		if plan := planOfKey(key); t.loaded.Named(key) || plan != "" && (!shared || own[plan]) {

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// deadBufferBytes of dead letters are read with one request.
+	// deadBufferBytes is the read buffer size for a dead-letter file, and so the size of each request to the object store.
 	deadBufferBytes = 512 << 10
 	// deadFiles is the number of dead-letter files that are read concurrently.
 	deadFiles = 32
 )
 
-// eachDeadFile calls visit concurrently for the files under a prefix.
+// eachDeadFile calls visit concurrently for each dead-letter file under prefix.
 func (x *erasing) eachDeadFile(ctx context.Context, prefix string,
 	visit func(context.Context, objectstore.ObjectInfo) error,
 ) error {
@@ -37,7 +37,7 @@ func (x *erasing) eachDeadFile(ctx context.Context, prefix string,
 	return cmp.Or(group.Wait(), err)
 }
 
-// countDeadLetters counts the erased records in the files under a prefix.
+// countDeadLetters counts the records that the erasure selects in the dead-letter files under prefix.
 func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (int64, error) {
 	var count atomic.Int64
 	err := x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
@@ -48,7 +48,8 @@ func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (int64, e
 	return count.Load(), err
 }
 
-// filterDeadLetters overwrites or deletes the files under a prefix that have erased records.
+// filterDeadLetters rewrites the dead-letter files under prefix without the erased records, and deletes files that
+// become empty.
 func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
 	return x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
 		bucket, kept := x.Work().Bucket, spill.File{FS: x.FS, Dir: x.Scratch}
@@ -63,7 +64,8 @@ func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
 	})
 }
 
-// copyDeadFile copies the dead letters of a file that are not erased, and counts the others.
+// copyDeadFile copies a dead-letter file to out without the records that the erasure selects, and returns the number
+// omitted.
 func (x *erasing) copyDeadFile(ctx context.Context, info objectstore.ObjectInfo, out io.Writer) (int64, error) {
 	in := io.NewSectionReader(objectReader{ctx, x.Work().Bucket, info.Key}, 0, info.Size)
 	buffered := bufio.NewReaderSize(in, int(min(info.Size, deadBufferBytes)))
@@ -77,7 +79,7 @@ func (x *erasing) copyDeadFile(ctx context.Context, info objectstore.ObjectInfo,
 func (x *erasing) copyDeadLetters(in *bufio.Reader, out *bufio.Writer) (erased int64, _ error) {
 	for number := 1; ; number++ {
 		line, err := in.ReadBytes('\n')
-		if err != nil && err != io.EOF { // a failed request may wrap io.EOF
+		if err != nil && err != io.EOF { // not errors.Is: the error of a failed request may wrap io.EOF
 			return 0, err
 		}
 		if len(line) == 0 {

@@ -10,16 +10,17 @@ import (
 )
 
 var (
-	// tableDirectories are where firn writes in a table's location.
+	// tableDirectories are the subdirectories of a table's location to which firn writes.
 	tableDirectories = []string{"data/", "metadata/", LedgerDir + "/"}
-	// nestedManifest captures the location of a table that firn writes.
+	// nestedManifest matches the key of a metadata file written by firn, and captures the location of its table.
 	nestedManifest = regexp.MustCompile(`^(.+/)metadata/firn-[^/]+$`)
-	// nestedCluster captures the prefix of a cluster.
+	// nestedCluster matches the key of a firn cluster's checkpoint or owner object, and captures the cluster's key prefix.
 	nestedCluster = regexp.MustCompile(`^((?:.+/)?[0-9a-f]{32}/)(?:meta/ckpt|owner)/[^/]+$`)
 )
 
-// purgeVersions deletes the object versions in the whole location, because other engines can write anywhere in it. It
-// skips firn's other tables and clusters, whose versions may be the only way to recover a deleted object.
+// purgeVersions deletes the noncurrent object versions under the table's whole location, because other engines can
+// write anywhere in it. It skips any other firn tables and clusters nested there, whose versions may be the only way to
+// recover a deleted object.
 func (t *Table) purgeVersions(ctx context.Context) error {
 	nested, err := t.nestedPrefixes(ctx)
 	if err == nil {
@@ -28,7 +29,8 @@ func (t *Table) purgeVersions(ctx context.Context) error {
 	return err
 }
 
-// nestedPrefixes finds firn's other tables and clusters below the location, including deleted ones.
+// nestedPrefixes returns the key prefixes of other firn tables and clusters, including deleted ones, that are stored
+// under this table's location.
 func (t *Table) nestedPrefixes(ctx context.Context) (prefixes []string, err error) {
 	bucket, elsewhere := t.ledger().Bucket, false
 	visit := func(key string) {

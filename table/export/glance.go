@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// sampleRecords and sampleBytes bound the sample of a plan.
+	// sampleRecords and sampleBytes limit the records that are sampled to choose a plan's columns and estimate its size.
 	sampleRecords = 10_000
 	sampleBytes   = 32 << 20
-	// samplePartitions limits the partitions sampled. If there are more, they are chosen at even intervals.
+	// samplePartitions is the maximum number of offset ranges to sample. If there are more, evenly spaced ones are chosen.
 	samplePartitions = 64
 	// placesInRange is the number of samples per range: at its start, middle and end.
 	placesInRange = 3
-	// glancesAtATime limits concurrent sample reads. Each needs up to 2 MiB, and together they need less than one
-	// job.
+	// glancesAtATime limits concurrent sample reads. Each needs up to 2 MiB, and together they need less memory than one
+	// export job.
 	glancesAtATime = 32
 	// searchBytes limits how far one sample read searches for records in the time window, once any read has found a
 	// record.
@@ -41,7 +41,7 @@ type glance struct {
 
 var errEnough = errors.New("enough records have been read")
 
-// glanceAt reads the sample of some ranges.
+// glanceAt samples the records at the start, middle and end of up to samplePartitions of the ranges.
 func glanceAt(ctx context.Context, source Source, window records.Window, ranges []Range) ([]glance, error) {
 	chosen := min(len(ranges), samplePartitions)
 	if chosen == 0 {

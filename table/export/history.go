@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// keyEpochs is the table property with the Histories of the last commit. Summaries would grow too large with them.
+	// keyEpochs is the table property that holds the leader epoch Histories of the last commit. They are too large to
+	// repeat in every snapshot summary.
 	keyEpochs = "firn.epochs"
-	// maxHistory is how many leader epochs a destination remembers of a partition.
+	// maxHistory is the maximum number of leader epochs that a destination stores per partition.
 	maxHistory = 8
 )
 
-// Histories has the last leader epochs of each partition, which locate a divergence (KIP-279). Its text is a list of
-// PARTITION:EPOCH:START[:EPOCH:START…].
+// Histories maps each partition to its most recent leader epochs, which are used to find where a log has diverged
+// (KIP-279). Its text form is a comma-separated list of PARTITION:EPOCH:START[:EPOCH:START…].
 type Histories map[int32]epochs.History
 
 // MarshalText implements encoding.TextMarshaler.
@@ -79,7 +80,8 @@ func historyUpTo(h epochs.History, mark Mark) epochs.History {
 	return epochs.History{{Epoch: kafka.LeaderEpoch(mark.Epoch), StartOffset: mark.EpochStart}}
 }
 
-// restoresIn returns the offsets at which a restore or a quorum recovery may have continued the log.
+// restoresIn returns the start offsets of the epochs in h that may have begun with a restore or a quorum recovery,
+// judging by the jump in the epoch number.
 func restoresIn(h epochs.History) (offsets []int64) {
 	var before kafka.LeaderEpoch
 	for _, start := range h {
@@ -126,8 +128,9 @@ func (p *Plan) rewound(topicID string, ranges []Range) *Plan {
 	return &rewound
 }
 
-// mark records the logs' leader epochs for the partitions that the plan advances, and for those without an epoch yet.
-// last is the previous plan, and from is last after rewinding to any divergence.
+// mark records in p the leader epochs from logs for the partitions whose export position the plan moves, or whose
+// position has no epoch yet. last is the previous plan, and from is a copy of last with its offsets rewound to where
+// the logs diverged.
 func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
 	marks, histories := last.marks(p.TopicID)
 	moved := Marks{}
@@ -160,7 +163,8 @@ func (p *Plan) mark(last, from *Plan, request Request, logs Histories) {
 	p.setEpochs(last, histories)
 }
 
-// setEpochs stores the histories of the plan's topic, without those that a table's marks already express.
+// setEpochs sets p.Epochs to the histories of last, replacing those of the plan's topic. For an Iceberg table it omits
+// single-epoch histories, because the partition's Mark already holds that epoch.
 func (p *Plan) setEpochs(last *Plan, histories Histories) {
 	maps.DeleteFunc(histories, func(_ int32, h epochs.History) bool {
 		return len(h) == 0 || len(h) == 1 && p.Table != nil

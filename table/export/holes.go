@@ -11,15 +11,17 @@ import (
 )
 
 const (
-	// searchedOffsets is the length from which a range is searched for holes: long runs of offsets without records. A
-	// restore skips at least a million.
+	// searchedOffsets is the minimum length of a range that is searched for holes: long stretches of offsets without
+	// records. A restore skips at least a million offsets.
 	searchedOffsets = 500_000
-	// leastHole is the smallest hole worth searching for, and the most offsets of one hole that a sample counts.
+	// leastHole is the shortest stretch of offsets without records that is worth searching for. When a sample estimates
+	// the bytes per offset, it counts at most this many offsets of each such hole.
 	leastHole = 4096
 )
 
-// withoutHoles returns the parts of each range that have its records, as far as that matters for the size of splits.
-// The holes are still read.
+// withoutHoles returns, for each range, the subranges that remain after cutting out long stretches of offsets without
+// records. The result is approximate and is used for sampling and for sizing splits; the export still reads the whole
+// range.
 func withoutHoles(ctx context.Context, source Source, ranges []Range) ([][]Range, error) {
 	parts := make([][]Range, len(ranges))
 	group, ctx := errgroup.WithContext(ctx)
@@ -38,7 +40,8 @@ func withoutHoles(ctx context.Context, source Source, ranges []Range) ([][]Range
 	return parts, group.Wait()
 }
 
-// bisect splits a range that starts with a record recursively, for as long as its middle falls into a large hole.
+// bisect cuts large holes (offsets without records) out of r and returns the remaining subranges. It halves r
+// recursively for as long as the midpoint falls into such a hole. r must start with a record.
 func bisect(ctx context.Context, source Source, r Range) ([]Range, error) {
 	if r.From == r.To {
 		return nil, nil
@@ -60,7 +63,7 @@ func bisect(ctx context.Context, source Source, r Range) ([]Range, error) {
 	return slices.Concat(below, above), err
 }
 
-// firstRecord returns where the first committed batch of a range starts, or else its end.
+// firstRecord returns the offset within r at which its first committed batch starts, or r.To if there is none.
 func firstRecord(ctx context.Context, source Source, r Range) (int64, error) {
 	first := r.To
 	_, err := readPastGaps(ctx, source, Reading{Range: r, Glance: true}, func(batch record.Batch, _ Range) error {

@@ -24,8 +24,9 @@ const (
 	lotBytes = parquetfile.LotBytes
 )
 
-// job writes one range after the other. It has one Parquet file open at a time, however many days a range has: records
-// of the first day go straight into it, the others wait on the disk.
+// job is a worker that converts offset ranges to Parquet files, one range at a time. It keeps only one file open. If a
+// range spans several days or other table partitions, the records of the first go straight into that file, and the rest
+// are spooled to disk and written afterwards.
 type job struct {
 	*Export
 	plan       *Plan
@@ -39,12 +40,12 @@ type job struct {
 	later      laterDays
 	byFields   fieldPartitions             // its Partitioner is nil unless the table is partitioned by fields
 	decoder    upsert.Decoder              // nil if values are used as they are
-	divert     func(*columns.Record) error // if set, receives the records instead of rows
+	divert     func(*columns.Record) error // if set, records are passed to divert instead of being converted to rows
 
 	at   Range
 	made output
 	open bool // a file is being written
-	day  day  // the day of the open file
+	day  day  // the open file's day, or its partition number in byFields
 
 	checksum hash.Hash32 // the checksum of the open file, for an Iceberg table
 }
@@ -97,7 +98,7 @@ func (j *job) write(ctx context.Context, r Range, read rangeReader) (output, err
 	return j.made, nil
 }
 
-// read starts a range, and adds its records.
+// read makes r the job's current range, resets the output, and passes the range's batches to addBatch.
 func (j *job) read(r Range, read rangeReader) (err error) {
 	j.at, j.made = r, output{receipt: receipt{Sizes: map[string]int64{}}}
 	left := r.Bytes
@@ -171,7 +172,8 @@ func (j *job) add(r *columns.Record) error {
 	return j.writeRows()
 }
 
-// reject writes a dead letter, unless the reason is not the record's fault.
+// reject writes r as a dead letter. If reason is not the record's fault, such as an unavailable schema registry, it
+// returns reason instead.
 func (j *job) reject(r *columns.Record, reason error) error {
 	if typed.EndsRun(reason) {
 		return reason
@@ -224,8 +226,9 @@ func (j *job) endFile(ctx context.Context) error {
 	return nil
 }
 
-// listFile adds the completed file of a table to the receipt, and returns its key. The key depends on the content: if
-// compaction has changed the range since another attempt, the manifest must not describe that attempt's file.
+// listFile adds the completed Iceberg data file to the range's receipt, and returns its object key. The key includes
+// the file's size and checksum: compaction may have changed the range since an earlier attempt, and the manifest must
+// not refer to that attempt's file.
 func (j *job) listFile() (key string) {
 	key = fmt.Sprintf("%s%d-%d-%x-%08x.parquet", dataPrefix(j.plan.ID), j.at.Partition, j.at.From, j.file.Size(),
 		j.checksum.Sum32())

@@ -8,12 +8,12 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// maxRangePartitions bounds the files of one range, each of which takes a few KiB in memory and in its receipt. It
-// covers more than two years by the hour.
+// maxRangePartitions limits the table partitions, and thus the files, that one offset range may produce. Each file
+// takes a few KiB in memory and in the range's receipt. The limit allows for more than two years of hourly partitions.
 const maxRangePartitions = 20_000
 
-// fieldPartitions numbers the partitions that a range has in a table that is partitioned by fields. A job uses those
-// numbers in place of days.
+// fieldPartitions assigns consecutive numbers to the table partitions that the rows of one offset range fall into. If a
+// table is partitioned by fields, a job groups rows into files by these numbers instead of by day.
 type fieldPartitions struct {
 	*datafile.Partitioner
 	numbers map[iceberg.Tuple]day

@@ -14,39 +14,47 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// Layout is how a table is written. In a request, an empty field keeps the previous value.
+// Layout holds the options that control how a topic is exported. In a request, an empty field keeps the destination's
+// previous value.
 type Layout struct {
 	Schema      string       `json:"schema"`          // SchemaRaw, SchemaInfer, SchemaConnect or SchemaRegistry
 	PartitionBy string       `json:"partition_by"`    // ByNothing, ByDay or another tableoption.Partitioning
 	Bytes       columns.Type `json:"bytes,omitempty"` // key and value type; empty to infer it
 	Compression string       `json:"compression"`
-	// ChoseZstd is set once a run of a table has asked for the default Compression, which then overrides the table's
-	// codec property.
+	// ChoseZstd is true once the user has explicitly requested zstd for an Iceberg table. Otherwise zstd is only the
+	// default, and the table's codec property takes precedence.
 	ChoseZstd bool `json:"chose_zstd,omitempty"`
 	// Types are the types that the user has declared, by field. A request adds to those of the table.
 	Types map[string]columns.Type `json:"types,omitempty"`
-	// Maintain is "false" if an Iceberg table is left to others to maintain.
+	// Maintain is "false" if firn must leave the maintenance of an Iceberg table to another program.
 	Maintain string `json:"maintain,omitempty"`
-	Mode     string `json:"mode,omitempty"`    // in a table, empty means ModeAppend
-	Deletes  string `json:"deletes,omitempty"` // if empty, the table's properties decide
-	// NamedRegistry is set once a run has been given a registry. Later runs must not default to the cluster's own.
+	Mode     string `json:"mode,omitempty"` // in a table, empty means ModeAppend
+	// DeletesPosition or DeletesRewrite; if empty, the table's properties decide.
+	Deletes string `json:"deletes,omitempty"`
+	// NamedRegistry is true once the user has named a schema registry for a run. Later runs must then not default to the
+	// cluster's built-in registry.
 	NamedRegistry bool `json:"named_registry,omitempty"`
-	// TimeOfDay is the type of the columns for time-of-day fields; empty means time.
+	// TimeOfDay is "text" to store time-of-day fields as strings. By default their columns have the type time.
 	TimeOfDay string `json:"time_of_day,omitempty"`
-	// MaxMisfits is the number of values outside their columns that the user accepts; -1 means any.
+	// MaxMisfits is the number of misfits (values that do not fit their columns) that the user accepts. Empty means 0, and
+	// -1 means no limit.
 	MaxMisfits string `json:"max_misfits,omitempty"`
-	// FillDefaults is "false" if earlier rows stay null in a column that a Debezium source gains with a default.
+	// FillDefaults applies when a Debezium source adds a column with a default value. If it is "false", existing rows stay
+	// null in that column instead of getting the default.
 	FillDefaults string `json:"fill_defaults,omitempty"`
-	// TypeChanges says what happens when values outgrow a column. A rewrite is limited to RewriteMaxBytes.
+	// TypeChanges is the policy for values that no longer fit their column's type. RewriteMaxBytes limits the total size
+	// of the data files that are rewritten for such a change.
 	TypeChanges     string `json:"type_changes,omitempty"`
 	RewriteMaxBytes string `json:"rewrite_max_bytes,omitempty"`
-	// Window selects the records. It cannot change, because the position has already skipped the records outside it.
+	// Window restricts the export to a range of record timestamps. It cannot be changed later, because the export position
+	// has already moved past the records outside it.
 	Window records.Window `json:"window,omitzero"`
-	// Properties are set in the table, or removed if empty. They are not remembered, so others can change them later.
+	// Properties are Iceberg table properties to set; an empty value removes the property. They are not stored with the
+	// layout, so later runs do not undo changes that other programs make to them.
 	Properties map[string]string `json:"-"`
 }
 
-// The values of a Layout.
+// Values of Layout.Schema, Layout.PartitionBy, Layout.Mode and Layout.Deletes.
 const (
 	SchemaRaw   = "raw"
 	SchemaInfer = "infer"
@@ -62,7 +70,7 @@ const (
 	DeletesRewrite  = "rewrite"
 )
 
-// timeAsText is a value of Layout.TimeOfDay.
+// timeAsText is the value of Layout.TimeOfDay that stores time-of-day fields as strings.
 const timeAsText = "text"
 
 // words returns pointers to the plain string options, by tableoption name.
@@ -116,7 +124,7 @@ func (l Layout) or(before Layout) Layout {
 	return l
 }
 
-// stored returns the properties in which a table remembers the layout.
+// stored encodes the layout as Iceberg table properties.
 func (l Layout) stored() map[string]string {
 	text, _ := json.Marshal(l) // it cannot fail
 	if l.TypeChanges == "" {
@@ -130,8 +138,9 @@ func layoutOf(table *iceberg.Table) (layout Layout) {
 	return layout
 }
 
-// restoreOptions restores the options that an earlier release has dropped, as during a rolling upgrade, in the table
-// and in last. It also clears the repair mark, because such a release does not count misfits.
+// restoreOptions recovers layout options that an older firn release has dropped, as can happen during a rolling
+// upgrade. It copies them from the backup property keyOptions into last and the table's layout. It also clears
+// keyRepaired, because such a release does not count misfits.
 func (t *Table) restoreOptions(ctx context.Context, last *Plan) error {
 	if t == nil || last == nil || t.loaded.Properties[keyOptions] == "" || layoutOf(t.loaded).TypeChanges != "" {
 		return nil
@@ -174,8 +183,8 @@ func (t *Table) protectFiles(ctx context.Context, requested map[string]string) e
 	return t.setProperties(ctx, properties)
 }
 
-// setProperties sets table properties. If gc.enabled is false, it also stops the catalog from deleting old metadata
-// files, which a catalog does regardless of that property.
+// setProperties sets table properties. A catalog deletes old metadata files even if gc.enabled is false, so in that
+// case setProperties also turns off iceberg.PropertyDeleteVersions, unless properties sets it explicitly.
 func (t *Table) setProperties(ctx context.Context, properties map[string]string) error {
 	shares := t.loaded.SharesFiles()
 	if gc, set := properties[iceberg.PropertyGC]; set {

@@ -16,18 +16,20 @@ const (
 	// LedgerDir is the directory for firn's own state in a destination. No file in it ends in .parquet, because
 	// some readers do not skip directories that begin with an underscore.
 	LedgerDir = "_firn"
-	// DeadLetterPrefix holds the dead letters: records that could not be converted to rows.
+	// DeadLetterPrefix is the key prefix of the dead letters: records that could not be converted to rows.
 	DeadLetterPrefix = LedgerDir + "/dead/"
-	// maxDocumentBytes has room for a plan of a million ranges.
+	// maxDocumentBytes limits the size of a JSON document read from the ledger. It is enough for a plan of a million
+	// ranges.
 	maxDocumentBytes = 256 << 20
 	// maxCheckedFiles limits how many files checkNoFiles examines.
 	maxCheckedFiles = 10_000
 )
 
-// Ledger is the record of all exports into one destination.
+// Ledger stores the plans and progress of the exports to one destination, as JSON objects under LedgerDir.
 type Ledger struct {
 	Bucket objectstore.Bucket
-	// Cursor may be nil. If it is set, Newest, Last, Commit, GiveUp and Trim must not be called concurrently.
+	// Cursor, if not nil, shortens listings of the ledger. Newest, Last, Commit, GiveUp and Trim update it, and must then
+	// not be called concurrently.
 	Cursor *Cursor
 }
 
@@ -35,8 +37,8 @@ type Ledger struct {
 // bucket would scan the delete markers of all removed objects. The zero value starts at the first plan.
 type Cursor struct {
 	newest int // the highest plan number seen
-	oldest int // Trim has removed all plans before it
-	swept  int // receipts and pins of earlier plans are removed
+	oldest int // Trim has removed all plans below this number
+	swept  int // sweep has removed the receipts and pins of plans below this number
 }
 
 func (l Ledger) cursor() *Cursor {
@@ -46,7 +48,7 @@ func (l Ledger) cursor() *Cursor {
 	return l.Cursor
 }
 
-// list visits the objects of the plans from a number on.
+// list calls visit with the keys of the plans and commit markers whose plan number is at least from.
 func (l Ledger) list(ctx context.Context, from int, visit func(key string)) error {
 	after := ""
 	if from > 1 {
@@ -72,7 +74,7 @@ func doneKey(number int) string    { return fmt.Sprintf("%s/%010d.done", LedgerD
 func workFolder(number int) string { return fmt.Sprintf("%s/work/%010d/", LedgerDir, number) }
 func pinKey(plan *Plan) string     { return plan.workFolder() + "pin-" + plan.ID + ".json" }
 
-// Newest reads the last plan; nil if there is none.
+// Newest returns the plan with the highest number, or nil if there is none.
 func (l Ledger) Newest(ctx context.Context) (*Plan, error) {
 	newest, cursor := 0, l.cursor()
 	err := l.list(ctx, cursor.newest, func(key string) { newest = max(newest, numberOf(key)) })
@@ -87,7 +89,7 @@ func (l Ledger) Newest(ctx context.Context) (*Plan, error) {
 	return l.Plan(ctx, newest)
 }
 
-// Plan reads a plan.
+// Plan reads and validates the plan with the given number.
 func (l Ledger) Plan(ctx context.Context, number int) (*Plan, error) {
 	var plan Plan
 	switch found, err := l.read(ctx, planKey(number), &plan); {
@@ -115,14 +117,14 @@ func (l Ledger) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	if err := l.begin(ctx, plan, pin, planKey(plan.Number)); err != nil {
 		return err
 	}
-	// The number may have been free only because Trim has removed its plan.
+	// Fail if a later plan exists: this plan's number may have been free only because Trim removed the original.
 	return l.Bucket.List(ctx, LedgerDir+"/0", planKey(plan.Number), func(objectstore.ObjectInfo) error {
 		return fmt.Errorf("%w: it is past plan %d", ErrBusy, plan.Number)
 	})
 }
 
-// Trim removes old plans, which would slow down every run. It keeps the last 100, so that a stalled run of a release
-// without trimming is unlikely to reuse a plan number.
+// Trim removes old plans, which would slow down every run. It keeps the last 100, because a stalled run of an older
+// firn release, which does not expect trimming, could reuse the number of a removed plan.
 func (l Ledger) Trim(ctx context.Context) error {
 	const keptPlans = 100
 	var keys []string
@@ -151,7 +153,7 @@ func (l Ledger) begin(ctx context.Context, plan *Plan, pin json.RawMessage, key 
 	return err
 }
 
-// Pin reads the pin that a plan was begun with.
+// Pin reads the pin that was passed to Begin with plan, and unmarshals it into the given value.
 func (l Ledger) Pin(ctx context.Context, plan *Plan, into any) (found bool, err error) {
 	return l.read(ctx, pinKey(plan), into)
 }

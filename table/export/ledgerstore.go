@@ -54,8 +54,9 @@ func (l Ledger) write(ctx context.Context, key string, document any) error {
 	return l.Bucket.Put(ctx, key, bytes.NewReader(data), int64(len(data)), objectstore.PutOptions{})
 }
 
-// create writes a document unless the key exists. Two runs may both succeed in replacing a removedDocument. That is
-// safe: the lock of Ledger.Alone only prevents duplicate work, and a table commits only one plan at each position.
+// create writes a document unless the key exists. A removedDocument counts as absent, and two runs may both succeed in
+// replacing it. That is safe: the lock of Ledger.Alone only prevents duplicate work, and a table commits only one plan
+// at each export position.
 func (l Ledger) create(ctx context.Context, key string, document any) (created bool, err error) {
 	data, err := json.Marshal(document)
 	if err != nil {

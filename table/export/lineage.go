@@ -14,24 +14,27 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Lineage is what an export needs to tell whether a log has lost records: its leader epochs (KIP-320), and its start.
+// Lineage provides the leader epochs (KIP-320) and start offsets of a topic's partitions. An export uses them to detect
+// that a log has lost records.
 type Lineage interface {
 	// LeaderEpochs returns the current epoch of each partition that has one.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
-	// LogEpochs returns the newest epoch in each log, given the leaders' epochs. It can be lower than the leader's if
-	// the log is a copy.
+	// LogEpochs returns the newest leader epoch in each partition's log, given the result of LeaderEpochs. It can be lower
+	// than the leader's epoch if the log is a copy of another cluster's.
 	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
-	// EpochEnds returns where an epoch ends in some partitions. It omits those whose leaders do not know.
+	// EpochEnds returns the end offset of the leader epoch requested for each partition. It omits a partition whose leader
+	// does not know that offset.
 	EpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error)
 	// KeptStart returns the first offset that is readable, or that an undo can still bring back.
 	KeptStart(ctx context.Context, partition int32) (int64, error)
 }
 
-// ErrSuperseded means that the table now follows another cluster, which was restored from this one.
+// ErrSuperseded means that the destination was last written from another cluster, which was restored from this one.
 var ErrSuperseded = errors.New("another cluster was restored from this one and has taken its place, so nothing is " +
 	"exported: connect to that cluster")
 
-// errLogChanged says that a plan for plain files must be made or resumed again.
+// errLogChanged means that a log has diverged while an export to plain files was being planned or written. The export
+// must be run again.
 var errLogChanged = errors.New("a leader has changed meanwhile, so run the command again")
 
 // planNext makes the plan that follows a committed one, which may be nil. If the log has lost exported records, the
@@ -72,13 +75,15 @@ func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request 
 		plan.Table = plan.tablePlan(last, plannedMs, behind || len(waiting) > 0)
 	}
 	plan.setLost(loss.lost)
-	if plan.mark(last, from, request, logs); e.Table == nil && plan.Number != 0 { // a ledger cannot drop a plan
+	// Verify now, because a plan for plain files cannot be dropped once it is stored.
+	if plan.mark(last, from, request, logs); e.Table == nil && plan.Number != 0 {
 		err = e.verify(ctx, plan, errLogChanged)
 	}
 	return plan, err
 }
 
-// tablePlan returns a plan's TablePlan, without marks. behind means that the plan stops before the end of the log.
+// tablePlan returns a new TablePlan for p, with From and Next unset. behind means that the plan may stop before the end
+// of a log.
 func (p *Plan) tablePlan(last *Plan, plannedMs int64, behind bool) *TablePlan {
 	table, before := &TablePlan{PlannedMs: plannedMs}, int64(0)
 	if last != nil {
@@ -103,8 +108,8 @@ func (e *Export) leaders(ctx context.Context, marks Marks) (map[int32]int32, err
 	return epochs, err
 }
 
-// trace returns the leader epoch history of each log. It requests only the epochs that are not stored in last, which
-// may be nil.
+// trace returns up to maxHistory recent leader epochs of each partition's log. It queries them from newest to oldest,
+// and stops at an epoch that is already stored in last, which may be nil.
 func (e *Export) trace(ctx context.Context, last *Plan, topicID string) (Histories, error) {
 	if e.Lineage == nil {
 		return nil, nil
@@ -158,9 +163,9 @@ func (e *Export) confirmNewest(ctx context.Context, traced, stored Histories) er
 	return err
 }
 
-// loss is the result of comparing a position with the logs.
+// loss describes where a topic's current logs diverge from the records that were exported.
 type loss struct {
-	// ends are the offsets up to which the logs have the same records, in the partitions that could be compared.
+	// ends maps each partition that could be compared to the offset up to which its log still matches the exported log.
 	ends map[int32]int64
 	// lost holds the exported ranges whose records a log has lost. unverified holds the ranges that it may have lost too.
 	lost, unverified []Range
@@ -183,10 +188,10 @@ func (e *Export) compare(ctx context.Context, marks Marks, histories Histories) 
 			if before, again := found.ends[partition]; again {
 				end.EndOffset = min(end.EndOffset, before)
 			}
-			own := rest[partition].Through(end.Epoch) // the log lacks the later epochs
+			own := rest[partition].Through(end.Epoch) // drop the exported epochs above end.Epoch, which the log lacks
 			found.ends[partition], rest[partition] = rest[partition].Clamp(end.Epoch, end.EndOffset), own
 			if len(own) > 0 && own.Latest() < end.Epoch && int32(end.Epoch) < asked[partition] {
-				pending[partition] = own // the log has an epoch that the mark's history lacks
+				pending[partition] = own // the exported history lacks end.Epoch, so ask again about an older epoch
 			}
 		}
 	}
@@ -201,8 +206,9 @@ func (e *Export) compare(ctx context.Context, marks Marks, histories Histories) 
 	return found, nil
 }
 
-// findLoss compares the position after a plan, which may be nil, with the logs. A position without an epoch has
-// diverged at a restore if it is beyond the end of the log, and the log has had no other election since.
+// findLoss finds the records that were exported up to last, which may be nil, but that the logs have since lost. An
+// export position without a leader epoch counts as diverged only if it is beyond the log end offset and the log's
+// newest epoch began with a restore.
 func (e *Export) findLoss(ctx context.Context, last *Plan, topicID string, logs Histories) (loss, error) {
 	marks, histories := last.marks(topicID)
 	found, err := e.compare(ctx, marks, histories)
@@ -226,7 +232,7 @@ func (e *Export) findLoss(ctx context.Context, last *Plan, topicID string, logs 
 	return found, err
 }
 
-// comparePlan compares the logs with those for which a plan was made.
+// comparePlan finds where the logs have diverged since plan was made.
 func (e *Export) comparePlan(ctx context.Context, plan *Plan) (loss, error) {
 	marks, histories := plan.marks(plan.TopicID)
 	if e.Lineage == nil {
@@ -238,8 +244,9 @@ func (e *Export) comparePlan(ctx context.Context, plan *Plan) (loss, error) {
 	return e.compare(ctx, marks, histories)
 }
 
-// Verify fails if the log no longer has the records for which a table's plan was made. A plan for plain files is
-// finished with the records that are left, because its files may be published already.
+// Verify fails if plan is for an Iceberg table and a log has diverged below the plan's end offset. It accepts any plan
+// for plain files: such a plan is finished with the remaining records, because some of its files may already be
+// published.
 func (e *Export) Verify(ctx context.Context, plan *Plan) error {
 	if plan.Table == nil {
 		return nil
@@ -255,8 +262,9 @@ func (e *Export) verify(ctx context.Context, plan *Plan, failure error) error {
 	return err
 }
 
-// readIntact reads a range up to the offset, if any, at which the log has diverged since the plan was made. The rest
-// counts as a gap, and the next plan exports the records that replace it.
+// readIntact reads a range and returns its gaps. For plain files, it stops at the offset, if any, at which the log has
+// diverged since the plan was made. The rest counts as a gap, and the next plan exports the new records at those
+// offsets.
 func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Batch, Range) error) ([]Range, error) {
 	r, history := at, w.plan.Epochs[w.plan.TopicID][at.Partition]
 	if w.plan.Table != nil || len(history) == 0 {
@@ -279,8 +287,8 @@ func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Ba
 	return gaps, cmp.Or(failure, err)
 }
 
-// waitAtHidden makes each partition of a request end before any hidden records that are not exported yet. It returns
-// their ranges.
+// waitAtHidden shortens the ranges in request so that the export waits at deleted records that it has not exported yet
+// and that an undo can still bring back. It returns the ranges of those records.
 func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) ([]Range, error) {
 	var gaps []Range
 	for _, wanted := range request.Wanted {
@@ -297,9 +305,9 @@ func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) 
 	return waiting, err
 }
 
-// hiddenIn returns the gaps that an undo can still bring back whole, or has brought back since they were found. It
-// omits a gap that is only partly recoverable, because waiting for that would never end while retention hides more, and
-// the table would miss every later record.
+// hiddenIn returns the gaps that an undo can still bring back entirely, or has brought back since they were found. It
+// omits a gap that is only partly recoverable: retention keeps extending such a gap, so the export would wait forever
+// and miss every later record. For plain files it returns nil.
 func (e *Export) hiddenIn(ctx context.Context, gaps []Range) (parts []Range, _ error) {
 	if e.Lineage == nil || e.Table == nil {
 		return nil, nil

@@ -12,19 +12,21 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// ErrMaintenance says that a run has committed its rows, but has failed to maintain the table afterwards.
+// ErrMaintenance means that a run committed its rows, but the table maintenance afterwards failed.
 var ErrMaintenance = errors.New("no rows are missing, but the table's maintenance failed")
 
-// idleInterval is how often runs without new records look for maintenance, such as snapshots that have become old.
+// idleInterval is the minimum time between maintenance passes, such as snapshot expiry, while there are no new records.
+// It is also the delay before a postponed repair is retried.
 const idleInterval = time.Hour
 
-// maintainIdle is the maintenance after a run that has committed nothing.
+// maintainIdle maintains the table after a run that committed nothing, at most once per idleInterval.
 func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
 	if t := e.Table; t.loaded == nil || !IsOwn(t.loaded) || time.Since(t.maintained) < idleInterval {
 		return nil
 	}
 	e.Table.sweep(ctx, &Plan{})
-	if oldestNeeded(e.Table.loaded) == 0 { // the position may depend on snapshots that a rollback has left behind
+	// Expire nothing: the export position may have to be derived from rolled-back snapshots.
+	if oldestNeeded(e.Table.loaded) == 0 {
 		e.Table.maintained = time.Now()
 		return nil
 	}
@@ -38,7 +40,8 @@ func startsDay(table *iceberg.Table) bool {
 	return s != nil && table.Parent(s) != nil && table.Parent(s).TimestampMs/dayMs != s.TimestampMs/dayMs
 }
 
-// Maintain merges a table's small files and manifests and expires its snapshots, unless that is left to others.
+// Maintain merges an Iceberg table's small files and manifests and expires its snapshots. It does nothing if the
+// catalog service maintains the table or the layout disables maintenance.
 func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if e.Table == nil {
 		return nil
@@ -46,7 +49,7 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	if e.Table.maintained = time.Now(); e.Table.SelfMaintained || layout.Maintain == "false" {
 		return nil
 	}
-	if t := e.Table.loaded; t != nil { // a catalog may have committed during the run
+	if t := e.Table.loaded; t != nil { // a catalog may have taken over the table during the run
 		if err := t.CheckNotRegistered(ctx); err != nil {
 			return fmt.Errorf("%w: %w", ErrMaintenance, err)
 		}
@@ -64,7 +67,8 @@ func (e *Export) Maintain(ctx context.Context, layout Layout) error {
 	})
 	e.Table.newDay = false
 	if report != (maintain.Report{}) {
-		if table, err := e.Table.Catalog.Load(ctx); err == nil { // the last version may refer to deleted files
+		// Reload, because the cached metadata may refer to files that maintenance deleted.
+		if table, err := e.Table.Catalog.Load(ctx); err == nil {
 			e.Table.loaded = table
 		}
 	}
@@ -81,7 +85,8 @@ func leavesOf(fields []iceberg.Field) (count int) {
 	return count
 }
 
-// carriedPosition returns the summary of a snapshot that leaves the position as it is.
+// carriedPosition returns the summary entries that carry the table's export position and misfit counts over to a new
+// snapshot unchanged.
 func carriedPosition(table *iceberg.Table) (map[string]string, error) {
 	p, _, err := positionOf(table)
 	if err != nil || p.plan == "" {
@@ -90,7 +95,8 @@ func carriedPosition(table *iceberg.Table) (map[string]string, error) {
 	return carryMisfits(p.summary(nil), table), nil
 }
 
-// oldestNeeded returns the newest snapshot of the main branch that has the position of all partitions, or 0.
+// oldestNeeded returns the id of the oldest snapshot that expiry must keep: the most recent one on the main branch
+// whose summary holds the export position of all partitions. It returns 0 if there is none.
 func oldestNeeded(table *iceberg.Table) int64 {
 	for s := range table.Ancestors() {
 		if s.Summary[keyPlan] != "" && s.Summary[keyPartial] == "" {

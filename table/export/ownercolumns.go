@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/table/typed"
 )
 
-// ownerColumns returns columns that others have created in a table, to be filled from fields.
+// ownerColumns converts Iceberg fields that the table's owner, rather than firn, has created into columns that are not
+// yet bound to record fields.
 func ownerColumns(fields []iceberg.Field) (columns.Schema, error) {
 	schema, err := datafile.Columns(fields)
 	markOwned(schema)
@@ -24,7 +25,7 @@ func markOwned(schema columns.Schema) {
 	for i := range schema {
 		c := &schema[i]
 		if c.Required, c.NotNull, c.Unbound, c.Owned = false, c.Required, true, true; c.Type == columns.Map {
-			markOwned(c.Children[1:]) // an entry always has a key
+			markOwned(c.Children[1:]) // skip the map's key, which stays required
 		} else {
 			markOwned(c.Children)
 		}

@@ -18,8 +18,8 @@ var errRepartitioned = fmt.Errorf("%w: its partitioning has changed", errStale)
 // byFields reports whether the table is partitioned by anything but the day of the record timestamp.
 func (l Layout) byFields() bool { return l.PartitionBy != ByNothing && l.PartitionBy != ByDay }
 
-// neverPartitioned reports whether a table's only spec has no fields. Partitions by a field are added to it later if
-// firn had to create it before the first record.
+// neverPartitioned reports whether the table has a single partition spec and that spec is empty. This includes a table
+// that firn created before the first record, whose partitioning by a field is added later.
 func neverPartitioned(table *iceberg.Table) bool {
 	return len(table.Specs) == 1 && len(table.Specs[0].Fields) == 0
 }
@@ -45,8 +45,8 @@ func (t *Table) readPartitioning(last *Plan) error {
 	return err
 }
 
-// partitionTerms returns the terms of a partitioning with the paths of the plan's columns, and the first field that has
-// no column.
+// partitionTerms parses partitionBy and resolves its field names to the paths of the plan's columns. missing is the
+// first field that has no column.
 func (p *Plan) partitionTerms(partitionBy string) (terms []iceberg.PartitionTerm, missing string, _ error) {
 	parsed, err := tableoption.ParsePartitioning(partitionBy)
 	schema := p.tableColumns()
@@ -81,7 +81,8 @@ func columnPath(schema columns.Schema, path string) string {
 	return ""
 }
 
-// acceptsPartitioning reports whether a partitioning is that of the plan's destination, or can still become it.
+// acceptsPartitioning reports whether the plan's destination is partitioned by partitionBy, or is a table whose
+// partitioning has yet to be set.
 func (p *Plan) acceptsPartitioning(partitionBy string) bool {
 	if partitionBy == p.Layout.PartitionBy || p.Table != nil && p.Table.awaitsPartitions {
 		return true
@@ -93,8 +94,8 @@ func (p *Plan) acceptsPartitioning(partitionBy string) bool {
 	})
 }
 
-// definePartitions adds a plan's partitioning to the definition of its table, unless the table has its own, or the
-// columns for it are not known yet.
+// definePartitions adds the plan's partitioning to definition, unless the table is already partitioned or the partition
+// columns are not known yet.
 func (t *Table) definePartitions(plan *Plan, definition *iceberg.Definition) error {
 	if t.loaded != nil && !neverPartitioned(t.loaded) {
 		_, err := datafile.NewPartitioner(t.loaded.Metadata, t.loaded.DefaultSpecID, plan.Columns)

@@ -16,14 +16,15 @@ const Version = 1
 // values as JSON, and commit all of them as dead letters.
 const registryVersion = 2
 
-// generationVersion is the version of a plan with a Generation. An earlier release would mistake the files of lost
-// records for those of the new ones at the same offsets.
+// generationVersion is the format version of a plan whose Generation is above 0. An older release must reject such a
+// plan, because it would mistake the files of lost records for the files of new records at the same offsets.
 const generationVersion = 3
 
-// Plan is what one run exports. It is written before the first file and never changes.
+// Plan describes the offset ranges and columns that one run exports. It is stored before the first file is written, and
+// never changes afterwards.
 type Plan struct {
 	Version int    `json:"version"`
-	Number  int    `json:"number"` // from 1; 0 is a plan with nothing to do, which is not stored
+	Number  int    `json:"number"` // starts at 1; 0 marks a plan with nothing to do, which is not stored
 	ID      string `json:"id"`
 	To      string `json:"to"`
 	Topic   string `json:"topic"`
@@ -33,23 +34,25 @@ type Plan struct {
 	Layout     Layout         `json:"layout"`
 	Columns    columns.Schema `json:"columns"` // none until a plan has records
 	Splits     []Split        `json:"splits"`
-	// Gaps are offsets that were deleted between the plan before and this one.
+	// Gaps are the offset ranges that the plan skips because they were deleted before they could be exported.
 	Gaps []Range `json:"gaps"`
-	// Next is where the next plan begins, by topic id and partition.
+	// Next holds the offsets at which the next plan begins, by topic id and partition.
 	Next map[string]map[int32]int64 `json:"next"`
-	// Epochs are the leader epoch histories of the logs that had all records below Next, by topic id. Earlier
-	// releases have none, and omit them from the plans that they add.
+	// Epochs holds, by topic id, the leader epoch histories of the logs from which the records below Next were exported.
+	// Plans written by older releases lack it.
 	Epochs map[string]Histories `json:"epochs,omitempty"`
 	// Diverged is like TablePlan.Diverged, for plain files. Generation counts the plans so far that had diverged ranges.
 	Diverged   []Range `json:"diverged,omitempty"`
 	Generation int     `json:"generation,omitempty"`
-	// Unverified are exported offsets at which the log may have other records now. They are not exported again.
+	// Unverified are exported ranges in which the log may have diverged, although the leader epochs cannot confirm it.
+	// They are not exported again.
 	Unverified []Range `json:"unverified,omitempty"`
 	// Table is nil unless the plan is for an Iceberg table.
 	Table *TablePlan `json:"table,omitempty"`
-	// Waiting are deleted records before which the plan ends, because an undo can still bring them back.
+	// Waiting are ranges of deleted records that an undo can still bring back. The plan stops before them instead of
+	// skipping them.
 	Waiting []Range `json:"-"`
-	// Unseen are the declared fields that got a column in this plan although its sample does not have them.
+	// Unseen are the fields in Layout.Types that got a column in this plan although no sampled record contains them.
 	Unseen []string `json:"-"`
 
 	seen *sampled // the sample; kept until the plan is begun
@@ -62,7 +65,8 @@ type Split struct {
 	Ranges []Range `json:"ranges"`
 }
 
-// Range is the offsets [From, To) of a partition. In a plan it becomes one file, or one for each day.
+// Range is the offsets [From, To) of a partition. When a plan appends rows, each range becomes one file, or one file
+// per day or other table partition.
 type Range struct {
 	Partition int32 `json:"partition"`
 	From      int64 `json:"from"`
@@ -83,8 +87,8 @@ func (p *Plan) Ranges() (ranges []Range) {
 	return ranges
 }
 
-// Lost returns the offsets whose rows the destination keeps, although the log has lost their records. The plan
-// continues at their start.
+// Lost returns the exported offset ranges whose records the log has since lost. The destination keeps their rows, and
+// the plan resumes at the start of each range.
 func (p *Plan) Lost() []Range {
 	if p.Table != nil {
 		return p.Table.Diverged
@@ -157,8 +161,8 @@ func (p *Plan) workFolder() string {
 	return workFolder(p.Number)
 }
 
-// deadKey returns the object key of a range's dead letters. For a table it includes the plan's id, because after a
-// divergence a table exports other records with the same offsets.
+// deadKey returns the object key of a range's dead letters. For an Iceberg table it includes the plan's id, because
+// after a log diverges, different records are exported at the same offsets.
 func (p *Plan) deadKey(r Range) string {
 	if p.Table != nil {
 		return DeadLetterPrefix + p.name(r) + "-" + p.ID + ".jsonl"
@@ -166,7 +170,7 @@ func (p *Plan) deadKey(r Range) string {
 	return DeadLetterPrefix + p.name(r) + ".jsonl"
 }
 
-// elsewhere is the advice for a request that does not fit the plan's destination.
+// elsewhere returns "another table" or "another directory", for errors that advise exporting to a new destination.
 func (p *Plan) elsewhere() string {
 	if p.Table != nil {
 		return "another table"
@@ -187,15 +191,15 @@ type Totals struct {
 	Rows  int64   `json:"rows"`
 	Files int     `json:"files"`
 	Bytes int64   `json:"bytes"` // the total size of the files
-	Dead  int64   `json:"dead"`  // dead letters
+	Dead  int64   `json:"dead"`  // the number of dead letters
 	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
-	// Removed are the rows of a table that upserts have replaced or deleted.
+	// Removed is the number of table rows that upserts have replaced or deleted.
 	Removed int64 `json:"removed,omitempty"`
 	// Misfits are the values that are only in the column "other".
 	Misfits []columns.Misfit `json:"misfits,omitzero"`
 }
 
-// Add adds other totals.
+// Add adds more to t.
 func (t *Totals) Add(more Totals) {
 	t.Rows, t.Files, t.Bytes, t.Dead = t.Rows+more.Rows, t.Files+more.Files, t.Bytes+more.Bytes, t.Dead+more.Dead
 	t.Gaps, t.Removed = append(t.Gaps, more.Gaps...), t.Removed+more.Removed

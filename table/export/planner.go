@@ -24,10 +24,12 @@ type Request struct {
 	Partitions int // the topic's partition count
 	Wanted     []Wanted
 	Layout     Layout
-	// SplitBytes is the size of a split, as stored. With 0 it is 256 MiB, or less if Jobs would not all have work.
+	// SplitBytes is the target size of a split, in bytes of the log. 0 means 256 MiB, or less if that would leave some of
+	// the Jobs idle.
 	SplitBytes int64
 	Jobs       int
-	// InSteps is set if other processes are to write the splits.
+	// InSteps is true if planning, writing the splits and committing are separate steps, so that other processes can write
+	// the splits.
 	InSteps bool
 	// Once is true for a one-time export, and false for a continuous one. Only a one-time export may have a time window.
 	Once bool
@@ -114,7 +116,8 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	return plan, err
 }
 
-// beforeFirst returns the state of a destination that has no plan.
+// beforeFirst returns an empty plan with the initial layout, which stands in for the predecessor of a destination's
+// first plan.
 func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, err error) {
 	last = &Plan{Topic: request.Topic, Layout: request.Layout.or(Layout{
 		Schema: SchemaRaw, PartitionBy: ByNothing, Compression: parquetfile.Compressions()[0],
@@ -135,7 +138,7 @@ func (e *Export) beforeFirst(ctx context.Context, request Request) (last *Plan, 
 	return last, err
 }
 
-// ErrOtherTopic starts the error for a destination that belongs to another topic. That topic's name follows.
+// ErrOtherTopic means that the destination belongs to another topic. It is wrapped with that topic's name appended.
 var ErrOtherTopic = errors.New("the destination contains topic")
 
 // Accepts returns an error if a topic or layout is incompatible with the plan's destination.
@@ -186,7 +189,7 @@ func declare(sample *columns.Sample, schema columns.Schema, types map[string]col
 	return unseen, nil
 }
 
-// follow makes the next plan without its splits, and says which offsets it covers.
+// follow returns the plan that follows p, without its splits, and the offset ranges that the new plan covers.
 func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 	id, next := request.TopicID.Hex(), map[int32]int64{}
 	plan = &Plan{
@@ -222,7 +225,8 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 	return plan, ranges, nil
 }
 
-// settleColumns gives the plan the columns of the table so far, and those that the sample adds. table may be nil.
+// settleColumns sets p.Columns to the destination's existing columns plus those that the sampled records need. table is
+// nil for plain files.
 func (p *Plan) settleColumns(seen *sampled, table *Table) (err error) {
 	sample, first, fields := &seen.Sample, len(p.Columns) == 0, table.fields()
 	if first && fields != nil {
@@ -240,7 +244,7 @@ func (p *Plan) settleColumns(seen *sampled, table *Table) (err error) {
 	}
 	reserved := table.takenNames()
 	if table == nil && p.Layout.PartitionBy == ByDay {
-		reserved = []string{ByDay} // readers make that column from the directory's name
+		reserved = []string{ByDay} // readers derive a column "day" from the directory name
 	}
 	switch p.Layout.Schema {
 	case SchemaInfer:

@@ -22,17 +22,20 @@ const (
 	keyNext       = "firn.next"
 )
 
-// The keys that only summaries have.
+// Keys that appear only in snapshot summaries, not in table properties.
 const (
-	keyPartial  = "firn.partial"  // keyNext has only the partitions that moved
+	keyPartial  = "firn.partial"  // set if keyNext lists only the partitions that the commit advanced
 	keyPrevious = "firn.previous" // the id of the previous plan
-	keyFrom     = "firn.from"     // previous marks of the partitions that moved; absent for maintenance
+	// The Marks of the advanced partitions before the commit; absent in maintenance snapshots.
+	keyFrom = "firn.from"
 )
 
 const (
-	// maxSummaryPartitions keeps the table's metadata small. Above it, a summary names only the partitions that moved.
+	// maxSummaryPartitions is the partition count above which most snapshot summaries list only the partitions that their
+	// commit advanced. This keeps the table's metadata small.
 	maxSummaryPartitions = 100
-	// fullSummaryInterval is the number of commits after which a summary names all partitions again.
+	// fullSummaryInterval is the number of commits between snapshot summaries that list all partitions, for a topic with
+	// more than maxSummaryPartitions.
 	fullSummaryInterval = 100
 	noEpoch             = -1
 )
@@ -46,10 +49,11 @@ type Mark struct {
 	EpochStart int64
 }
 
-// Marks has a Mark for each partition. Its text is a list of PARTITION:OFFSET[:EPOCH:EPOCH-START].
+// Marks maps each partition to the position at which its export continues. Its text form is a comma-separated list of
+// PARTITION:OFFSET[:EPOCH:EPOCH-START].
 type Marks map[int32]Mark
 
-// String returns the text form that Marks describes.
+// String formats m as a comma-separated list of PARTITION:OFFSET[:EPOCH:EPOCH-START].
 func (m Marks) String() string {
 	var items []string
 	for _, partition := range slices.Sorted(maps.Keys(m)) {
@@ -89,7 +93,8 @@ func (m Marks) offsets() map[int32]int64 {
 	return offsets
 }
 
-// position says which records a table has. Before the first commit, it has no plan.
+// position records how far a topic has been exported to a table: the last committed plan, and the next offset of each
+// partition. plan is empty before the first commit.
 type position struct {
 	plan               string
 	number, partitions int
@@ -139,8 +144,9 @@ func parsePosition(values map[string]string) (p position, err error) {
 var errLostPosition = errors.New("the table was rolled back, and the snapshots that record its position have " +
 	"expired: export to another table")
 
-// positionOf returns the export position of a table's main branch, which therefore follows a rollback. guessed is true
-// if no snapshot records it, so that it comes from the table's properties, which a rollback does not change.
+// positionOf returns the export position of a table's main branch, so rolling the table back also rewinds the position.
+// guessed is true if no snapshot records the position and it was taken from the table's properties, which a rollback
+// does not change.
 func positionOf(table *iceberg.Table) (p position, guessed bool, err error) {
 	last, err := parsePosition(table.Properties)
 	if err != nil {
@@ -195,7 +201,8 @@ func undoRolledBack(table *iceberg.Table, p position) (_ position, known bool, e
 		left = append(left, s)
 		known = known || s.SequenceNumber > oldest || s.ParentID != nil && main[*s.ParentID]
 	}
-	if !known { // an old snapshot that a tag has kept is part of main's history
+	// Not a rollback: these are old snapshots of the main branch, such as one that a tag has kept from expiring.
+	if !known {
 		return p, false, nil
 	}
 	for _, s := range left {
@@ -212,7 +219,8 @@ func undoRolledBack(table *iceberg.Table, p position) (_ position, known bool, e
 	return p, true, nil
 }
 
-// commitOf returns the snapshot that committed a plan, in any branch, or nil if it is not listed.
+// commitOf returns the snapshot, in any branch, that committed the plan with the given id, or nil if the table's
+// metadata has no such snapshot.
 func commitOf(table *iceberg.Table, plan string) *iceberg.Snapshot {
 	for _, s := range slices.Backward(table.Snapshots) {
 		if s.Summary[keyPlan] == plan && s.Summary[keyFrom] != "" {
@@ -222,7 +230,7 @@ func commitOf(table *iceberg.Table, plan string) *iceberg.Snapshot {
 	return nil
 }
 
-// isInMain reports whether the main branch has a listed snapshot of a plan.
+// isInMain reports whether an unexpired snapshot of the main branch records the plan with the given id.
 func isInMain(table *iceberg.Table, plan string) bool {
 	for s := range table.Ancestors() {
 		if s.Summary[keyPlan] == plan {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// zstd is the Layout.Compression of a table for which the user has chosen none.
+	// zstd is the default Layout.Compression.
 	zstd = "zstd"
 
 	propertyCodec      = "write.parquet.compression-codec"
@@ -27,7 +27,8 @@ func codecNamed(value string) string {
 	return codecs[strings.ToLower(value)]
 }
 
-// compressionIn returns the codec for new files: the user's choice, or else that of the table, which may be nil.
+// compressionIn returns the codec for new files: the user's choice, or else the codec property of t, or else zstd. t
+// may be nil.
 func (l Layout) compressionIn(t *Table) string {
 	if t != nil && t.loaded != nil && l.Compression == zstd && !l.ChoseZstd {
 		if codec := codecNamed(t.loaded.Properties[propertyCodec]); codec != "" {
@@ -49,7 +50,8 @@ func (l Layout) rewritesIn(table *iceberg.Table) bool {
 	})
 }
 
-// deviation reports whether firn does what a table property says. If not, it may also return what firn does instead.
+// deviation reports in follows whether firn honors a table property with the given value. If it does not, instead may
+// hold an explanation or advice for the user.
 func deviation(name, value string, inDirectory bool) (instead string, follows bool) {
 	is := func(values ...string) bool { return slices.Contains(values, strings.ToLower(value)) }
 	switch name {
@@ -69,7 +71,7 @@ func deviation(name, value string, inDirectory bool) (instead string, follows bo
 		return "use copy-on-write or merge-on-read", is(copyOnWrite, "merge-on-read")
 	case "write.format.default", "write.delete.format.default":
 		return "firn writes Parquet", is("parquet")
-	case "write.metadata.compression-codec": // a catalog writes those files itself
+	case "write.metadata.compression-codec": // with a catalog, firn does not write the table metadata files
 		return "", is("none") || !inDirectory
 	}
 	return "", false

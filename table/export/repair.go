@@ -17,23 +17,24 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// keyRepaired is the table property that has a repairMark.
+// keyRepaired is the table property that stores the repairMark.
 const keyRepaired = "firn.repaired"
 
-// maxRecounted is the number of misfits up to which an upsert table counts them again after each commit, because their
-// rows may have been replaced. Each misfit may cost one request to the object store.
+// maxRecounted is the largest number of misfits that are recounted after each commit to an upsert table, in case their
+// rows were replaced. Each misfit may cost one request to the object store.
 const maxRecounted = 100
 
-// keyPostponed is the table property that records a repair that was not possible: its time in Unix milliseconds, and
-// its repairMark.basis. The repair is not retried for idleInterval.
+// keyPostponed is the table property that records a repair of misfits that could not be done. It holds the time in Unix
+// milliseconds and the repairMark.basis. Unless the basis changes, the repair is not retried for idleInterval.
 const keyPostponed = "firn.repair-postponed"
 
-// manyFiles is the number of new files from which advancing the repairMark, which takes a commit, costs less than
-// checking the files again in every run.
+// manyFiles is the minimum number of examined data files for which a repair that changed nothing still records its
+// outcome in the table. Below it, checking the files again in every run is cheaper than the commit.
 const manyFiles = 500
 
-// repairMark records how far a table has been repaired. Up to that snapshot all misfits are counted, and no more can be
-// repaired unless the columns or options change.
+// repairMark identifies the snapshot up to which a table has been repaired, that is, its misfits have been moved from
+// the column "other" into typed columns. The misfits that remain are all counted, and cannot be moved unless the
+// columns or options change.
 type repairMark struct {
 	sequence int64  // the sequence number of the newest snapshot that was examined
 	basis    uint32 // a checksum of the columns and options at that time
@@ -41,7 +42,7 @@ type repairMark struct {
 
 func (m repairMark) String() string { return fmt.Sprintf("%d:%x", m.sequence, m.basis) }
 
-// repairMarkOf returns a table's repairMark. It is not valid if it is missing or was rolled back.
+// repairMarkOf returns a table's repairMark. valid is false if there is none or its snapshot was rolled back.
 func repairMarkOf(table *iceberg.Table) (m repairMark, valid bool) {
 	if _, err := fmt.Sscanf(table.Properties[keyRepaired], "%d:%x", &m.sequence, &m.basis); err != nil {
 		return repairMark{}, false
@@ -71,8 +72,8 @@ func (p *Plan) newRepair() *rewrite.Repair {
 	return &rewrite.Repair{Columns: p.Columns, Declared: p.Layout.Schema != SchemaInfer}
 }
 
-// repair moves values from "other" into columns where it can, and counts the rest. Such values were missed by a
-// plan's sample, or predate the table's opt-in to type changes.
+// repair moves values from the catch-all column "other" into typed columns where it can, and counts the rest. Such
+// values were missed by a plan's sample, or were written before type changes were enabled for the table.
 func (e *Export) repair(ctx context.Context, result *Result) error {
 	t := e.Table
 	if result.Layout.Schema == SchemaRaw || t.loaded == nil || t.loaded.Current() == nil {
@@ -122,7 +123,7 @@ func (r *Result) forgetRepaired(left []columns.Misfit) {
 	r.Misfits = slices.DeleteFunc(r.Misfits, func(m columns.Misfit) bool { return m.Values == 0 })
 }
 
-// valuesIn counts the values in "other".
+// valuesIn returns how many of the misfit values are stored in the column "other".
 func valuesIn(misfits []columns.Misfit) (count int64) {
 	for _, m := range misfits {
 		if isInOther(m) {
@@ -135,14 +136,14 @@ func valuesIn(misfits []columns.Misfit) (count int64) {
 // survey is the result of reading the column "other" of data files.
 type survey struct {
 	replacement      // replaces the files that a repair would change
-	files, seen int  // files that may have values in "other", and all files
-	whole       bool // it covers the whole table
+	files, seen int  // the number of files that may have values in "other", and of all files considered
+	whole       bool // true if the survey covers the whole table
 	values      columns.Sample
 	first, last map[uint64]Range // the first and last record for each combination of misfits
 }
 
-// survey reads the files after a sequence number that may have values in "other". If they cannot be rewritten, it
-// postpones the repair and returns nil.
+// survey reads the column "other" of the data files whose sequence number is above after. If the files cannot be
+// rewritten, it calls postponeRepair and returns nil.
 func (e *Export) survey(ctx context.Context, plan *Plan, after int64) (_ *survey, err error) {
 	s := &survey{whole: after == 0, first: map[uint64]Range{}, last: map[uint64]Range{}}
 	s.table, s.repair = e.Table.loaded, plan.newRepair()
@@ -193,7 +194,8 @@ func (t *Table) isPostponed(basis uint32) bool {
 	return err == nil && then == basis && time.Since(time.UnixMilli(ms)).Abs() < idleInterval
 }
 
-// repairSince repairs the table if the files after a sequence number call for it.
+// repairSince examines the data files whose sequence number is above after. If values in their column "other" can be
+// moved into typed columns, it repairs the whole table.
 func (e *Export) repairSince(ctx context.Context, plan *Plan, after int64) error {
 	s, err := e.survey(ctx, plan, after)
 	if s == nil || err != nil || after > 0 && s.files == 0 && s.seen < manyFiles {
@@ -231,8 +233,9 @@ func (e *Export) commitSurvey(ctx context.Context, plan *Plan, s *survey) error 
 	return err
 }
 
-// followSurvey gives the table and the plan the columns that the values of a survey need. "other" does not show their
-// declared types or their keys, so it reads some of their records, if the topic still has them.
+// followSurvey adds or retypes columns in the table and the plan so that they can hold the values that s found in the
+// column "other". Those values lack their declared types and record keys, so if it needs either, it rereads some of the
+// records that the topic still has.
 func (e *Export) followSurvey(ctx context.Context, plan *Plan, s *survey) (changed bool, err error) {
 	t, before, seen := e.Table, plan.Columns, &sampled{}
 	if len(s.first) == 0 {
@@ -251,7 +254,8 @@ func (e *Export) followSurvey(ctx context.Context, plan *Plan, s *survey) (chang
 	if plan.Columns, err = e.follow(ctx, plan, seen, evidence); err != nil {
 		return false, err
 	}
-	if reflect.DeepEqual(plan.Columns, before) && hasIDs(before) { // a killed run may have left columns to add
+	// A column without an id, as left by a killed run, must still be added to the table.
+	if reflect.DeepEqual(plan.Columns, before) && hasIDs(before) {
 		return false, nil
 	}
 	if err := e.replaceColumns(ctx, plan); err != nil {
@@ -267,7 +271,8 @@ func (e *Export) followSurvey(ctx context.Context, plan *Plan, s *survey) (chang
 
 func (e *Export) sampleSurvey(ctx context.Context, plan *Plan, s *survey) (*sampled, error) {
 	records := slices.DeleteFunc(slices.AppendSeq(slices.Collect(maps.Values(s.first)), maps.Values(s.last)),
-		func(r Range) bool { return r.From < 0 || r.To > plan.Table.Next[r.Partition].Offset }) // possible after a divergence
+		// After a log has diverged, a row's offset can be beyond the export position.
+		func(r Range) bool { return r.From < 0 || r.To > plan.Table.Next[r.Partition].Offset })
 	slices.SortFunc(records, func(a, b Range) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
 	})

@@ -18,7 +18,7 @@ import (
 type liveFiles struct {
 	data     []iceberg.DataFile // the oldest first
 	deletes  map[string][]iceberg.DataFile
-	obstacle string // why firn cannot rewrite them; empty if it can
+	obstacle string // why firn cannot rewrite the files; empty if it can
 }
 
 func liveFilesOf(ctx context.Context, table *iceberg.Table) (liveFiles, error) {
@@ -69,7 +69,7 @@ func (l liveFiles) where(wanted func(*iceberg.DataFile) bool) []iceberg.DataFile
 
 // replacement is a snapshot that replaces data files and leaves the export position unchanged.
 type replacement struct {
-	table  *iceberg.Table // the loaded table, with the columns of the new files
+	table  *iceberg.Table // the loaded table, with the schema that the new files use
 	live   liveFiles
 	inputs []iceberg.DataFile
 	repair *rewrite.Repair // holds the misfit counts of the files that stay; nil leaves "other" unchanged
@@ -107,7 +107,7 @@ func (r *replacement) write(ctx context.Context, rewriter rewrite.Rewriter) erro
 		}
 		groups[f.Partition()], r.change.Remove = append(groups[f.Partition()], f), append(r.change.Remove, f)
 		for _, d := range r.live.deletes[f.Path] {
-			if d.ReferencedDataFile != "" { // otherwise it may apply to other data files too
+			if d.ReferencedDataFile != "" { // a delete file without this reference may apply to other data files too
 				r.change.Remove = append(r.change.Remove, d)
 			}
 		}
@@ -122,7 +122,8 @@ func (r *replacement) write(ctx context.Context, rewriter rewrite.Rewriter) erro
 	return nil
 }
 
-// keyReplacement identifies the snapshot of a replacement, whose commit may have succeeded despite an error.
+// keyReplacement is the snapshot summary key for the unique id of a replacement. It lets a retry recognize a commit
+// that succeeded despite an error.
 const keyReplacement = "firn.replacement"
 
 func (t *Table) commitReplacement(ctx context.Context, r *replacement) error {
@@ -142,7 +143,8 @@ func (t *Table) commitReplacement(ctx context.Context, r *replacement) error {
 		if now.UUID != base.UUID || now.LastSequenceNumber != base.LastSequenceNumber ||
 			now.CurrentSchemaID != base.CurrentSchemaID || now.LastColumnID != base.LastColumnID ||
 			len(now.Specs) != len(base.Specs) || !maps.Equal(now.Refs, base.Refs) ||
-			!maps.Equal(now.Properties, base.Properties) { // an erasure sets a property, and deletes uncommitted files
+			// A changed property may signal an erasure, which deletes uncommitted files such as ours.
+			!maps.Equal(now.Properties, base.Properties) {
 			return nil, fmt.Errorf("%w: another writer has changed it during the rewrite", errStale)
 		}
 		return change, nil
@@ -153,7 +155,7 @@ func (t *Table) commitReplacement(ctx context.Context, r *replacement) error {
 	return err
 }
 
-// recounted returns the misfits of a table with a new count of the values in "other".
+// recounted returns the table's misfit counts, with those for the column "other" replaced by values.
 func recounted(table *iceberg.Table, values []columns.Misfit) []columns.Misfit {
 	list := slices.DeleteFunc(MisfitsOf(table), isInOther)
 	for _, m := range values {

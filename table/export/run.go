@@ -23,25 +23,27 @@ type Export struct {
 	// The destination is Table, or Ledger if Table is nil.
 	Ledger Ledger
 	Table  *Table
-	// Lineage may be nil. A divergence then goes unnoticed once the log has grown past the position.
+	// Lineage is used to detect that a log has lost exported records. If it is nil, such a loss goes unnoticed once the
+	// log has grown past the export position again.
 	Lineage Lineage
-	// Compaction reads the topic's current settings. Only upserts require it.
+	// Compaction reads the topic's current compaction settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
-	// Schemas opens the registry, which only SchemaRegistry requires.
+	// Schemas opens the schema registry. It is required only if Layout.Schema is SchemaRegistry.
 	Schemas func(context.Context, Layout) (schema.Source, error)
-	// Runner is this process. IsDead reports whether another one is known to have ended.
+	// Runner identifies this process. IsDead reports whether another export process is known to have exited.
 	Runner Runner
 	IsDead func(Runner) bool
-	// Note reports a message to the user. Watch is called when files start to be written, and the function that it returns
-	// when they are done. Both may be nil.
+	// Note reports a message to the user. Watch is called when the writing of files starts, and stop when it ends. Note
+	// and Watch may be nil.
 	Note  func(format string, args ...any)
 	Watch func() (stop func())
-	// Warn is Note for what the user should act on. If it is nil, Note is used.
+	// Warn reports a message that the user should act on. If it is nil, Note is used.
 	Warn func(format string, args ...any)
 	// Scratch is a directory in FS for incomplete files. It needs room for about two splits per job.
 	FS      vfs.FS
 	Scratch string
-	// Overlap is the number of extra ranges that may wait for I/O while the jobs are busy. Each needs a few MiB.
+	// Overlap is the number of ranges that may be in progress in addition to one per job, so that their I/O overlaps with
+	// the jobs' work. Each needs a few MiB of memory.
 	Overlap int
 	// Progress may be read at any time.
 	Progress Progress
@@ -53,7 +55,8 @@ type Progress struct {
 	Rows, Files   atomic.Int64
 }
 
-// RunSplit writes the files of one split, and fails if they must not be committed.
+// RunSplit writes the files of split n of the plan. It also fails if the log has changed so that the files must not be
+// committed.
 func (e *Export) RunSplit(ctx context.Context, plan *Plan, n, jobs int) (Totals, error) {
 	totals, err := e.Run(ctx, plan, plan.Splits[n].Ranges, jobs)
 	return totals, e.checkRead(ctx, plan, totals, err)
@@ -113,7 +116,8 @@ type writing struct {
 	idle []*job
 }
 
-// finish writes the files of a range and then its receipt, unless it has one.
+// finish writes the files of a range and then a receipt that marks the range as done. If the receipt already exists, it
+// just returns the totals recorded there.
 func (w *writing) finish(ctx context.Context, r Range) (Totals, error) {
 	if ctx.Err() != nil {
 		return Totals{}, ctx.Err()

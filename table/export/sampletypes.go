@@ -9,11 +9,12 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// maxSampledTypes limits the record schemas to which the columns adapt in one step. A later repair handles the rest.
+// maxSampledTypes limits the distinct record schemas collected from one sample. If values of further schemas do not fit
+// their columns, Export.repair handles them later.
 const maxSampledTypes = 1000
 
-// sampledTypes are the schemas that the records of a sample were written with. A version that no record has must not
-// change a column.
+// sampledTypes collects the schemas that the sampled records were written with. Only these may change a column's type;
+// a schema version that no record uses must not.
 type sampledTypes struct {
 	types   []declaredType
 	lastKey []byte
@@ -75,6 +76,6 @@ func (e *Export) rejected(ctx context.Context, plan *Plan, glances []glance) (co
 	rows.Collect(needs)
 	return needs, new(sampled).decode(glances, plan.decoder(ctx, schemas), func(event *connect.Event) {
 		rows.Reset()
-		_ = rows.Add(&event.Record) // the export reports a dead letter later
+		_ = rows.Add(&event.Record) // a record that fails here becomes a dead letter when it is exported
 	})
 }

@@ -16,7 +16,7 @@ const (
 	// smallBytes is the size up to which a range or file is buffered in memory during I/O, without occupying a job.
 	// At this size, request latency dominates.
 	smallBytes = 1 << 20
-	// heldPuts is the number of files of one range that are put at a time.
+	// heldPuts limits the concurrent uploads of one range's buffered files.
 	heldPuts = 8
 )
 
@@ -55,7 +55,7 @@ func (e *Export) readAhead(r Range, read rangeReader) (rangeReader, error) {
 // output is the result of writing one range.
 type output struct {
 	receipt
-	held      []heldFile // not published yet
+	held      []heldFile // small files that stay in memory until flush uploads them
 	heldBytes int64
 }
 
@@ -64,7 +64,7 @@ type heldFile struct {
 	data []byte
 }
 
-// publishLater is publish, except that it keeps small files in memory until flush.
+// publishLater is like publish, but if Overlap is set, it keeps small files in memory until output.flush uploads them.
 func (j *job) publishLater(ctx context.Context, key string, from *spill.File) error {
 	if j.Overlap == 0 || from.Size() > smallBytes {
 		return j.publish(ctx, key, from)
@@ -83,7 +83,7 @@ func (j *job) publishLater(ctx context.Context, key string, from *spill.File) er
 	return nil
 }
 
-// flush publishes the files that are in memory.
+// flush uploads the files that are buffered in memory, and records their sizes.
 func (o *output) flush(ctx context.Context, to Ledger) error {
 	held := o.held
 	o.held, o.heldBytes = nil, 0

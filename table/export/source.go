@@ -10,7 +10,7 @@ import (
 
 // Source is the log of a topic. Its methods are called concurrently.
 type Source interface {
-	// Objects returns the parts of a range whose size is known, in order.
+	// Objects returns, in offset order, the subranges of r whose stored size is known, with Bytes set.
 	Objects(ctx context.Context, r Range) ([]Range, error)
 	// Read visits the committed batches of records that overlap a range, in order. A batch is valid until visit
 	// returns. Offsets that are deleted end the read with a *GapError.

@@ -7,11 +7,12 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// keyStart is the property with the offsets at which a table's first plan started, or its last gaps ended.
+// keyStart is the table property that holds, for each partition, the offset from which the export has no gaps: the
+// start of the first plan, or the end of the most recent gap.
 const keyStart = "firn.start"
 
-// StartOf returns the offsets above 0 at which a table started in its partitions, or nil if it has no valid keyStart
-// property.
+// StartOf returns, for each partition, the offset at which the export started or resumed after its most recent gap.
+// Offsets of 0 are omitted. It returns nil if the table has no valid keyStart property.
 func StartOf(table *iceberg.Table) map[int32]int64 {
 	var start Marks
 	if text, found := table.Properties[keyStart]; !found || start.UnmarshalText([]byte(text)) != nil {
@@ -21,7 +22,7 @@ func StartOf(table *iceberg.Table) map[int32]int64 {
 	return start.offsets()
 }
 
-// moveStart updates keyStart in a change to the ends of the gaps.
+// moveStart makes change advance the offsets in the table's keyStart property past the gaps.
 func moveStart(change *iceberg.Change, table *iceberg.Table, gaps []Range) {
 	var start Marks
 	text := cmp.Or(change.Properties[keyStart], table.Properties[keyStart])

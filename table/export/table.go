@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// The properties in which a table remembers its options.
+// The table properties that store an export's options.
 const (
 	keyVersion = "firn.version"
 	keyTopic   = "firn.topic"
@@ -32,13 +32,13 @@ type Table struct {
 	// SelfMaintained means that the catalog's service maintains the table, so firn must not.
 	SelfMaintained bool
 
-	loaded  *iceberg.Table // nil while it does not exist
-	guessed bool           // the position came from the properties, not from a snapshot
+	loaded  *iceberg.Table // nil until loaded, or if the table does not exist
+	guessed bool           // true if the export position came from the table properties, not from a snapshot
 
-	unsampled []Range // records that the next sample must have
+	unsampled []Range // records that the next plan must include in its sample
 
 	maintained time.Time // when maintenance last started
-	newDay     bool      // a commit since the last maintenance was the first of its day
+	newDay     bool      // true if a commit since the last maintenance was the first of its day
 
 	ignored []string // the unsupported properties in the last warning
 
@@ -54,12 +54,12 @@ type TablePlan struct {
 	PlannedMs int64 `json:"planned_ms"`
 	From      Marks `json:"from"` // the position before the plan, in the partitions that it advances
 	Next      Marks `json:"next"` // the position after the plan, in all partitions
-	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
+	// Diverged are the exported offset ranges whose records the log has since lost. The table keeps their rows.
 	Diverged []Range `json:"diverged,omitempty"`
 	// SpecID is the partition spec of the plan's files.
 	SpecID int `json:"spec_id,omitempty"`
 
-	awaitsPartitions bool // the table lacks the layout's partitioning so far
+	awaitsPartitions bool // true if Layout.PartitionBy has not been applied to the table yet
 }
 
 // IsOwn reports whether an export has written to a table.
@@ -70,11 +70,12 @@ func (t *Table) Loaded() *iceberg.Table { return t.loaded }
 
 func (t *Table) ledger() Ledger { return Ledger{Bucket: t.loaded.Storage.Bucket} }
 
-// openPlanKey returns the key of the plan that follows another. It is found without a listing, which a catalog's
-// credentials may not allow.
+// openPlanKey returns the object key of the uncommitted plan that follows the plan with the id previous. The key is
+// predictable because a catalog's credentials may not allow listing objects.
 func openPlanKey(previous string) string { return openPlanPrefix + cmp.Or(previous, "first") + ".json" }
 
-// Last implements Destination. Of a committed plan it returns only the position, the layout and the current columns.
+// Last implements Destination. A committed plan is reconstructed from the table's metadata, so it has the export
+// position, the layout and the current columns, but no splits.
 func (t *Table) Last(ctx context.Context) (_ *Plan, committed bool, err error) {
 	if t.loaded, err = t.Catalog.Load(ctx); errors.Is(err, iceberg.ErrNoTable) {
 		return nil, false, nil
@@ -160,7 +161,7 @@ func (t *Table) fields() []iceberg.Field {
 	return t.loaded.Schema().Fields
 }
 
-// options returns the properties in which a table remembers how a plan was written.
+// options returns the table properties that record the plan's format version, topic, layout and columns.
 func (p *Plan) options() map[string]string {
 	schema, _ := json.Marshal(p.Columns) // it cannot fail
 	return overlay(p.Layout.stored(), map[string]string{
@@ -210,7 +211,7 @@ func (t *Table) Begin(ctx context.Context, plan *Plan, pin json.RawMessage) erro
 	return t.ledger().begin(ctx, plan, pin, openPlanKey(plan.Table.Previous))
 }
 
-// dropForeign removes an open first plan that an earlier table in the same location has left.
+// dropForeign removes an uncommitted first plan left behind by an earlier table at the same location.
 func (t *Table) dropForeign(ctx context.Context, plan *Plan) error {
 	if plan.Table.Previous != "" {
 		return nil
@@ -222,12 +223,13 @@ func (t *Table) dropForeign(ctx context.Context, plan *Plan) error {
 	return t.drop(ctx, open)
 }
 
-// checkFit rejects an open plan whose files must not be added to a table, whatever its position.
+// checkFit returns an error if the table has changed so that the files of an uncommitted plan must not be added to it.
+// It does not check the export position.
 func checkFit(table *iceberg.Table, plan *Plan) error {
 	switch {
 	case table.UUID != plan.Table.UUID:
 		return fmt.Errorf("%w: it was dropped and recreated", errStale)
-	case wasCommitted(table, plan.ID): // snapshot expiry is about to delete the plan's files
+	case wasCommitted(table, plan.ID): // committed and then rolled back, so snapshot expiry will delete the plan's files
 		return fmt.Errorf("%w: it was rolled back", errStale)
 	case hasReplacedColumn(table, plan):
 		return fmt.Errorf("%w: a column has changed its type", errStale)
@@ -238,7 +240,7 @@ func checkFit(table *iceberg.Table, plan *Plan) error {
 }
 
 // Find returns the plan with the given id, or the newest plan if id is empty, and reports whether it is committed. It
-// returns nil if the plan is neither open nor in the table.
+// returns nil if the plan is neither in progress nor committed to the table's main branch.
 func (t *Table) Find(ctx context.Context, id string) (_ *Plan, committed bool, err error) {
 	last, committed, err := t.Last(ctx)
 	switch {

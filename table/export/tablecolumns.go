@@ -22,9 +22,12 @@ func (p *Plan) tableColumns() columns.Schema {
 	})
 }
 
-// matchColumns returns columns with the ids that a table has for them: the same id, or else that of the same name. A
-// field's column follows a rename and a change of type, and is omitted if it was dropped. Columns for a record's
-// fixed parts never change; fixed is set for their children. A column that the table lacks has no id.
+// matchColumns returns schema with the ids of the matching Iceberg fields, which it finds by id or else by name. A
+// column that the table lacks gets id 0.
+//
+// A column for a field of the record value takes on the table's current name and type, and is omitted if the table has
+// dropped it. Columns for the fixed parts of a record, such as its key and offset, keep their name and type. fixed is
+// true for the children of such columns.
 func matchColumns(schema columns.Schema, fields []iceberg.Field, fixed bool) (matched columns.Schema) {
 	index, owners := iceberg.IndexOf(fields), iceberg.IndexOf(datafile.Fields(schema))
 	for _, c := range schema {
@@ -101,7 +104,7 @@ func (t *Table) takenNames() []string {
 	return t.loaded.TakenNames()
 }
 
-// separateNames repairs a table to which an earlier release has added a column with the name of a partition field. It
+// separateNames repairs a table in which an older firn release gave a column the same name as a partition field. It
 // reports whether the table has changed.
 func (e *Export) separateNames(ctx context.Context) (changed bool, _ error) {
 	if e.Table == nil || e.Table.loaded == nil || !IsOwn(e.Table.loaded) {
@@ -129,8 +132,8 @@ func wantedFields(schema columns.Schema, existing []iceberg.Field) []iceberg.Fie
 	return wanted
 }
 
-// makeOptional makes the fields of all structs optional. Databricks rejects a nested one that is required, such as the
-// key of a header.
+// makeOptional makes the fields of all structs optional, because Databricks rejects a required nested field, such as
+// the key of a header.
 func makeOptional(fields []iceberg.Field, parent string) {
 	for i := range fields {
 		fields[i].Required = fields[i].Required && parent != iceberg.Struct
@@ -142,7 +145,8 @@ func hasIDs(schema columns.Schema) bool {
 	return !slices.ContainsFunc(schema, func(c columns.Column) bool { return c.ID == 0 || !hasIDs(c.Children) })
 }
 
-// bytesIn returns the type that a table has for keys or values; empty if it has none.
+// bytesIn returns the type, string or binary, of the field named like column, which holds record keys or values. It
+// returns "" if there is no such field.
 func bytesIn(fields []iceberg.Field, column *columns.Column) columns.Type {
 	for _, f := range fields {
 		if column != nil && strings.EqualFold(f.Name, column.Name) && (f.Type == iceberg.String || f.Type == iceberg.Binary) {

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// The keys of a summary that record what a plan did not export.
+// Snapshot summary keys for a plan's dead letter count, its gaps, and the ranges in which the log has diverged.
 const (
 	keyDead     = "firn.dead"
 	keyGaps     = "firn.gaps"
@@ -20,12 +20,13 @@ const (
 // maxSummaryRanges limits the offset ranges listed in a snapshot summary.
 const maxSummaryRanges = 20
 
-// errStale says that a plan can never be committed, and that a new one can take its place.
+// errStale means that a plan can never be committed, and that a new plan can take its place.
 var errStale = errors.New("the plan cannot be committed to the table")
 
 var errMoved = fmt.Errorf("%w: its position has changed", errStale)
 
-// filesFunc returns the files that a plan adds to and removes from a version of a table. It is called after each load.
+// filesFunc returns the files that a plan adds to and removes from the given version of a table. It is called for each
+// commit attempt, after the table is reloaded.
 type filesFunc func(*iceberg.Table) (*iceberg.Change, Totals, error)
 
 // Commit implements Destination.
@@ -49,7 +50,8 @@ func appended(ctx context.Context, plan *Plan, giveUp bool) filesFunc {
 	}
 }
 
-// commit adds a plan's files and its position in one snapshot, unless the table has them.
+// commit adds a plan's files and the new export position to the table in one snapshot, unless the plan is already
+// committed.
 func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals, error) {
 	var totals *Totals
 	table, err := iceberg.Update(ctx, t.Catalog, func(table *iceberg.Table) (*iceberg.Change, error) {
@@ -87,8 +89,8 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 	return *totals, nil
 }
 
-// checkOpen reports whether a plan is already committed to the loaded table. If it is not, and can no longer be,
-// checkOpen fails.
+// checkOpen reports whether a plan is already committed to the loaded table. It returns an error if the plan is
+// uncommitted and can no longer be committed.
 func (t *Table) checkOpen(ctx context.Context, plan *Plan) (done bool, err error) {
 	p, _, err := positionOf(t.loaded)
 	if done = p.plan == plan.ID || isInMain(t.loaded, plan.ID); done || err != nil {
@@ -107,7 +109,8 @@ func (t *Table) checkOpen(ctx context.Context, plan *Plan) (done bool, err error
 	return false, err
 }
 
-// describe adds the plan's position and options to its change.
+// describe records the plan's export position, options, gaps and dead letter count in the snapshot summary and table
+// properties of change.
 func (p *Plan) describe(change *iceberg.Change, totals Totals) {
 	next := position{p.ID, p.Number, p.Partitions, p.TopicID, p.Table.PlannedMs, p.Table.Next}
 	change.Summary = overlay(change.Summary, next.summary(p.Table.From))
@@ -143,7 +146,7 @@ func rangesText(ranges []Range) string {
 	return strings.Join(items, ",")
 }
 
-// totalsOf reads the totals from the snapshot of another process's commit. s may be nil.
+// totalsOf reads a commit's totals from the summary of its snapshot. s may be nil.
 func totalsOf(s *iceberg.Snapshot) (totals Totals) {
 	if s == nil {
 		return totals

@@ -20,8 +20,9 @@ import (
 var errKeySchema = fmt.Errorf("look up the schema of a key: %w, denies access or has no schemas: check it, and retry",
 	schema.ErrUnavailable)
 
-// TableKeys returns the decoded forms that some keys of a topic have in a table with a layout. It also counts the keys
-// that do not name a schema of the table's registry, and so may have other forms.
+// TableKeys decodes record keys of a topic into the forms in which a table with the given layout stores them. With
+// SchemaRegistry, unknown counts the keys that cannot be decoded from their own bytes, and so may be stored in forms
+// that are not returned.
 func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic string, keys [][]byte) (
 	forms [][]byte, unknown int, err error,
 ) {
@@ -76,7 +77,8 @@ func decodeKey(decoder upsert.Decoder, key []byte, headers []columns.Header) (fo
 // different key under another schema.
 func qualified(id schema.ID, key []byte) []byte { return fmt.Appendf(nil, "\xff%s\xff%s", id, key) }
 
-// qualifiedKey returns the qualified form of a row's key, or nil. The last two leaves of scratch are the headers.
+// qualifiedKey returns key prefixed with the key schema id from the row's headers, or nil if there is no such header.
+// The last two leaf columns of scratch must be the header names and values.
 func qualifiedKey(r *rewrite.Reader, row int64, key []byte, scratch *columns.Rows) ([]byte, error) {
 	names := len(scratch.Leaves) - 2
 	scratch.Reset()
@@ -100,10 +102,10 @@ func qualifiedKey(r *rewrite.Reader, row int64, key []byte, scratch *columns.Row
 // keySchema names a version of a topic's key schema.
 type keySchema struct {
 	headers []columns.Header // the headers of a record that uses this version
-	ids     []schema.ID      // its number, and any GUIDs
+	ids     []schema.ID      // the schema's numeric id, followed by any GUIDs
 }
 
-// keySchemas returns the versions of a topic's key subject in every context.
+// keySchemas returns all versions of the subject "<topic>-key", in every schema registry context.
 func keySchemas(ctx context.Context, registry schema.Source, topic string) (versions []keySchema, _ error) {
 	subjects := []string{topic + "-key"}
 	for i := 0; i < len(subjects); i++ {
@@ -133,7 +135,8 @@ func keySchemaOf(stored schema.Stored) keySchema {
 		}
 	}
 	value := binary.BigEndian.AppendUint32([]byte{0}, uint32(stored.ID))
-	if len(stored.OtherSubjects) > 0 && len(ids) > 1 { // the number may be ambiguous
+	// Use the GUID, because the numeric id may be ambiguous across registry contexts.
+	if len(stored.OtherSubjects) > 0 && len(ids) > 1 {
 		value = append([]byte{1}, ids[1].GUID[:]...)
 	}
 	// The last byte selects the first message of a Protobuf schema.

@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// keyMisfits is the key under which a table stores its misfit counts. From the first misfit on, it is in each
-// snapshot's summary, so that it follows a rollback, and in the properties, which outlast the snapshots.
+// keyMisfits is the key under which a table stores its misfit counts, once it has any. They are stored both in each
+// snapshot's summary, so that a rollback restores the earlier counts, and in the table properties, which survive
+// snapshot expiry.
 const keyMisfits = "firn.misfits"
 
 // MisfitsOf returns the misfits that a table's main branch has received, and that no repair has removed.
@@ -24,7 +25,7 @@ func ReportedMisfits(table *iceberg.Table) []columns.Misfit {
 	list := MisfitsOf(table)
 	var schema columns.Schema
 	if layoutOf(table).TypeChanges == TypesAdd || json.Unmarshal([]byte(table.Properties[keyColumns]), &schema) != nil ||
-		len(schema) == 0 || schema.Check() != nil { // a run reports corrupt columns
+		len(schema) == 0 || schema.Check() != nil { // the next export run reports a corrupt keyColumns
 		return list
 	}
 	for _, paths := range matchColumns(schema, table.Schema().Fields, false).SplitFields() {
@@ -65,7 +66,7 @@ func parseMisfits(text string) (list []columns.Misfit) {
 	return list
 }
 
-// setMisfits makes a change replace the misfits of a table.
+// setMisfits makes change set the table's misfit counts to list.
 func setMisfits(change *iceberg.Change, table *iceberg.Table, list []columns.Misfit) {
 	list = slices.DeleteFunc(append([]columns.Misfit{}, list...), func(m columns.Misfit) bool { return m.Values <= 0 })
 	if len(list) == 0 && table.Properties[keyMisfits] == "" && change.Properties[keyMisfits] == "" {
@@ -89,7 +90,7 @@ func addMisfits(change *iceberg.Change, table *iceberg.Table, more []columns.Mis
 	setMisfits(change, table, list)
 }
 
-// carryMisfits completes the summary of a snapshot that leaves the misfits as they are.
+// carryMisfits copies the table's current misfit counts into summary, for a snapshot that does not change them.
 func carryMisfits(summary map[string]string, table *iceberg.Table) map[string]string {
 	if text := misfitsText(table); text != "" {
 		summary[keyMisfits] = text
@@ -97,7 +98,7 @@ func carryMisfits(summary map[string]string, table *iceberg.Table) map[string]st
 	return summary
 }
 
-// overlay adds values to a map, which may be nil.
+// overlay copies the entries of more into base and returns base. If base is nil, it returns more.
 func overlay(base, more map[string]string) map[string]string {
 	if base == nil {
 		return more

@@ -14,21 +14,24 @@ import (
 
 const (
 	workPrefix = LedgerDir + "/work/"
-	// openPlanPrefix sorts after the plans' directories, so a listing that has a plan's receipts also has the plan.
+	// openPlanPrefix is the key prefix of uncommitted plans. It sorts after the plans' work directories, so a listing that
+	// sees a plan's receipts also sees the plan.
 	openPlanPrefix = workPrefix + "plan-"
-	// droppedPrefix is followed by the time in Unix milliseconds and the id of a plan that will never be committed. The
-	// object under that key holds the UUID of the plan's table: a catalog may give several tables the same location.
+	// droppedPrefix is the key prefix of the markers for plans that will never be committed. It is followed by the time in
+	// Unix milliseconds and the plan's id. A marker contains the UUID of the plan's table, because a catalog may give
+	// several tables the same location.
 	droppedPrefix = workPrefix + "unused-"
-	// droppedGrace is how long the files of a dropped plan stay: a commit that was already sent must have ended.
+	// droppedGrace is how long the files of a dropped plan are kept, so that any commit already in flight has finished
+	// before they are deleted.
 	droppedGrace = 24 * time.Hour
 )
 
-// dataPrefix starts the keys of all files that a plan adds to a table.
+// dataPrefix returns the key prefix of the data files written for the plan with the given id.
 func dataPrefix(plan string) string { return "data/" + plan + "-" }
 
 // drop abandons a plan, and records that under droppedPrefix, so that its files are deleted later.
 func (t *Table) drop(ctx context.Context, plan *Plan) error {
-	if wasCommitted(t.loaded, plan.ID) { // its run may have been killed after the commit
+	if wasCommitted(t.loaded, plan.ID) { // the plan's run may have been killed between the commit and its cleanup
 		t.deleteUnused(ctx, plan, 0)
 	} else {
 		note := fmt.Sprintf("%s%d-%s", droppedPrefix, time.Now().UnixMilli(), plan.ID)
@@ -61,7 +64,8 @@ func (t *Table) sweepUnlisted(ctx context.Context, plan *Plan) {
 	_ = t.ledger().Bucket.Delete(ctx, keys...) // leftovers are harmless
 }
 
-// sweep removes what a committed plan and earlier ones have left in _firn/. The next commit repeats what fails.
+// sweep deletes the plan documents, pins and receipts that a committed plan and its predecessors have left under
+// workPrefix. It ignores errors, because the next commit sweeps again.
 func (t *Table) sweep(ctx context.Context, plan *Plan) {
 	keys, err := t.list(ctx, workPrefix)
 	if isUnsupported(err) {
@@ -98,7 +102,8 @@ func (t *Table) sweep(ctx context.Context, plan *Plan) {
 	_ = t.ledger().Bucket.Delete(ctx, keys...)
 }
 
-// dropStale drops the table's plans that do not start at its position, and returns the rest.
+// dropStale drops the plans that belong to this table but do not start at its current export position, and returns the
+// remaining plans.
 func (t *Table) dropStale(ctx context.Context, plans []*Plan) (open []*Plan, err error) {
 	if len(plans) == 0 {
 		return nil, nil
@@ -150,8 +155,8 @@ func (t *Table) purge(ctx context.Context, note string) bool {
 	return err == nil && t.ledger().Bucket.Delete(ctx, unused...) == nil
 }
 
-// unlisted filters keys to those that a snapshot does not list. It reads only the manifests with a sequence number of
-// at least from.
+// unlisted returns the keys whose files are not in snapshot s. It considers only the manifests with a sequence number
+// of at least from.
 func (t *Table) unlisted(ctx context.Context, s *iceberg.Snapshot, from int64, keys []string) ([]string, error) {
 	storage, missing := t.loaded.Storage, map[string]bool{}
 	list, err := storage.Manifests(ctx, s)

@@ -16,17 +16,18 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// The values of Layout.TypeChanges. A table of an earlier release has none, which means TypesOther.
+// The values of Layout.TypeChanges. It is empty for a table created by an older firn release, which means TypesOther.
 const (
 	TypesRewrite = "rewrite"
 	TypesAdd     = "add"
 	TypesOther   = "other"
-	// typesOwners is the default for a table that firn has not created: TypesAdd, but not by the user's choice.
+	// typesOwners is the default for a table that another program created. It adds columns like TypesAdd, but because the
+	// user did not choose it, a field with several columns is still reported as a misfit.
 	typesOwners = "owner"
 )
 
-// defaultRewriteBytes is the default rewrite limit. That much takes some minutes, during which the table gets no new
-// rows.
+// defaultRewriteBytes is the default of Layout.RewriteMaxBytes. Rewriting this much data takes a few minutes, during
+// which the table gets no new rows.
 const defaultRewriteBytes = 10 << 30
 
 // maxRounds limits the rounds in which columns are adapted to the same records. Each round handles the values that
@@ -62,7 +63,7 @@ func (l Layout) rewritable(ctx context.Context, table *iceberg.Table, after int6
 	return live, err
 }
 
-// exceedsRewrite returns why files of a size are too large to be rewritten, or "".
+// exceedsRewrite returns an explanation if size exceeds the layout's rewrite limit, and "" otherwise.
 func (l Layout) exceedsRewrite(size int64) string {
 	if size <= l.rewriteBytes() {
 		return ""
@@ -70,15 +71,17 @@ func (l Layout) exceedsRewrite(size int64) string {
 	return fmt.Sprintf("the files have %d bytes, more than --rewrite-max-bytes %d", size, l.rewriteBytes())
 }
 
-// dataBytes returns the size of a table's data files if its current snapshot states it, or else 0.
+// dataBytes returns the total size of a table's data files according to the current snapshot's summary. It returns 0 if
+// the summary lacks the size or the table has delete files.
 func dataBytes(table *iceberg.Table) (size int64) {
 	if s := table.Current(); s != nil && s.Summary["total-delete-files"] == "0" {
-		size, _ = strconv.ParseInt(s.Summary["total-files-size"], 10, 64) // a total is optional
+		size, _ = strconv.ParseInt(s.Summary["total-files-size"], 10, 64) // the summary may omit the total
 	}
 	return size
 }
 
-// followSample gives the columns of a plan that is not begun yet the types that its sample needs.
+// followSample widens or adds columns so that the plan's sampled records fit, rewriting the table's files if necessary.
+// It must be called before the plan is begun.
 func (e *Export) followSample(ctx context.Context, plan *Plan) error {
 	seen := plan.seen
 	if plan.seen = nil; seen == nil || e.Table == nil || !plan.Layout.followsValues() {
@@ -102,7 +105,8 @@ func (e *Export) followSample(ctx context.Context, plan *Plan) error {
 	return e.replaceColumns(ctx, plan)
 }
 
-// follow returns the plan's columns with the types that some records need. It writes nothing.
+// follow returns the plan's columns, widened or extended to fit the schemas in seen and the values in evidence. It does
+// not change the table.
 func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence columns.Evidence) (
 	followed columns.Schema, failure error,
 ) {
@@ -124,7 +128,7 @@ func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence
 	for _, place := range plan.Columns.Places() {
 		known[place.Path] = true
 	}
-	end := 0 // end of the last new column's leaves
+	end := 0 // the leaf index after the last reported column, used to skip its children
 	for _, place := range followed.Places() {
 		if failure == nil && !known[place.Path] && place.First >= end {
 			end = place.End
@@ -229,8 +233,8 @@ func (e *Export) replaceColumns(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
-// convertRolledBack rewrites the files that a rollback has brought back from before a column was replaced. Until then,
-// readers see nulls in that column.
+// convertRolledBack handles a rollback to a snapshot from before a column was replaced with one of a wider type. It
+// rewrites the old data files, in which readers would otherwise see that column as null.
 func (e *Export) convertRolledBack(ctx context.Context, last *Plan) error {
 	t := e.Table
 	if t == nil || last == nil || t.loaded.Current() == nil || t.loaded.Current().ID == t.converted {
@@ -271,8 +275,8 @@ func (e *Export) convertRolledBack(ctx context.Context, last *Plan) error {
 	return nil
 }
 
-// checkNotRewrittenByOther fails if another engine has rewritten files from before a sequence number, at which a column
-// was replaced. That engine would have read the column as null, and so lost its values.
+// checkNotRewrittenByOther fails if another engine has rewritten data files older than sequence, the sequence number at
+// which a column was replaced. That engine would have read the column as null, and so lost its values.
 func checkNotRewrittenByOther(ctx context.Context, table *iceberg.Table, sequence int64) error {
 	var suspects []*iceberg.Snapshot
 	for s := range table.Ancestors() {
@@ -288,7 +292,8 @@ func checkNotRewrittenByOther(ctx context.Context, table *iceberg.Table, sequenc
 	return nil
 }
 
-// checkKeptFiles fails for the oldest of some snapshots that has removed data files from before a sequence number.
+// checkKeptFiles returns an error if any of the snapshots has removed a data file whose sequence number is below
+// sequence. The error advises a rollback to before the oldest such snapshot.
 func checkKeptFiles(ctx context.Context, table *iceberg.Table, snapshots []*iceberg.Snapshot, sequence int64) error {
 	for _, s := range slices.Backward(snapshots) {
 		before, beforeErr := table.Files(ctx, table.Parent(s))
@@ -311,7 +316,8 @@ func checkKeptFiles(ctx context.Context, table *iceberg.Table, snapshots []*iceb
 	return nil
 }
 
-// hasReplacedColumn reports whether the files of a plan have a column that readers would no longer find.
+// hasReplacedColumn reports whether the plan uses a field id that a type change has since replaced. Readers would not
+// find that column in the plan's files.
 func hasReplacedColumn(table *iceberg.Table, plan *Plan) bool {
 	replaced, _ := rewrite.ReplacedIn(table) // convertRolledBack reports the error
 	return replaced.Sequence > 0 &&

@@ -22,10 +22,10 @@ import (
 var errUpsertInSteps = errors.New("upserts cannot be divided into splits, because a run sorts all its records by " +
 	"key: use `firn export TOPIC`")
 
-// Upserts reports whether the table has the newest row of each key, and not a row for each record.
+// Upserts reports whether the table holds only the newest row of each key, rather than a row for each record.
 func (l Layout) Upserts() bool { return l.Mode == ModeUpsert || l.Mode == ModeDebezium }
 
-// acceptsMode returns why the mode of a layout does not fit the plan's destination, or the layout's other options.
+// acceptsMode returns an error if l.Mode is incompatible with the plan's destination or with the other options of l.
 func (p *Plan) acceptsMode(l Layout) error {
 	switch had := cmp.Or(p.Layout.Mode, ModeAppend); {
 	case l.Upserts() && p.Table == nil:
@@ -63,13 +63,13 @@ type upsertJob struct {
 	records int64   // the number of records read from the current range
 	sparse  []Range // ranges that had fewer records than offsets
 
-	repartitioned bool // the topic has more partitions than at the last commit
+	repartitioned bool // true if the topic has more partitions than at the last commit
 
-	next          int64 // the offset after the last record of the current range
-	transactional bool  // the last batch was transactional, so a marker may follow
+	next          int64 // the offset after the last record read from the current range
+	transactional bool  // true if the last batch was transactional, so that a transaction marker may follow
 }
 
-// upsert reads, writes and commits a plan of a table that has the newest row of each key.
+// upsert executes a plan in an upsert mode: it reads the records, writes the files and commits them.
 func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	schemas, err := e.schemas(ctx, plan.Layout)
 	if err != nil {
@@ -126,7 +126,8 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	return totals, err
 }
 
-// begin starts the sort. It returns a time before which no tombstone can have been missed.
+// begin creates u.changes, which sorts the records by key. It returns the time at which the table was last up to date,
+// or the present for a first plan. No tombstone from before that time can have been missed.
 func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	plan, table := u.plan, u.Table.loaded
 	before, _, err := positionOf(table)
@@ -160,7 +161,7 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	return time.UnixMilli(before.plannedMs), nil
 }
 
-// readPlan reads the plan's records into the sort, and writes their dead letters.
+// readPlan adds the plan's records to u.changes, and writes the rejected ones as dead letters.
 func (u *upsertJob) readPlan(ctx context.Context) error {
 	u.divert = u.add
 	ranges := u.plan.Ranges()
@@ -261,8 +262,8 @@ func (u *upsertJob) add(r *columns.Record) error {
 	return u.reject(r, reason)
 }
 
-// deleteUnused deletes the files of a committed plan's other attempts, which can never be committed. If it fails, they
-// stay as orphans.
+// deleteUnused deletes the files that were written for a committed plan but are not in its snapshot, such as those of
+// failed attempts. added is the number of files known to be in the snapshot. On failure, the files remain as orphans.
 func (t *Table) deleteUnused(ctx context.Context, plan *Plan, added int) {
 	unused, err := t.list(ctx, dataPrefix(plan.ID))
 	commit := commitOf(t.loaded, plan.ID)

@@ -70,7 +70,7 @@ func (t *Table) forgetRemovals(ctx context.Context) error {
 	return file.write(ctx, h)
 }
 
-// newFields returns the fields that had no column when the last plan was committed.
+// newFields returns the record fields in schema that had no column when the last plan was committed.
 func newFields(table *iceberg.Table, schema columns.Schema) (fields []string) {
 	for s := range table.Ancestors() {
 		at := slices.IndexFunc(table.Schemas, func(then iceberg.Schema) bool {
@@ -79,7 +79,7 @@ func newFields(table *iceberg.Table, schema columns.Schema) (fields []string) {
 		if at < 0 || s.Summary[keyFrom] == "" && table.Parent(s) != nil {
 			continue
 		}
-		had := map[string]bool{} // the first column of a field is its oldest
+		had := map[string]bool{} // by field name; if a field has several columns, the oldest comes first
 		for _, c := range schema {
 			had[c.Field] = had[c.Field] || slices.ContainsFunc(table.Schemas[at].Fields, func(f iceberg.Field) bool {
 				return f.ID == c.ID || f.Name == c.Name

@@ -18,26 +18,27 @@ import (
 )
 
 const (
-	// maxKeyPasses limits how often readKeys reads on to the log's new end while each pass has offsets without
-	// records, as with transactions. To be missed, a key would have to be written and compacted again during every
-	// pass.
+	// maxKeyPasses limits the passes in which readKeys catches up with the end of the log. Transaction markers look like
+	// compacted offsets, so the passes might otherwise never end. To be missed, a key would have to be written and
+	// compacted again during every pass.
 	maxKeyPasses = 8
-	// defaultDeleteRetention is assumed by a first run that cannot read the topic's settings.
+	// defaultDeleteRetention is the delete.retention.ms that a first run assumes if it cannot read the topic's settings.
 	defaultDeleteRetention = 24 * time.Hour
 )
 
-// errUnknownKeys says that the log cannot tell which keys exist. The table may have the only copy of some.
+// errUnknownKeys means that the set of live keys cannot be determined from the log. The table may hold the only copy of
+// some keys.
 var errUnknownKeys = errors.New("the topic no longer shows all its keys")
 
-// Compaction is how a topic's cleanup policy removes tombstones.
+// Compaction holds the topic settings that determine when tombstones are removed.
 type Compaction struct {
-	Compacts, Deletes bool          // cleanup.policy
+	Compacts, Deletes bool          // whether cleanup.policy includes compact and delete, respectively
 	DeleteRetention   time.Duration // delete.retention.ms
 }
 
-// checkCompaction handles records that compaction may have removed before they were read. A tombstone can be missed
-// only if more than delete.retention.ms has passed since the table was last current, or since a first run started to
-// read.
+// checkCompaction handles tombstones that compaction may have removed before they were read. That is possible only if
+// delete.retention.ms has passed since current, the time at which the table was last up to date. It then rereads the
+// topic to find the keys that still exist, or failing that, reports the affected ranges as gaps.
 func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) error {
 	if len(u.sparse)+len(u.totals.Gaps)+len(u.plan.Gaps) == 0 {
 		return nil
@@ -80,7 +81,8 @@ func (u *upsertJob) checkCompaction(ctx context.Context, current time.Time) erro
 	return nil
 }
 
-// checkKeptRows reports rows that a run has kept although their keys may be deleted. It returns further gaps.
+// checkKeptRows warns about rows that remain in the table although their keys may have been deleted. It returns any
+// offset ranges that must therefore be reported as gaps.
 func (u *upsertJob) checkKeptRows(result *upsert.Result) []Range {
 	if u.changes.MayMissVanished(u.repartitioned) {
 		u.warn("the table may keep rows of deleted keys, because an expired tombstone may have had another partition or " +
@@ -120,8 +122,9 @@ func (u *upsertJob) checkStarts(ctx context.Context) error {
 	return nil
 }
 
-// readKeys finds the keys that the topic still has. No prefix of a compacted log has them all: a record may have been
-// replaced by one that was written since. So it reads on, past the plan, until a pass misses nothing.
+// readKeys rereads the topic to find the keys that still exist, so that the rows of vanished keys can be removed.
+// Compaction may remove a record during the read in favor of a newer one, so readKeys continues to the new end of the
+// log until a pass finds no offsets missing, for at most maxKeyPasses.
 func (u *upsertJob) readKeys(ctx context.Context) error {
 	u.divert = u.witness
 	read, sparse := map[int32]int64{}, true

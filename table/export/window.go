@@ -6,11 +6,11 @@ import (
 	"strconv"
 )
 
-// windowVersion is the version of a plan or a table with a time window. An earlier release would add the records
-// outside it.
+// windowVersion is the format version of a plan or table with a time window. Older releases must reject it, because
+// they would export the records outside the window.
 const windowVersion = 4
 
-// tableVersion returns the value of keyVersion.
+// tableVersion returns the format version to store in the table property keyVersion.
 func (l Layout) tableVersion() string {
 	if l.Window.IsZero() {
 		return strconv.Itoa(Version)
@@ -18,7 +18,8 @@ func (l Layout) tableVersion() string {
 	return strconv.Itoa(windowVersion)
 }
 
-// acceptsWindow returns why the time window of a layout does not fit the plan's destination.
+// acceptsWindow returns an error if the time window of l differs from that of the plan's destination, or is combined
+// with upserts.
 func (p *Plan) acceptsWindow(l Layout) error {
 	switch had := p.Layout.Window; {
 	case l.Upserts() && !l.Window.IsZero():

@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/avro/ocf"
 )
 
-// compressAbove is the record count above which an Avro file is compressed. For fewer, that costs more than it saves.
+// compressAbove is the record count above which an Avro file is compressed. For smaller files, compression costs more
+// than it saves.
 const compressAbove = 16
 
 // parseForWriting parses an Avro schema without its logical types, so that values are encoded as their physical types.
@@ -24,7 +25,7 @@ func parseForWriting(schemaText string) (*avro.Schema, error) {
 	return avro.Parse(strings.ReplaceAll(schemaText, `"logicalType":`, `"physicalOf":`))
 }
 
-// encodeAvro returns an Avro container file.
+// encodeAvro encodes records as an Avro container file, with header as its metadata.
 func encodeAvro[T any](schemaText string, header map[string]string, records []T) ([]byte, error) {
 	schema, err := parseForWriting(schemaText)
 	if err != nil {
@@ -39,13 +40,14 @@ func encodeAvro[T any](schemaText string, header map[string]string, records []T)
 	return containerOf(schema, schemaText, header, encoded)
 }
 
-// containerOf returns the container file of some encoded records.
+// containerOf builds an Avro container file from records that are already encoded.
 func containerOf(schema *avro.Schema, schemaText string, header map[string]string, records [][]byte) ([]byte, error) {
 	metadata := map[string][]byte{}
 	for name, value := range header {
 		metadata[name] = []byte(value)
 	}
-	// There is always a codec: the library would omit the null codec from the header, and PyIceberg rejects such a file.
+	// Use deflate even without compression: the library omits the null codec from the header, and PyIceberg rejects such a
+	// file.
 	level := flate.NoCompression
 	if len(records) > compressAbove {
 		level = flate.DefaultCompression
@@ -76,7 +78,8 @@ func decodeAvro(data []byte, skipped []int, visit func(record) error) error {
 		}
 		dropFields(schema, skipped)
 		text, err := json.Marshal(schema)
-		narrower, _ := avro.Parse(string(text)) // nil if a dropped field defines a type: all fields are decoded then
+		// nil if a dropped field defined a named type that is still used; all fields are then decoded.
+		narrower, _ := avro.Parse(string(text))
 		return narrower, err
 	}
 	reader, err := ocf.NewReader(bytes.NewReader(data), ocf.WithReaderSchemaFunc(readerSchema))
@@ -97,7 +100,8 @@ func decodeAvro(data []byte, skipped []int, visit func(record) error) error {
 	}
 }
 
-// dropFields removes the fields with some ids from the schema of a record, and from its required records.
+// dropFields removes the fields with the given ids from an Avro record schema in decoded JSON form. It descends into
+// directly nested records, but not into unions or arrays.
 func dropFields(schema any, ids []int) {
 	record, _ := schema.(map[string]any)
 	if fields, is := record["fields"].([]any); is {
@@ -114,7 +118,7 @@ func dropFields(schema any, ids []int) {
 type shape struct {
 	names    map[int]string
 	children map[int]*shape
-	fields   []map[string]any // as in the schema
+	fields   []map[string]any // the fields' JSON definitions, in schema order
 }
 
 // shapeOf returns the shape of the record in an Avro type, looking through unions and arrays; nil if there is none.
@@ -190,7 +194,8 @@ func (r record) text(id int) string {
 	return text
 }
 
-// bytes returns nil only for null.
+// bytes returns the value of a bytes field. The result is nil if the field is null or missing, and non-nil if it is
+// empty.
 func (r record) bytes(id int) []byte {
 	data, ok := r.get(id).([]byte)
 	if ok && data == nil {
@@ -220,7 +225,7 @@ func numbers[T int32 | int64](value any) (list []T) {
 	return list
 }
 
-// number returns an int, a long or the days of a date.
+// number converts a decoded Avro int, long or date to an int64. A date becomes days since the Unix epoch.
 func number(value any) (int64, bool) {
 	switch value := value.(type) {
 	case int32:
@@ -251,7 +256,7 @@ func avroArray(elementID int, kind string) string {
 	return fmt.Sprintf(`{"type":"array","items":%s,"element-id":%d}`, kind, elementID)
 }
 
-// avroMap returns the JSON of a map with int keys. The id of the value follows that of the key.
+// avroMap returns the Avro schema of an Iceberg map with int keys. The value's field id is keyID+1.
 func avroMap(keyID int, kind string) string {
 	pair := avroRecord(fmt.Sprintf("k%d_v%d", keyID, keyID+1), avroField(keyID, "key", avroInt),
 		avroField(keyID+1, "value", kind))
@@ -283,7 +288,8 @@ func avroName(name string) string {
 	return out.String()
 }
 
-// nullable returns nil for a nil slice, which Avro would otherwise encode as empty.
+// nullable returns a pointer to list, or nil if list is nil, so that Avro encodes a nil slice as null rather than as
+// empty.
 func nullable[T any](list []T) *[]T {
 	if list == nil {
 		return nil

@@ -12,20 +12,22 @@ const maxManifestEntries = 2000
 
 // Change describes a new snapshot of the main branch.
 type Change struct {
-	// Add has new data and delete files. No snapshot may ever have had their paths: expiry relies on that.
+	// Add lists new data and delete files. Their paths must never have appeared in any snapshot, because snapshot expiry
+	// assumes that a removed file is not added again.
 	Add []DataFile
 	// Remove lists the live files to remove. Only their Path and Content are used.
 	Remove []DataFile
-	// Unaffected has the paths of manifests that are known to list none of Remove, so that they are not read.
+	// Unaffected holds the paths of manifests that are known to list none of the files in Remove, and so need not be
+	// searched.
 	Unaffected map[string]bool
-	// Schema becomes the current one in the same commit, unless it is nil. See Table.Replace.
+	// Schema, if not nil, becomes the table's current schema in the same commit. See Table.Replace.
 	Schema *Schema
 	// Rewrite declares that the table's rows stay the same, so that incremental readers skip the snapshot.
 	Rewrite bool
-	// MergeManifests has the paths of manifests whose entries are to be combined.
+	// MergeManifests lists the paths of manifests whose entries are to be combined into new manifests.
 	MergeManifests []string
 	Summary        map[string]string // added to the snapshot's summary
-	Properties     map[string]string // set in the table
+	Properties     map[string]string // table properties to set in the same commit
 }
 
 // group identifies the entries that can share a manifest.
@@ -35,7 +37,7 @@ type group struct {
 	uuidSigns string
 }
 
-// draft is a snapshot whose files are being written.
+// draft is an uncommitted snapshot whose manifests and manifest list are being written.
 type draft struct {
 	table    *Table
 	snapshot *Snapshot
@@ -105,7 +107,8 @@ func (d *draft) add(ctx context.Context, files []DataFile) error {
 		if d.table.Spec(f.SpecID) == nil {
 			return fmt.Errorf("the file %s has the partition spec %d, which the table lacks", f.Path, f.SpecID)
 		}
-		if f.ReferencedDataFile != "" { // older readers know only the bounds
+		// Older readers ignore referenced_data_file, and use the bounds of the file_path column.
+		if f.ReferencedDataFile != "" {
 			f.Lower, f.Upper = copyOf(f.Lower), copyOf(f.Upper)
 			f.Lower[PathFieldID], f.Upper[PathFieldID] = []byte(f.ReferencedDataFile), []byte(f.ReferencedDataFile)
 		}
@@ -116,7 +119,8 @@ func (d *draft) add(ctx context.Context, files []DataFile) error {
 	return nil
 }
 
-// carry returns the parent's manifests that stay as they are, and adds the entries of the others to new ones.
+// carry carries the parent snapshot's files over to the draft. It returns the manifests that can be reused unchanged,
+// and copies the entries of the rest into new manifests, marking the files in change.Remove as deleted.
 func (d *draft) carry(ctx context.Context, change *Change) (kept []Manifest, err error) {
 	storage := d.table.Storage
 	list, err := storage.Manifests(ctx, d.table.Current())
@@ -168,7 +172,8 @@ func (d *draft) affected(ctx context.Context, list []Manifest, change *Change, r
 	}
 	var searched []Manifest
 	for _, m := range list {
-		// Release 0.5 wrote no partition summaries for UUIDs, and Redshift rejects such a list.
+		// Always rewrite a manifest that lacks counts, or that firn wrote without partition summaries. Release 0.5 omitted
+		// them for UUID partitions, and Redshift rejects such a manifest list.
 		if m.uncounted || m.Partitions == nil && d.table.Named(m.Path) && d.table.Writable(int(m.SpecID)) {
 			affected[m.Path] = true
 		} else if removesDeletes[m.Content != 0] && !affected[m.Path] && !change.Unaffected[m.Path] {
@@ -183,7 +188,7 @@ func (d *draft) affected(ctx context.Context, list []Manifest, change *Change, r
 	})
 }
 
-// addEntry adds an entry to the open manifest of its group, and stores that if it is full.
+// addEntry adds e to the manifest being built for its group, and writes that manifest out once it is full.
 func (d *draft) addEntry(ctx context.Context, e entry) (err error) {
 	spec, known := d.specs[e.file.SpecID]
 	if !known {
@@ -236,14 +241,15 @@ func (d *draft) put(ctx context.Context, name string, data []byte) (path string,
 	return path, d.table.Storage.Write(ctx, key, data)
 }
 
-// lost reports whether a table proves that the draft was never committed and never will be: sequence numbers are
-// unique, and another snapshot has the draft's number.
+// lost reports whether t shows that the draft was not committed and never will be, because another snapshot has taken
+// the draft's sequence number.
 func (d *draft) lost(t *Table) bool {
 	return t.UUID == d.table.UUID && t.Snapshot(d.snapshot.ID) == nil &&
 		slices.ContainsFunc(t.Snapshots, func(s *Snapshot) bool { return s.SequenceNumber == d.snapshot.SequenceNumber })
 }
 
-// setProperties returns the update for the properties that differ, if any do.
+// setProperties returns an update that sets the given properties where they differ from m.Properties, or nil if none
+// do.
 func (m *Metadata) setProperties(properties map[string]string) []TableUpdate {
 	changed := map[string]string{}
 	for name, value := range properties {

@@ -2,7 +2,7 @@ package iceberg
 
 import "encoding/binary"
 
-// Content says what the rows of a file are.
+// Content is the kind of a file: data, position deletes or equality deletes.
 type Content int
 
 // The kinds of files. firn never writes equality deletes.
@@ -31,7 +31,8 @@ type DataFile struct {
 	// SpecID and Values are the file's partition.
 	SpecID int   `json:"-"`
 	Values Tuple `json:"partition,omitempty"`
-	// ReceiptDay replaces Values in the stored receipts of an export by day. This package ignores it: see DayTuple.
+	// ReceiptDay is the file's day partition, which an export partitioned by day stores in its progress records instead of
+	// Values. This package ignores it; convert it with DayTuple.
 	ReceiptDay *int32 `json:"day,omitempty"`
 
 	ColumnSizes  map[int]int64  `json:"column_sizes,omitempty"`
@@ -59,7 +60,7 @@ func (f *DataFile) Plain() bool {
 	return (f.Format == "" || f.Format == Parquet) && len(f.keyMetadata) == 0
 }
 
-// WithoutStats returns a copy without the statistics of columns, which take most of its memory.
+// WithoutStats returns a copy of f without the column statistics, which take most of a DataFile's memory.
 func (f *DataFile) WithoutStats() DataFile {
 	c := *f
 	c.ColumnSizes, c.ValueCounts, c.NullCounts, c.NaNCounts, c.Lower, c.Upper = nil, nil, nil, nil, nil, nil

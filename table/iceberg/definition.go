@@ -13,10 +13,11 @@ type Definition struct {
 	Fields     []Field // their ids are ignored
 	Partitions []PartitionTerm
 	Properties map[string]string
-	LowerCase  bool // see Table
+	LowerCase  bool // convert the column names to lower case
 }
 
-// Layout returns the first schema and partition spec. A catalog may assign other ids.
+// Layout returns the new table's initial schema and partition spec. A catalog may assign different ids when it creates
+// the table.
 func (d Definition) Layout() (Schema, Spec, error) {
 	e := evolution{lowerCase: d.LowerCase}
 	schema := Schema{Fields: e.fresh(d.Fields)}
@@ -25,7 +26,7 @@ func (d Definition) Layout() (Schema, Spec, error) {
 	return schema, spec, err
 }
 
-// NewMetadata returns the first version of a table.
+// NewMetadata returns the initial metadata of a new table at location.
 func NewMetadata(location string, d Definition) (*Metadata, error) {
 	schema, spec, err := d.Layout()
 	if err != nil {

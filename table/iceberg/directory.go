@@ -23,15 +23,17 @@ const (
 	// keptVersions is the least number of metadata files that are kept in addition to the newest. It is part of the
 	// format: a writer relies on it to detect that it has reused the number of a deleted file.
 	keptVersions = 10
-	// manyVersions is a number of metadata files that still fits into one page of a listing.
+	// manyVersions is the number of metadata files at which the first Load stops listing them all, and tries the version
+	// hint. It fits into one page of a listing.
 	manyVersions = 200
-	// headBytes is a prefix length that identifies a metadata file: it covers the current snapshot id and the update
-	// time.
+	// headBytes is the number of leading bytes that are compared to confirm that a cached metadata file is unchanged. They
+	// include the current snapshot id and the update time.
 	headBytes = 1024
 )
 
-// Directory is the catalog that needs no service. A commit creates metadata/vN.metadata.json with PutIfAbsent, which
-// must be atomic, and then updates the version hint for other readers. It is safe for concurrent use.
+// Directory is a Catalog that keeps its state in the table's own location, without a catalog service. A commit creates
+// metadata/vN.metadata.json with PutIfAbsent, which must be atomic, and then updates the version hint for other
+// readers. A Directory is safe for concurrent use.
 type Directory struct {
 	storage *Storage
 
@@ -41,7 +43,7 @@ type Directory struct {
 	parsed *Metadata
 }
 
-// NewDirectory returns the catalog of the table in a storage.
+// NewDirectory returns the Directory of the table at the root of storage.
 func NewDirectory(storage *Storage) *Directory { return &Directory{storage: storage} }
 
 func versionKey(version int) string { return versionPrefix + strconv.Itoa(version) + versionSuffix }
@@ -51,13 +53,13 @@ func versionOf(key string) (int, bool) {
 	return version, err == nil && version > 0 && key == versionKey(version)
 }
 
-// versions returns the sizes of the metadata files and the highest version. Only a listing is reliable: the hint may
-// be stale, and the versions after it may have been deleted.
+// versions lists the metadata files, and returns their sizes by version and the highest version. Only a listing is
+// reliable: the version hint may be stale, and the versions just after it may have been deleted.
 //
-// A versioned bucket has a delete marker for each old version, so it first lists only the versions near known, a
-// version that has existed (0 if none). That listing is trusted if it shows what a commit leaves: the kept versions,
-// none before or after them, and no later hint. Failed deletions alone, or a stale hint alone, thus cannot hide the
-// newest version.
+// A full listing is slow in a versioned bucket, which has a delete marker for each old file. So versions first lists
+// only the numbers near known, a version seen earlier (0 if none). It trusts that listing if it shows one consecutive
+// sequence of retained versions and the hint is not above them. Neither failed deletions nor a stale hint alone can
+// then hide the newest version.
 func (d *Directory) versions(ctx context.Context, known int) (sizes map[int]int64, newest int, err error) {
 	return d.versionsNear(ctx, known, d.kept())
 }
@@ -78,7 +80,7 @@ func (d *Directory) versionsNear(ctx context.Context, known, kept int) (sizes ma
 		first = known - kept - keptVersions
 	}
 	low, high := strconv.Itoa(first), strconv.Itoa(known+reach)
-	if first > 0 && len(low) == len(high) { // only numbers of one length sort by value
+	if first > 0 && len(low) == len(high) { // key order matches numeric order only for numbers with the same digit count
 		common := 0
 		for low[common] == high[common] {
 			common++
@@ -99,7 +101,7 @@ func (d *Directory) versionsNear(ctx context.Context, known, kept int) (sizes ma
 	return d.list(ctx, versionPrefix, "", allVersions)
 }
 
-// kept returns how many earlier versions the table kept when it was last seen.
+// kept returns how many previous metadata files to retain, according to the cached metadata's properties.
 func (d *Directory) kept() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -110,8 +112,8 @@ func (d *Directory) kept() int {
 	return kept
 }
 
-// isKeptRun reports whether sizes holds exactly newest and the kept versions before it, plus at most the next one to
-// be deleted.
+// isKeptRun reports whether the versions in sizes look as a commit leaves them: consecutive up to newest, with at least
+// keptVersions and at most kept+1 before newest. The extra one may be awaiting deletion.
 func isKeptRun(sizes map[int]int64, newest, kept int) bool {
 	run := 0
 	for sizes[newest-run] > 0 {
@@ -136,7 +138,7 @@ func (d *Directory) list(ctx context.Context, prefix, after string, most int) (
 	return sizes, newest, err
 }
 
-// Load implements Catalog. It also repairs the hint, which is stale if a writer was killed.
+// Load implements Catalog. It also repairs version-hint.text, which is stale if a writer was killed during a commit.
 func (d *Directory) Load(ctx context.Context) (table *Table, err error) {
 	for range maxFailures {
 		// Retry if other writers have committed meanwhile, and deleted the listed version.
@@ -219,13 +221,14 @@ func (d *Directory) table(version int, metadata *Metadata) *Table {
 	}
 }
 
-// CheckNotRegistered rejects the table of a Directory once a catalog has committed in its location, as after the table
-// was registered there. The two share their files, so the expiry of one would delete files of the other.
+// CheckNotRegistered fails if t was loaded from a Directory but a catalog service has also committed in its location,
+// as happens after the table is registered with that service. The two tables then share files, so snapshot expiry in
+// one would delete files that the other needs.
 func (t *Table) CheckNotRegistered(ctx context.Context) error {
 	if !t.InDirectory {
 		return nil
 	}
-	// Catalogs number their metadata files with five digits.
+	// Catalog services start a metadata file's name with a zero-padded five-digit number.
 	return t.Storage.Bucket.List(ctx, metadataPrefix+"0", "", func(info objectstore.ObjectInfo) error {
 		if !strings.Contains(info.Key, versionSuffix) {
 			return nil

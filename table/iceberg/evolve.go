@@ -15,7 +15,8 @@ type evolution struct {
 	lowerCase bool // convert new names to lower case
 }
 
-// fresh returns copies of fields with new ids. As in Iceberg's Java library, siblings come before their children.
+// fresh returns deep copies of fields with new ids. As in Iceberg's Java library, all siblings are numbered before
+// their children.
 func (e *evolution) fresh(fields []Field) []Field {
 	fields = slices.Clone(fields)
 	for i := range fields {
@@ -85,7 +86,7 @@ func (e *evolution) mergeField(path string, have *Field, want Field) (err error)
 	return nil
 }
 
-// Holds reports whether a column of the primitive type wide can have files that were written with the type narrow.
+// Holds reports whether the primitive type narrow equals wide or can be promoted to it without rewriting data files.
 func Holds(wide, narrow string) bool {
 	if widePrecision, wideScale, ok := ParseDecimal(wide); ok {
 		precision, scale, ok := ParseDecimal(narrow)
@@ -94,7 +95,8 @@ func Holds(wide, narrow string) bool {
 	return wide == narrow || wide == Long && narrow == Int || wide == Double && narrow == Float
 }
 
-// evolve returns the updates that give the table the wanted columns; none if it has them.
+// evolve returns the updates that add or widen columns so that the table has the wanted fields, or nil if it already
+// does.
 func (t *Table) evolve(wanted []Field) ([]TableUpdate, error) {
 	e := evolution{lastID: t.LastColumnID, lowerCase: t.LowerCase}
 	schema := *t.Schema()

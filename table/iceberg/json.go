@@ -9,7 +9,8 @@ import (
 // object holds the members of a JSON object that this package does not interpret, so that it can write them back.
 type object map[string]json.RawMessage
 
-// parseObject decodes the known members into their pointers, and returns the others. Null counts as absent.
+// parseObject decodes the members of a JSON object that are named in known into the corresponding pointers, and returns
+// the remaining members. A known member that is null counts as absent.
 func parseObject(data []byte, known map[string]any) (object, error) {
 	var members object
 	if err := json.Unmarshal(data, &members); err != nil {
@@ -29,7 +30,7 @@ func parseObject(data []byte, known map[string]any) (object, error) {
 	return members, nil
 }
 
-// with returns the members together with the known ones.
+// with returns a new map that holds the members of both o and known.
 func (o object) with(known map[string]any) map[string]any {
 	all := make(map[string]any, len(o)+len(known))
 	for name, value := range o {

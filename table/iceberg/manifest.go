@@ -18,7 +18,7 @@ const (
 	statusDeleted
 )
 
-// entry is a record of a manifest. A nil number is inherited from the manifest list.
+// entry is a record of a manifest. A nil snapshot id or sequence number is inherited from the manifest list.
 type entry struct {
 	status                             int32
 	snapshotID, sequence, fileSequence *int64
@@ -28,7 +28,8 @@ type entry struct {
 func (e entry) inherit(m *Manifest) entry {
 	e.snapshotID = cmp.Or(e.snapshotID, &m.AddedSnapshotID)
 	e.sequence = cmp.Or(e.sequence, &m.SequenceNumber)
-	if e.status == statusAdded || m.SequenceNumber == 0 { // other entries do not inherit a file sequence number
+	// Only added files, and those from format version 1, inherit a file sequence number.
+	if e.status == statusAdded || m.SequenceNumber == 0 {
 		e.fileSequence = cmp.Or(e.fileSequence, &m.SequenceNumber)
 	}
 	e.file.SequenceNumber, e.file.SpecID = *e.sequence, int(m.SpecID)
@@ -107,8 +108,8 @@ func manifestSchema(spec typedSpec) string {
 		avroField(2, "data_file", file))
 }
 
-// manifestWriter collects the entries of a new manifest of data files or of delete files. It encodes each at once,
-// because decoded statistics take several times the memory.
+// manifestWriter collects the entries of a new manifest of data files or of delete files. It encodes each entry as it
+// is added, because column statistics take several times more memory in decoded form.
 type manifestWriter struct {
 	spec    typedSpec
 	deletes bool
@@ -136,7 +137,7 @@ func (w *manifestWriter) add(e entry) (err error) {
 	return err
 }
 
-// encode returns the manifest.
+// encode returns the collected entries as an Avro manifest file.
 func (w *manifestWriter) encode(schema *Schema) ([]byte, error) {
 	schemaJSON, err := json.Marshal(schema)
 	if err != nil {
@@ -171,7 +172,8 @@ func encodeFile(f *DataFile) avroFile {
 	return file
 }
 
-// decodeManifest visits the entries of a manifest. Skipping the statistics of columns saves most of the work.
+// decodeManifest visits the entries of a manifest. If stats is false, it may skip the column statistics, which saves
+// most of the work.
 func decodeManifest(data []byte, stats bool, visit func(entry) error) error {
 	var skipped []int
 	if !stats {
@@ -205,7 +207,7 @@ func decodeFile(r record) DataFile {
 	return f
 }
 
-// describe returns the list entry of a new manifest, without its path and length.
+// describe returns the manifest list entry for a new manifest, with Path and Length unset.
 func describe(snapshot *Snapshot, spec typedSpec, deletes bool, entries []entry) Manifest {
 	m := Manifest{
 		SpecID: int32(spec.ID), SequenceNumber: snapshot.SequenceNumber, MinSequenceNumber: snapshot.SequenceNumber,

@@ -24,7 +24,7 @@ type Manifest struct {
 	Partitions  *[]PartitionSummary `avro:"partitions"`
 	KeyMetadata *[]byte             `avro:"key_metadata"`
 
-	uncounted bool // it is from format version 1, where the counts are optional
+	uncounted bool // true if the file or row counts are missing, as format version 1 allows
 }
 
 // LiveFiles returns the number of files that the manifest lists and that are not deleted. If the manifest list has no

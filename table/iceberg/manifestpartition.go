@@ -14,12 +14,12 @@ type typedSpec struct {
 	transforms []Transform // one for each partition field
 }
 
-// decimalSize returns the bytes of a decimal in Avro.
+// decimalSize returns the size in bytes of an Avro fixed that holds a decimal of the given precision.
 func decimalSize(precision int) int {
 	return int(math.Ceil((float64(precision)*(math.Ln10/math.Ln2) + 1) / 8))
 }
 
-// avroType returns the JSON of the record of partition values.
+// avroType returns the Avro schema of the record that holds a file's partition values.
 func (s typedSpec) avroType() string {
 	var fields []string
 	for i, f := range s.Fields {
@@ -40,7 +40,7 @@ func (s typedSpec) avroType() string {
 	return avroRecord("r102", fields...)
 }
 
-// encode returns the record of a file's partition values, without logical types.
+// encode returns a file's partition values as an Avro record, using physical rather than logical types.
 func (s typedSpec) encode(f *DataFile) (map[string]any, error) {
 	values, record := f.Values.Split(), map[string]any{}
 	if len(values) != len(s.Fields) {
@@ -68,7 +68,8 @@ func (s typedSpec) encode(f *DataFile) (map[string]any, error) {
 	return record, nil
 }
 
-// decodeTuple returns the values of a record of partition values, whose fields have the order of the spec.
+// decodeTuple converts an Avro record of partition values to a Tuple. The record's fields must be in the order of the
+// partition spec.
 func decodeTuple(r record) Tuple {
 	var tuple []byte
 	for _, field := range r.shape.fields {
@@ -78,7 +79,8 @@ func decodeTuple(r record) Tuple {
 	return Tuple(tuple)
 }
 
-// decodeValue reverts the library's conversion of a logical type.
+// decodeValue converts a decoded Avro value to a Value. The Avro library returns logical types as time.Time, big.Rat
+// and the like, which are converted back to their physical form.
 func decodeValue(value, avroType any, record *shape) Value {
 	switch value := value.(type) {
 	case bool:
@@ -113,7 +115,8 @@ func decodeValue(value, avroType any, record *shape) Value {
 	return Value{}
 }
 
-// definition returns the object that defines the type of a field. A type's name refers to an earlier field.
+// definition returns the JSON object that defines avroType, looking through a union with null. A named type is resolved
+// among the record's fields.
 func (s *shape) definition(avroType any) map[string]any {
 	notNull := func(kind any) any {
 		union, _ := kind.([]any)
@@ -139,8 +142,9 @@ func (s typedSpec) hasUUID() bool {
 	return slices.ContainsFunc(s.transforms, func(t Transform) bool { return t.result == UUID })
 }
 
-// uuidSigns returns the sign bits of both halves of each UUID in a partition. Iceberg's Java library compares them
-// as signed numbers, and other libraries as unsigned ones. Bounds hold for both only among UUIDs with the same signs.
+// uuidSigns returns the sign bits of both halves of each UUID in a partition. Iceberg's Java library compares the
+// halves as signed numbers, and other libraries as unsigned. A manifest's bounds are valid in both orders only if all
+// its UUIDs have the same sign bits.
 func (s typedSpec) uuidSigns(partition Tuple) string {
 	if !s.hasUUID() {
 		return ""
@@ -181,7 +185,7 @@ func (s typedSpec) summarize(entries []entry) []PartitionSummary {
 	return summaries
 }
 
-// bound returns Iceberg's binary form of a value of a type.
+// bound serializes v as a lower or upper bound of the Iceberg type kind.
 func (v Value) bound(kind string) []byte {
 	switch {
 	case v.Kind == BytesKind:

@@ -44,7 +44,7 @@ type Spec struct {
 	Fields []PartitionField `json:"fields"`
 }
 
-// PartitionField is a function of a column.
+// PartitionField is a field of a partition spec: a transform applied to a source column.
 type PartitionField struct {
 	SourceID  int    `json:"source-id"`
 	FieldID   int    `json:"field-id"`
@@ -87,7 +87,7 @@ type Snapshot struct {
 	Summary        map[string]string `json:"summary"`
 	SchemaID       *int              `json:"schema-id,omitempty"`
 
-	raw []byte // a snapshot never changes, so it is written as it was read
+	raw []byte // the original JSON, which is written back unchanged
 }
 
 type plainSnapshot Snapshot
@@ -129,7 +129,7 @@ func (m *Metadata) Spec(id int) *Spec {
 	return nil
 }
 
-// Snapshot returns a snapshot, or nil if it is not listed.
+// Snapshot returns the snapshot with the given id, or nil if there is none.
 func (m *Metadata) Snapshot(id int64) *Snapshot { return m.byID[id] }
 
 // Current returns the snapshot of the main branch, or nil if there is none.
@@ -140,7 +140,7 @@ func (m *Metadata) Current() *Snapshot {
 	return nil
 }
 
-// Parent returns the parent of a snapshot, or nil if it has none or that has expired.
+// Parent returns the parent of s, or nil if s has no parent or the parent has expired.
 func (m *Metadata) Parent(s *Snapshot) *Snapshot {
 	if s.ParentID == nil {
 		return nil
@@ -148,10 +148,10 @@ func (m *Metadata) Parent(s *Snapshot) *Snapshot {
 	return m.byID[*s.ParentID]
 }
 
-// Ancestors yields the current snapshot and its listed ancestors, newest first.
+// Ancestors yields the current snapshot and its ancestors, newest first, until it reaches an expired one.
 func (m *Metadata) Ancestors() iter.Seq[*Snapshot] { return m.AncestorsOf(m.Current()) }
 
-// AncestorsOf yields a snapshot and its listed ancestors, newest first.
+// AncestorsOf yields newest and then its ancestors, until it reaches an expired one.
 func (m *Metadata) AncestorsOf(newest *Snapshot) iter.Seq[*Snapshot] {
 	return func(yield func(*Snapshot) bool) {
 		s := newest
@@ -161,7 +161,7 @@ func (m *Metadata) AncestorsOf(newest *Snapshot) iter.Seq[*Snapshot] {
 	}
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It rejects other format versions than 2.
+// UnmarshalJSON implements json.Unmarshaler. It accepts only format version 2.
 func (m *Metadata) UnmarshalJSON(data []byte) (err error) {
 	*m = Metadata{}
 	version, current := 0, int64(-1)
@@ -226,7 +226,8 @@ func (m *Metadata) MarshalJSON() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The snapshots are most of the document. Copying them is much faster than having them validated again.
+	// The snapshots are most of the document. Appending their raw JSON is much faster than json.Marshal, which would
+	// validate it again.
 	size := 0
 	for _, s := range m.Snapshots {
 		size += len(s.raw) + 1

@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// Index finds the fields of one struct.
+// Index looks up the position of a field among its siblings, by id or by name.
 type Index struct {
 	// The maps hold each field's position plus 1. In folded, a name that several fields share maps to 0.
 	ids           map[int]int
 	names, folded map[string]int
 }
 
-// IndexOf returns the index of some fields.
+// IndexOf builds an Index of fields, not including their children.
 func IndexOf(fields []Field) Index {
 	if len(fields) == 0 {
 		return Index{}
@@ -36,8 +36,8 @@ func IndexOf(fields []Field) Index {
 // ByID returns the position of a field, or −1.
 func (x Index) ByID(id int) int { return x.ids[id] - 1 }
 
-// ByName returns the position of the field with a name, or else of the only one with that name in another letter case,
-// or −1.
+// ByName returns the position of the field with the given name. Without an exact match, it accepts a unique
+// case-insensitive match. Otherwise it returns −1.
 func (x Index) ByName(name string) int {
 	if at := x.names[name]; at > 0 {
 		return at - 1
@@ -45,7 +45,7 @@ func (x Index) ByName(name string) int {
 	return x.folded[columns.FoldName(name)] - 1
 }
 
-// collides reports whether any field has a name, in any letter case.
+// collides reports whether any field has the given name, ignoring case.
 func (x Index) collides(name string) bool {
 	_, found := x.folded[columns.FoldName(name)]
 	return found
@@ -66,7 +66,8 @@ func takenNames(schema *Schema, specs ...Spec) (names []string) {
 	return names
 }
 
-// unusedName appends underscores to a name until it differs from the taken ones, also after Avro escaping.
+// unusedName appends underscores to name until it differs from every taken name, both ignoring case and after Avro
+// escaping.
 func unusedName(name string, taken []string) string {
 	for slices.ContainsFunc(taken, func(other string) bool {
 		return columns.FoldName(other) == columns.FoldName(name) || avroName(other) == avroName(name)
@@ -93,8 +94,9 @@ func (f PartitionField) clashesWith(column *Field) bool {
 	return f.Name == column.Name && f.SourceID != column.ID && f.Transform != Void
 }
 
-// SeparateNames returns a version of a table in which no column has the name of another column's partition field, and
-// describes each rename. It renames the partition field. A REST catalog cannot do that, so there it renames the column.
+// SeparateNames commits a rename wherever a column has the same name as a partition field derived from another column.
+// It returns the updated table and a description of each rename. In a Directory it renames the partition field; a REST
+// catalog cannot do that, so there it renames the column.
 func SeparateNames(ctx context.Context, catalog Catalog, table *Table) (_ *Table, renames []string, err error) {
 	for left := len(table.Schema().Fields); left > 0 && nameClash(table.Schema(), table.Specs) != nil; left-- {
 		var rename string
@@ -117,7 +119,8 @@ func SeparateNames(ctx context.Context, catalog Catalog, table *Table) (_ *Table
 	return table, renames, err
 }
 
-// rewriteManifests replaces the manifests of a version, whose headers have their own copy of the schema and the spec.
+// rewriteManifests rewrites the table's current manifests after a rename, because their headers hold a copy of the old
+// schema and partition spec.
 func rewriteManifests(ctx context.Context, catalog Catalog, table *Table) (_ *Table, err error) {
 	const maxEntries = 20_000 // limits the memory of one commit
 	old, more := table.LastSequenceNumber, true
@@ -162,9 +165,9 @@ func (t *Table) separate(column *Field) (commit *Commit, rename string) {
 	return commit, fmt.Sprintf("the partition field %s to %s", column.Name, name)
 }
 
-// alignSpellings gives each field with an id above lastID the letter case of any field that may have the same name in
-// Iceberg's Java library. That library also knows a.element.x as a.x, and case-insensitive queries fail if two such
-// names differ only in case. It does handle equal names.
+// alignSpellings changes the letter case of new fields (ids above lastID) to match any field with the same short path.
+// Iceberg's Java library also indexes a.element.x under the short path a.x. It tolerates two identical paths, but
+// case-insensitive queries fail if two differ only in case.
 func alignSpellings(fields []Field, lastID int) {
 	spellings := map[string]string{}
 	root := &Field{Type: Struct, Children: fields}

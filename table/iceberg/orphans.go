@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// maxCommitDelay is the age after which a file with a NamePrefix is never added to the table.
+	// maxCommitDelay is the maximum age, by the time in its NamePrefix, at which a file may still be added to the table.
 	maxCommitDelay = 24 * time.Hour
-	// orphanAge is how much older than the current snapshot a file with a NamePrefix must be to count as an orphan.
-	// Any commit of it that is still under way was then prepared before that snapshot, and fails.
+	// orphanAge is how much older than the current snapshot an unreferenced file must be, by the time in its NamePrefix,
+	// to count as an orphan. It exceeds maxCommitDelay, so any in-flight commit that adds the file was prepared before
+	// that snapshot and will fail with a conflict.
 	orphanAge = 2 * maxCommitDelay
 )
 
@@ -33,12 +34,13 @@ func (m *Metadata) NamePrefix() string { return m.ownPrefix() + strconv.FormatIn
 // Named reports whether a file has a NamePrefix of this table.
 func (m *Metadata) Named(file string) bool { return strings.HasPrefix(path.Base(file), m.ownPrefix()) }
 
-// MayBeOfOther reports whether a file has the NamePrefix of another table, or is a manifest without one.
+// MayBeOfOther reports whether a file may belong to another table at the same location: it has another table's
+// NamePrefix, or is an Avro file without any NamePrefix.
 func (m *Metadata) MayBeOfOther(file string) bool {
 	return (strings.HasPrefix(path.Base(file), "firn-") || path.Ext(file) == ".avro") && !m.Named(file)
 }
 
-// namedBefore reports whether a file has a NamePrefix of this table with an earlier time.
+// namedBefore reports whether a file has a NamePrefix of this table whose time is before ms.
 func (m *Metadata) namedBefore(file string, ms int64) bool {
 	rest, own := strings.CutPrefix(path.Base(file), m.ownPrefix())
 	digits, _, _ := strings.Cut(rest, "-")
@@ -46,8 +48,8 @@ func (m *Metadata) namedBefore(file string, ms int64) bool {
 	return own && err == nil && named < ms
 }
 
-// Settled visits the paths of the files with a NamePrefix that no commit can add any more. Those that no snapshot of
-// this version has are orphans.
+// Settled visits the paths of the files that have this table's NamePrefix and are too old for any commit to add them.
+// Such a file is an orphan unless a snapshot of t refers to it.
 func (t *Table) Settled(ctx context.Context, visit func(path string)) error {
 	current := t.Current()
 	if current == nil {

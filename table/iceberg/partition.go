@@ -18,7 +18,7 @@ type Partition struct {
 // Partition returns the file's partition.
 func (f *DataFile) Partition() Partition { return Partition{f.SpecID, f.Values} }
 
-// SetPartition sets the partition of a new file. A delete file must have that of its data file.
+// SetPartition sets the partition of a new file. A delete file must be in the same partition as its data file.
 func (f *DataFile) SetPartition(p Partition) { f.SpecID, f.Values = p.SpecID, p.Values }
 
 // Kind says which member of a Value is valid.
@@ -44,7 +44,8 @@ func NumberValue(n int64) Value { return Value{Kind: NumberKind, Number: n} }
 // BytesValue returns a value of BytesKind.
 func BytesValue(data []byte) Value { return Value{Kind: BytesKind, Bytes: data} }
 
-// DecimalValue returns the value of a two's complement of any length.
+// DecimalValue returns the Value of a decimal, given its unscaled value in big-endian two's complement. It strips
+// redundant leading sign bytes.
 func DecimalValue(complement []byte) Value {
 	for len(complement) > 1 && int8(complement[0]) == int8(complement[1])>>7 {
 		complement = complement[1:]
@@ -64,7 +65,8 @@ func (v Value) Append(tuple []byte) []byte {
 	return append(binary.AppendVarint(append(tuple, byte(v.Kind)), v.Number), v.Bytes...)
 }
 
-// DayTuple returns the partition of a spec whose only field is a day since 1970, which may be nil.
+// DayTuple returns the Tuple for a partition spec whose only field is a day. day counts from the Unix epoch, and nil
+// means null.
 func DayTuple(day *int32) Tuple {
 	if day == nil {
 		return Tuple(Value{}.Append(nil))
@@ -102,7 +104,7 @@ func (t Tuple) Compare(other Tuple) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// compare is Iceberg's order, except for decimals.
+// compare orders two values as Iceberg does, except that decimals are compared bytewise rather than numerically.
 func (v Value) compare(other Value) int {
 	return cmp.Or(cmp.Compare(v.Kind, other.Kind), cmp.Compare(v.Number, other.Number),
 		bytes.Compare(v.Bytes, other.Bytes))
@@ -130,7 +132,7 @@ func (v Value) unscaled() *big.Int {
 
 func unscaledValue(n *big.Int) Value { return DecimalValue(complementOf(n, n.BitLen()/8+1)) }
 
-// complementOf returns the two's complement of a number that fits a size.
+// complementOf encodes n as size bytes of big-endian two's complement. n must fit.
 func complementOf(n *big.Int, size int) []byte {
 	if n.Sign() < 0 {
 		n = new(big.Int).Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))

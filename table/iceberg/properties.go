@@ -29,7 +29,8 @@ func (m *Metadata) disables(name string) bool {
 // deleted.
 func (m *Metadata) SharesFiles() bool { return m.disables(PropertyGC) }
 
-// previousVersions returns how many earlier metadata files a Directory lists in the newest, and how many it keeps.
+// previousVersions returns how many previous metadata files a Directory lists in the metadata log, and how many it
+// keeps in storage.
 func (m *Metadata) previousVersions() (listed, kept int) {
 	text, set := m.Properties[PropertyPreviousVersions]
 	n, err := strconv.ParseInt(text, 10, 32)
@@ -39,8 +40,8 @@ func (m *Metadata) previousVersions() (listed, kept int) {
 	return listed, listed
 }
 
-// WithProperties sets table properties, removes those whose value is empty, and returns the updated table. It makes no
-// request if the given version already matches.
+// WithProperties sets table properties, removes those whose value is empty, and returns the updated table. It does not
+// contact the catalog if table already has these values.
 func WithProperties(ctx context.Context, catalog Catalog, table *Table, properties map[string]string) (*Table, error) {
 	if table.changeProperties(properties) == nil {
 		return table, nil

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Replace returns the table as it would be if some primitive columns, given by id, had other types. They keep their
-// names and positions and get new ids; ids maps each old id to the new one. Write files for that table, and commit them
-// with its schema as Change.Schema.
+// Replace returns an uncommitted copy of the table in which primitive columns have the new types given by field id.
+// Those columns keep their names and positions but get new ids; ids maps each old id to the new one. Write files for
+// the returned table, and commit them with its schema as Change.Schema.
 func (t *Table) Replace(types map[int]string) (_ *Table, ids map[int]int) {
 	schema, lastID, ids := *t.Schema(), t.LastColumnID, map[int]int{}
 	var replace func(fields []Field) []Field
@@ -34,7 +34,8 @@ func (m *Metadata) nextSchemaID() (id int) {
 	return id
 }
 
-// withSchema returns the table with another current schema, unless that is nil. Its properties are a copy.
+// withSchema returns a copy of t, with its own Properties map, whose current schema is schema. If schema is nil, it
+// returns t.
 func (t *Table) withSchema(schema *Schema) *Table {
 	if schema == nil {
 		return t
@@ -46,7 +47,7 @@ func (t *Table) withSchema(schema *Schema) *Table {
 	return &next
 }
 
-// setSchema makes a commit start by setting the current schema, unless that is nil.
+// setSchema prepends to commit the updates that make schema the current schema. It does nothing if schema is nil.
 func (t *Table) setSchema(commit *Commit, schema *Schema) {
 	if schema == nil {
 		return
@@ -60,12 +61,14 @@ func (t *Table) setSchema(commit *Commit, schema *Schema) {
 	}, commit.Updates...)
 }
 
-// RefersTo reports whether a partition spec, a sort order or the identifier fields need a column to keep its id.
+// RefersTo reports whether a partition spec, a sort order or the identifier fields refer to the column with the given
+// id.
 func (m *Metadata) RefersTo(id int) bool {
 	var identifiers []int
 	// Sort orders have source ids in the same JSON form as specs.
 	var orders []Spec
-	_ = json.Unmarshal(m.Schema().unknown["identifier-field-ids"], &identifiers) // both may be absent
+	// Ignore errors: the identifier fields and the sort orders may be absent.
+	_ = json.Unmarshal(m.Schema().unknown["identifier-field-ids"], &identifiers)
 	_ = json.Unmarshal(m.unknown["sort-orders"], &orders)
 	return slices.Contains(identifiers, id) || slices.ContainsFunc(slices.Concat(m.Specs, orders), func(s Spec) bool {
 		return slices.ContainsFunc(s.Fields, func(f PartitionField) bool { return f.SourceID == id })

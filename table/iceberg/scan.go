@@ -12,22 +12,23 @@ import (
 )
 
 const (
-	// maxCachedEntries bounds the manifests in memory, at a few KiB an entry. An entry counts once more for every
-	// cachedColumns that it describes.
+	// maxCachedEntries limits the manifest entries in the cache, each of which takes a few KiB. An entry counts as one,
+	// plus one for every cachedColumns columns that it has statistics for.
 	maxCachedEntries = 10_000
 	cachedColumns    = 40
-	// Read-ahead is limited to readers manifests and to readBytes in total.
+	// readers limits the number of manifests that are read ahead, and readBytes their total size.
 	readers   = 32
 	readBytes = 16 << 20
-	// Manifests with at most fewFiles are always decoded with statistics, which is cheaper than reading them again.
+	// A manifest with at most fewFiles entries is always decoded with column statistics, which is cheaper than reading it
+	// again when they are needed.
 	fewFiles = 16
 )
 
-// Scan says how manifests are read.
+// Scan holds the options for reading manifests.
 type Scan struct {
-	// Stats asks for the statistics of columns. Without it, files may lack them.
+	// Stats requests column statistics. If it is false, the files may lack them.
 	Stats bool
-	// SkipMissing ignores manifests for which IsMissing holds.
+	// SkipMissing skips manifests that have been deleted or are outside the table's location, instead of failing.
 	SkipMissing bool
 }
 
@@ -69,8 +70,8 @@ func (t *Table) Files(ctx context.Context, snapshot *Snapshot) ([]DataFile, erro
 	return slices.Concat(all...), nil
 }
 
-// EachFile visits the live files of some manifests in order, each with the position of its manifest. Its memory does
-// not depend on their number. The files' maps must not be modified.
+// EachFile visits the live files of the manifests in list, in order, passing each with the index of its manifest.
+// Memory use does not grow with the number of files. The files' maps must not be modified.
 func (s *Storage) EachFile(ctx context.Context, list []Manifest, scan Scan, visit func(int, DataFile) error) error {
 	return s.eachEntry(ctx, list, scan, func(at int, e entry) error { return visit(at, e.file) })
 }
@@ -97,7 +98,7 @@ func (s *Storage) eachEntry(ctx context.Context, list []Manifest, scan Scan, vis
 	return nil
 }
 
-// fetched is a manifest from the cache, or else its bytes.
+// fetched holds the content of a manifest: either its cached entries or its undecoded bytes.
 type fetched struct {
 	*Manifest
 	cached *decoded
@@ -106,7 +107,7 @@ type fetched struct {
 }
 
 func (s *Storage) fetch(ctx context.Context, m Manifest, stats bool) (fetched, error) {
-	// The bounds of a delete file may name its data file.
+	// Always decode the statistics of delete files, because their file_path bounds may identify the data file.
 	f := fetched{Manifest: &m, stats: stats || m.Content != 0 || m.LiveFiles()+int(m.DeletedFiles) <= fewFiles}
 	s.mu.Lock()
 	cached := s.manifests[m.Path]
@@ -178,7 +179,8 @@ func (s *Storage) remember(path string, d *decoded, policy cachePolicy) {
 	}
 	full := func() bool { return s.cached+d.weight > maxCachedEntries }
 	if forget(path); policy == cacheAlways && full() {
-		for _, other := range slices.Sorted(maps.Keys(s.manifests)) { // firn's names sort by time
+		// Evict the oldest first: firn's manifest names sort by creation time.
+		for _, other := range slices.Sorted(maps.Keys(s.manifests)) {
 			if full() {
 				forget(other)
 			}

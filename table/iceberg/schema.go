@@ -35,7 +35,7 @@ func ParseDecimal(kind string) (precision, scale int, ok bool) {
 	return precision, scale, err == nil
 }
 
-// Field is a column, or a part of one.
+// Field is a top-level column or a field nested in one.
 type Field struct {
 	ID       int
 	Name     string

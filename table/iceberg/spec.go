@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// keyLastPartitionID is the member of the metadata that has the highest id of a partition field.
+// keyLastPartitionID is the JSON key in the table metadata for the highest assigned partition field id.
 const keyLastPartitionID = "last-partition-id"
 
 // PartitionTerm describes a field of a new spec.
@@ -17,7 +17,8 @@ type PartitionTerm struct {
 	Transform string
 }
 
-// Sources returns the columns that are in no list or map, each with its path as its name.
+// Sources returns the fields that are not nested in a list or map, as the source of a partition field must be. Each has
+// its dotted path as its Name.
 func (s *Schema) Sources() []Field { return appendSources(nil, "", s.Fields) }
 
 func appendSources(sources []Field, prefix string, fields []Field) []Field {
@@ -30,7 +31,8 @@ func appendSources(sources []Field, prefix string, fields []Field) []Field {
 	return sources
 }
 
-// Source returns one of the Sources by its id, even if it was dropped.
+// Source returns the field of Schema.Sources with the given id. It also searches older schemas, so it finds dropped
+// columns.
 func (m *Metadata) Source(id int) (_ Field, found bool) {
 	for _, schema := range slices.Backward(append(slices.Clip(m.Schemas), *m.Schema())) {
 		for _, f := range schema.Sources() {
@@ -68,7 +70,7 @@ func (m *Metadata) Writable(specID int) bool {
 	return err == nil
 }
 
-// newSpec returns a spec whose field ids follow lastID.
+// newSpec builds a partition spec from terms, numbering its fields from lastID+1.
 func newSpec(schema *Schema, terms []PartitionTerm, lastID int) (Spec, error) {
 	spec, sources, used := Spec{Fields: []PartitionField{}}, schema.Sources(), map[PartitionTerm]bool{}
 	for _, term := range terms {
@@ -83,7 +85,7 @@ func newSpec(schema *Schema, terms []PartitionTerm, lastID int) (Spec, error) {
 		}
 		kind := PartitionTerm{term.Column, t.name}
 		if t.name == transformYear || t.name == transformMonth || t.name == transformHour {
-			kind.Transform = transformDay // Iceberg allows one unit of time for a column
+			kind.Transform = transformDay // Iceberg allows only one time transform per column, so treat them all as day
 		}
 		if used[kind] {
 			return spec, fmt.Errorf("cannot partition by %s twice in the same way: omit one", term.Column)
@@ -94,7 +96,7 @@ func newSpec(schema *Schema, terms []PartitionTerm, lastID int) (Spec, error) {
 			name += "_" + t.name
 		}
 		taken := takenNames(schema, spec)
-		if name == term.Column { // an identity field has the name of its column
+		if name == term.Column { // an identity partition field may share its source column's name
 			taken = taken[len(schema.Fields):]
 		}
 		if unusedName(name, taken) != name {
@@ -108,7 +110,7 @@ func newSpec(schema *Schema, terms []PartitionTerm, lastID int) (Spec, error) {
 
 func (m *Metadata) lastPartitionID() int {
 	id := firstPartitionID - 1
-	_ = json.Unmarshal(m.unknown[keyLastPartitionID], &id) // if it is absent, the highest id in the specs is used
+	_ = json.Unmarshal(m.unknown[keyLastPartitionID], &id) // if the key is absent, the highest id in the specs is used
 	for _, spec := range m.Specs {
 		for _, f := range spec.Fields {
 			id = max(id, f.FieldID)
@@ -117,7 +119,8 @@ func (m *Metadata) lastPartitionID() int {
 	return id
 }
 
-// AddPartitioning partitions the future files of a table, unless it has partitions already.
+// AddPartitioning commits a new default partition spec built from terms, unless the table is already partitioned.
+// Existing files are not affected.
 func AddPartitioning(ctx context.Context, catalog Catalog, terms []PartitionTerm) (*Table, error) {
 	return Transact(ctx, catalog, func(t *Table) (*Commit, error) {
 		if len(t.Spec(t.DefaultSpecID).Fields) > 0 {

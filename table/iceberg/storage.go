@@ -27,10 +27,10 @@ type Storage struct {
 	Bucket   objectstore.Bucket // its keys are relative to Location
 
 	mu        sync.Mutex          // guards the fields below
-	manifests map[string]*decoded // by path; the files never change
+	manifests map[string]*decoded // cache of decoded manifests by path; manifest files never change
 	cached    int                 // total size of the cache, in the units of maxCachedEntries
 	listPath  string
-	list      []Manifest // the content of listPath
+	list      []Manifest // the cached manifest list at listPath
 }
 
 // NewStorage returns the storage of the table at location, which is the root of bucket.
@@ -129,7 +129,7 @@ func (s *Storage) Manifests(ctx context.Context, snapshot *Snapshot) ([]Manifest
 	return list, nil
 }
 
-// rememberList caches the newest manifest list, and drops the manifests that it does not have.
+// rememberList caches the newest manifest list, and evicts the cached manifests that are not in it.
 func (s *Storage) rememberList(path string, list []Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,8 @@ func (t *tally) add(f *DataFile) {
 	}
 }
 
-// summarize returns the summary of a snapshot. A total that the parent lacks stays unknown.
+// summarize returns the summary of the snapshot that change creates. It omits any running total that is missing from
+// the parent's summary.
 func summarize(parent *Snapshot, change *Change, removed tally) map[string]string {
 	summary := copyOf(change.Summary)
 	var added tally

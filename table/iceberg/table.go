@@ -19,7 +19,7 @@ var (
 )
 
 const (
-	// maxAttempts bounds the commits of one call while other writers keep winning.
+	// maxAttempts limits the commit attempts of one Transact call, including those lost to concurrent writers.
 	maxAttempts = 30
 	// maxFailures limits the consecutive failed commits during which no other writer has changed the table.
 	maxFailures = 5
@@ -31,7 +31,8 @@ type Catalog interface {
 	Load(ctx context.Context) (*Table, error)
 	// Create creates the table. It fails if the table exists.
 	Create(ctx context.Context, definition Definition) (*Table, error)
-	// Commit applies a commit that was prepared on base. After any error it may have taken effect all the same.
+	// Commit applies a commit that was prepared against base. The commit may have taken effect even if an error is
+	// returned.
 	Commit(ctx context.Context, base *Table, commit Commit) (*Table, error)
 }
 
@@ -60,9 +61,9 @@ func LoadOrCreate(ctx context.Context, catalog Catalog, definition Definition) (
 	return nil, fmt.Errorf("create the table: %w", err)
 }
 
-// EvolveSchema gives the table the wanted columns and the properties, and commits nothing if it has them. Columns are
-// matched by Index.ByName. New ones are appended as optional, and int, float and decimal columns are widened. Nothing
-// is dropped or narrowed. Files must be written with the field ids of the returned table.
+// EvolveSchema ensures that the table has the wanted columns and properties, and commits only if something must change.
+// Columns are matched by Index.ByName. New ones are appended as optional, and int, float and decimal columns are
+// widened as needed. Nothing is dropped or narrowed. Files must be written with the field ids of the returned table.
 func EvolveSchema(ctx context.Context, catalog Catalog, wanted []Field, properties map[string]string) (*Table, error) {
 	return Transact(ctx, catalog, func(t *Table) (*Commit, error) {
 		updates, err := t.evolve(wanted)
@@ -129,7 +130,8 @@ func Transact(ctx context.Context, catalog Catalog, prepare func(*Table) (*Commi
 		if err != nil {
 			return nil, errors.Join(err, failure)
 		}
-		// The status of a failed commit does not matter: some catalogs report a conflict as a bad request.
+		// Detect a conflict by whether the table has changed, not by the commit's error: some catalogs report a conflict as a
+		// bad request.
 		switch {
 		case base == nil:
 		case table.UUID != base.UUID:

@@ -20,7 +20,7 @@ const (
 	anyDecimal = "decimal"
 )
 
-// The transforms. The first two are followed by a number in brackets.
+// The names of Iceberg's partition transforms. bucket and truncate take a parameter, as in bucket[16].
 const (
 	transformBucket   = "bucket"
 	transformTruncate = "truncate"
@@ -40,7 +40,8 @@ type Transform struct {
 	source, result string // the input and output types; source may be anyDecimal
 }
 
-// NewTransform returns a transform such as bucket[16] for a type. Floating-point columns have none.
+// NewTransform parses a transform, such as bucket[16], for a column of the type source. Floating-point columns are not
+// supported.
 func NewTransform(text, source string) (Transform, error) {
 	name, number, _ := strings.Cut(strings.TrimSuffix(text, "]"), "[")
 	t := Transform{name: name, source: source, result: Int}
@@ -133,7 +134,8 @@ func floorDivide(n, by int64) int64 {
 	return n / by
 }
 
-// murmur3 is the 32-bit x86 variant of that hash with the seed 0, which Iceberg prescribes for buckets.
+// murmur3 returns the 32-bit MurmurHash3 (x86 variant, seed 0) of data, which Iceberg prescribes for the bucket
+// transform.
 func murmur3(data []byte) (hash uint32) {
 	scramble := func(block []byte) uint32 {
 		return bits.RotateLeft32(binary.LittleEndian.Uint32(block)*0xcc9e2d51, 15) * 0x1b873593

@@ -53,7 +53,8 @@ func (m *Metadata) expected(name string) Expected {
 	return "null"
 }
 
-// Unchanged returns the requirements that the table is still this one, and that main and the given refs have not moved.
+// Unchanged returns commit requirements asserting that the table still has the same UUID, and that main and the given
+// refs have not moved.
 func (m *Metadata) Unchanged(refs ...string) []Requirement {
 	list := []Requirement{{Type: AssertUUID, UUID: m.UUID}}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append([]string{Main}, refs...)))) {
@@ -73,13 +74,14 @@ const (
 	RemoveProperties = "remove-properties"
 	AddSpec          = "add-spec"
 	SetDefaultSpec   = "set-default-spec"
-	// replaceSpec is not in the REST protocol, so only a Directory takes it.
+	// replaceSpec replaces the partition spec with the same id. It is not part of the REST protocol, so only a Directory
+	// supports it.
 	replaceSpec = "replace-spec"
 )
 
 var errUnknownUpdate = errors.New("the update is unknown or incomplete")
 
-// lastAdded is the SchemaID or SpecID that stands for the one that the same commit has added.
+// lastAdded, as a SchemaID or SpecID, refers to the schema or spec that the same commit has just added.
 const lastAdded = -1
 
 // TableUpdate is a step of a commit.
@@ -118,7 +120,8 @@ func (m *Metadata) Apply(commit Commit) (*Metadata, error) {
 	}
 	if len(removed) > 0 {
 		next.Snapshots = slices.DeleteFunc(slices.Clone(next.Snapshots), func(s *Snapshot) bool { return removed[s.ID] })
-		// A log with a gap would give time travel the wrong snapshot, so it starts after the last removed one.
+		// Drop the snapshot log up to the last removed snapshot, because a gap in it would make time travel queries pick the
+		// wrong snapshot.
 		for i, entry := range slices.Backward(next.snapshotLog) {
 			if removed[entry.SnapshotID] {
 				next.snapshotLog = next.snapshotLog[i+1:]
@@ -132,7 +135,8 @@ func (m *Metadata) Apply(commit Commit) (*Metadata, error) {
 	return &next, nil
 }
 
-// now returns the time of the next version. It never goes back, because readers reject unsorted logs.
+// now returns the timestamp for the next metadata version. It is never below LastUpdatedMs, because readers reject
+// snapshot and metadata logs that are out of order.
 func (m *Metadata) now() int64 { return max(time.Now().UnixMilli(), m.LastUpdatedMs) }
 
 func (m *Metadata) meets(r Requirement) bool {

@@ -11,21 +11,21 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// maxRunEntries limits the total entries of the manifests that one run rewrites.
+// maxRunEntries limits the total number of entries in the manifests that one maintenance run rewrites.
 const maxRunEntries = 50_000
 
 // census finds the files that are due for maintenance. It keeps about 50 bytes for each delete file, and for each data
 // file that is small or has many deleted rows.
 type census struct {
 	usable   func(*iceberg.DataFile) bool
-	fullRows int64 // see Options
+	fullRows int64 // see Options.FullRows
 
-	deleted  map[digest]int64 // deleted rows, by the path of a data file that has not been seen yet
+	deleted  map[digest]int64 // deleted row counts by data file path; seeData removes the paths that it finds
 	shared   []sharedDeletes
-	oldest   map[digest]int64 // by partition with shared deletes: lowest sequence number of a data file
-	equality bool             // there are equality deletes, which would not apply to a rewritten file
+	oldest   map[digest]int64 // the lowest data file sequence number in each partition that has sharedDeletes
+	equality bool             // true if the table has equality deletes, which would not apply to a rewritten file
 
-	small, sparse []candidate // sparse ones have many deleted rows
+	small, sparse []candidate // small data files, and data files with many deleted rows
 }
 
 // sharedDeletes is a position delete file that may apply to any data file of its partition.
@@ -44,7 +44,8 @@ func partitionOf(f *iceberg.DataFile) digest {
 	return digestOf(strconv.Itoa(f.SpecID) + ":" + string(f.Values))
 }
 
-// selectFiles chooses files from the manifests after a sequence number, or with 0 from all.
+// selectFiles chooses the files to compact from the manifests whose sequence number is above after, or from all
+// manifests if after is 0.
 func selectFiles(ctx context.Context, t *iceberg.Table, list []iceberg.Manifest, after int64, c census) (
 	*selection, error,
 ) {
@@ -56,7 +57,7 @@ func selectFiles(ctx context.Context, t *iceberg.Table, list []iceberg.Manifest,
 	for _, m := range s.data {
 		oldest = min(oldest, m.MinSequenceNumber)
 	}
-	for _, m := range list { // deletes apply only to data that is no newer
+	for _, m := range list { // skip delete manifests that are older than all candidate data files, since they cannot apply
 		s.unaffected[m.Path] = m.Content == 0 || after > 0 && m.SequenceNumber < oldest
 	}
 	c.deleted, c.oldest = map[digest]int64{}, map[digest]int64{}
@@ -86,7 +87,7 @@ func (c *census) seeDeletes(_ int, f iceberg.DataFile) error {
 }
 
 func (c *census) seeData(manifest int, f iceberg.DataFile) error {
-	// Merging files with many rows would give as many files again.
+	// A file with many rows does not count as small: the row limit per file would split the merged result again.
 	small := f.Size < smallBytes && (c.fullRows == 0 || f.Rows < c.fullRows/mergeCount)
 	if !small && len(c.deleted)+len(c.oldest) == 0 {
 		return nil
@@ -109,7 +110,8 @@ func (c *census) seeData(manifest int, f iceberg.DataFile) error {
 	return nil
 }
 
-// chooseData chooses the files that planRewrites would take, up to the limits of a run.
+// chooseData adds to s, up to its limits, the data files worth rewriting: groups of mergeCount small files of similar
+// size in one partition, and files with many deleted rows.
 func (c *census) chooseData(s *selection) {
 	slices.SortFunc(c.small, func(a, b candidate) int {
 		return cmp.Or(bytes.Compare(a.partition[:], b.partition[:]), cmp.Compare(a.size, b.size),

@@ -10,12 +10,12 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// errOvertaken says that another writer has changed the files of a rewrite. The next run plans again.
+// errOvertaken means that a concurrent change to the table has invalidated a rewrite. The next run plans it again.
 var errOvertaken = errors.New("another writer changed the files")
 
-// rewrite is the replacement of some data files.
+// rewrite tracks the replacement of data files (inputs) by new ones (outputs), across commit attempts.
 type rewrite struct {
-	base    *iceberg.Table // the version at planning, then at the last commit attempt
+	base    *iceberg.Table // the table as of the last commit attempt, or initially as of planning
 	inputs  map[string]bool
 	deletes map[string][]iceberg.DataFile // the delete files that were applied, by data file path
 	outputs []iceberg.DataFile
@@ -41,7 +41,8 @@ func (r *run) compact(ctx context.Context) error {
 	if len(s.chosen) > 0 {
 		err = r.rewriteSelected(ctx, s, usable)
 	}
-	if planned.SequenceNumber > 0 { // keep recent files as merge candidates, unless there are too many
+	// After a partial scan, advance planned only once the recent files are numerous, so that they remain merge candidates.
+	if planned.SequenceNumber > 0 {
 		list = s.data
 	}
 	if backlog := s.incomplete && r.report.RewrittenFiles > 0; backlog || !isLarge(list) {
@@ -89,7 +90,7 @@ func (r *run) rewriteSelected(ctx context.Context, s *selection, usable func(*ic
 	return errors.Join(failures, err)
 }
 
-// discard deletes files that no commit has. If that fails, they stay as orphans.
+// discard deletes files that were never committed. On failure, they remain as orphans.
 func discard(ctx context.Context, t *iceberg.Table, files []iceberg.DataFile) {
 	var paths []string
 	for _, f := range files {
@@ -106,7 +107,7 @@ func (w *rewrite) write(ctx context.Context, rewriteFiles RewriteFunc, group []i
 	var least, most, rows int64
 	for _, f := range group {
 		least, most = least+f.Rows, most+f.Rows
-		for _, d := range w.deletes[f.Path] { // several delete files may list the same row
+		for _, d := range w.deletes[f.Path] { // only a lower bound, because several delete files may list the same row
 			least -= d.Rows
 		}
 	}
@@ -126,8 +127,8 @@ func (w *rewrite) write(ctx context.Context, rewriteFiles RewriteFunc, group []i
 	return nil
 }
 
-// change returns the rewrite as a change of a version of the table, or nil if there is nothing left to do. files must
-// have those of its inputs and outputs that are live in that version, and all delete files that apply to them.
+// change returns the Change that applies the rewrite to t, or nil if there is nothing left to do. files must include
+// the rewrite's inputs and outputs that are live in t, and all delete files that apply to them.
 func (w *rewrite) change(t *iceberg.Table, files []iceberg.DataFile,
 	dangling func(*iceberg.Metadata, []iceberg.DataFile) []iceberg.DataFile,
 ) (*iceberg.Change, error) {
@@ -157,8 +158,9 @@ func (w *rewrite) change(t *iceberg.Table, files []iceberg.DataFile,
 	return change, nil
 }
 
-// onlyMovedForward reports whether all commits since the base are in main. Otherwise an earlier attempt may have been
-// committed and rolled back, and expiry may delete its files at any time. An erasure may have deleted them as orphans.
+// onlyMovedForward reports whether every snapshot since w.base is on the main branch of t, and no erasure has
+// intervened. Otherwise the outputs are unsafe to commit: an earlier attempt may have been committed and rolled back,
+// so that expiry can delete them at any time, or the erasure may have deleted them as orphans.
 func (w *rewrite) onlyMovedForward(t *iceberg.Table) bool {
 	missing := t.LastSequenceNumber - w.base.LastSequenceNumber
 	for s := range t.Ancestors() {

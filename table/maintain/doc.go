@@ -1,7 +1,8 @@
 // Package maintain keeps an Iceberg table fast under frequent commits. It merges small files and manifests, rewrites
-// files with many deleted rows, expires snapshots, and deletes the files that only those had. The decisions are pure
-// functions, and the caller provides the rewriting of Parquet files. Erase removes rows from a table and its history.
+// files with many deleted rows, expires snapshots, and deletes the files that only expired snapshots used. The
+// decisions are pure functions, and the caller provides the rewriting of Parquet files. Erase removes rows from a table
+// and its history.
 //
-// The export runs it after a commit. It never deletes a file that a listed snapshot has, or whose commit may still
-// take effect.
+// The export runs maintenance after a commit. Maintenance never deletes a file that an unexpired snapshot refers to, or
+// whose commit may still take effect.
 package maintain

@@ -15,30 +15,32 @@ import (
 )
 
 const (
-	// propertyErasure holds the erasureState of the table's last erasure.
+	// propertyErasure is the table property that holds the erasureState of the most recent erasure, as JSON.
 	propertyErasure = "firn.erasure"
-	// erasureCommitBytes of files are rewritten for one commit, which bounds the work that a crash loses.
+	// erasureCommitBytes is the total size of rewritten files at which an erasure commits. It bounds the work lost in a
+	// crash.
 	erasureCommitBytes = 1 << 30
-	// filteredFiles are filtered at a time if they have at most filteredBytes together. A larger file is filtered
-	// alone, because a rewrite holds a decompressed row group.
+	// filteredFiles and filteredBytes limit the number and total size of the files that are filtered concurrently. A file
+	// above filteredBytes is filtered alone, because each rewrite holds a decompressed row group in memory.
 	filteredFiles = 16
 	filteredBytes = 8 << 20
 )
 
-// Erasure removes rows from a table and from its history.
+// Erasure tells Erase which rows to remove from a table and from its history.
 type Erasure struct {
 	ID string
-	// OtherRows is the number of rows outside the data files, such as dead letters, that the caller removes afterwards.
-	// The first attempt that commits adds it to the total.
+	// OtherRows is the number of rows outside the data files, such as dead letters, that the caller removes afterwards. It
+	// is included in the total that Erase returns, once for all attempts with the same ID.
 	OtherRows int64
-	// Filter returns how many rows of a data file are to be erased, including deleted ones. If there are any, it writes
-	// the other undeleted rows into new files. It is called concurrently.
+	// Filter returns how many rows of a data file are to be erased, including rows that deletes already hides. If there
+	// are any, it writes the remaining live rows to new files and returns them as rest. It is called concurrently.
 	Filter func(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
 		erased int64, rest []iceberg.DataFile, err error)
 	// Abandon returns the paths of all files that may be orphans. It must ensure that no writer other than maintenance
 	// adds one of them after the table's next commit.
 	Abandon func(ctx context.Context) ([]string, error)
-	// Summary returns the values for a snapshot that will have no ancestors.
+	// Summary returns the summary entries for each snapshot of the erasure. They must be complete by themselves, because
+	// the snapshot's ancestors will be expired.
 	Summary func(*iceberg.Table) (map[string]string, error)
 	// Amend may add to the summary and the properties of each change. It may be nil.
 	Amend func(*iceberg.Change, *iceberg.Table)
@@ -46,7 +48,8 @@ type Erasure struct {
 
 type erasureState struct {
 	ID string `json:"id"`
-	// Attempt changes the property even if a repeated erasure changes nothing else, so that running rewrites give up.
+	// Attempt is unique to each call of Erase, so that the table property changes even when an erasure is repeated.
+	// Concurrent rewrites give up when they see that change.
 	Attempt string `json:"attempt"`
 	Rows    int64  `json:"rows"`
 	Done    bool   `json:"done,omitempty"`
@@ -60,8 +63,9 @@ type eraser struct {
 	clean   map[string]bool // the paths of data files without a row to erase
 }
 
-// Erase rewrites the files that have erased rows, expires all earlier snapshots, and deletes their files and the
-// orphans. It returns how many rows all attempts with this id have removed. No writer may add such rows again.
+// Erase rewrites the files that contain rows to erase, expires all earlier snapshots, and deletes their files and any
+// orphans. It returns the total number of rows removed by all attempts with the same erasure.ID. The caller must ensure
+// that no writer adds such rows again.
 func Erase(ctx context.Context, catalog iceberg.Catalog, erasure Erasure) (rows int64, err error) {
 	e := &eraser{Erasure: erasure, catalog: catalog, attempt: iceberg.NewUUID(), clean: map[string]bool{}}
 	if e.table, err = catalog.Load(ctx); err != nil {
@@ -126,7 +130,8 @@ func checkErasable(t *iceberg.Table) error {
 	return nil
 }
 
-// checkDeletable fails if a snapshot has a file that its expiry would leave behind.
+// checkDeletable fails if any snapshot refers to a file that firn cannot delete, such as one outside the table's
+// location.
 func checkDeletable(ctx context.Context, t *iceberg.Table) error {
 	check := func(path string) error {
 		key, err := t.Storage.Key(path)
@@ -147,7 +152,8 @@ func checkDeletable(ctx context.Context, t *iceberg.Table) error {
 	return err
 }
 
-// state returns what a table records about this erasure.
+// state returns this erasure's progress as recorded in t, or its initial state if t has none, with Attempt set to the
+// current attempt.
 func (e *eraser) state(t *iceberg.Table) (state erasureState) {
 	if json.Unmarshal([]byte(t.Properties[propertyErasure]), &state) != nil || state.ID != e.ID {
 		state = erasureState{ID: e.ID, Rows: e.OtherRows}
@@ -161,7 +167,7 @@ func (s erasureState) property() map[string]string {
 	return map[string]string{propertyErasure: string(text)}
 }
 
-// update commits a change that erases some rows.
+// update commits the change that decide returns, and adds rows to the erased row count in the table's erasureState.
 func (e *eraser) update(ctx context.Context, rows int64, decide func(*iceberg.Table) (*iceberg.Change, error)) (
 	err error,
 ) {
@@ -185,7 +191,8 @@ func (e *eraser) isUnchecked(f iceberg.DataFile) bool {
 	return f.Content != iceberg.PositionDeletes && !e.clean[f.Path]
 }
 
-// removeRows checks files until it has enough for a commit, and replaces those that have erased rows.
+// removeRows filters unchecked data files, and replaces those that contain rows to erase in one commit. It stops after
+// rewriting about erasureCommitBytes.
 func (e *eraser) removeRows(ctx context.Context) error {
 	t := e.table
 	files, err := t.Files(ctx, t.Current())
@@ -214,8 +221,8 @@ func (e *eraser) removeRows(ctx context.Context) error {
 	})
 }
 
-// filterSome adds the files with erased rows to a rewrite, until it has enough for a commit. It waits for all files
-// that it has started, so that the rewrite has every output even after a failure.
+// filterSome runs Filter on files and adds those with rows to erase to w, until they total erasureCommitBytes. It waits
+// for every Filter call that it has started, so that w.outputs is complete even after a failure.
 func (e *eraser) filterSome(ctx context.Context, w *rewrite, files []iceberg.DataFile) (rows int64, failure error) {
 	type filtered struct {
 		file   iceberg.DataFile
@@ -252,8 +259,8 @@ func (e *eraser) filterSome(ctx context.Context, w *rewrite, files []iceberg.Dat
 	return rows, failure
 }
 
-// seal commits a snapshot without the manifest entries of removed files, whose bounds may be erased values. It reports
-// false, and commits nothing, while a file is unchecked.
+// seal commits a snapshot without the manifest entries of removed files, whose column bounds may contain erased values.
+// It returns false, and commits nothing, if a live data file has not been checked for rows to erase yet.
 func (e *eraser) seal(ctx context.Context) (sealed bool, err error) {
 	err = e.update(ctx, 0, func(t *iceberg.Table) (*iceberg.Change, error) {
 		files, err := t.Files(ctx, t.Current())
@@ -272,7 +279,8 @@ func (e *eraser) seal(ctx context.Context) (sealed bool, err error) {
 	return sealed, err
 }
 
-// forget expires all snapshots but the sealed one and its successors, and deletes the files that those do not have.
+// forget expires every snapshot except the one that seal committed and its descendants on the main branch. It then
+// deletes the expired snapshots' files and the orphans, unless a remaining snapshot uses them.
 func (e *eraser) forget(ctx context.Context, orphans []string) error {
 	sealed := e.table.Current()
 	r := &run{catalog: e.catalog, table: e.table, expiring: func(t *iceberg.Table) ([]*iceberg.Snapshot, error) {

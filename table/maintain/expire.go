@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// noteKey is the object that lists the snapshots of an expiry until their files are deleted, so that the next expiry
-	// can finish the work after a crash.
+	// noteKey is the key of the object that lists expired snapshots until their files are deleted, so that the next run
+	// can finish the deletion after a crash.
 	noteKey = "_firn/expiring.json"
-	// maxExpiredPerCommit bounds the size of a commit and the work after it.
+	// maxExpiredPerCommit limits the snapshots that one commit expires, which bounds its size and the file deletions that
+	// follow.
 	maxExpiredPerCommit = 1000
 )
 
@@ -91,7 +92,7 @@ func readNote(ctx context.Context, t *iceberg.Table) (*note, error) {
 	return &n, nil
 }
 
-// gone returns the snapshots that a version of the table proves to have expired.
+// gone returns the snapshots in the note that have actually been removed from t.
 func (n *note) gone(t *iceberg.Table) []*iceberg.Snapshot {
 	return slices.DeleteFunc(slices.Clone(n.Snapshots), func(s *iceberg.Snapshot) bool {
 		return t.UUID != n.TableUUID || t.Snapshot(s.ID) != nil || s.SequenceNumber > t.LastSequenceNumber

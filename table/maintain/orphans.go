@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// maxOrphans bounds the memory of a search. The next one finds the rest.
+// maxOrphans limits the orphan files that one run deletes, to bound its memory. A later run finds the rest.
 const maxOrphans = 100_000
 
 // deleteOrphans deletes the files of firn's commits and rewrites that never took effect.

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// Files are merged when mergeCount of them are below smallBytes and within a factor of mergeCount, so each merge
-	// multiplies a file's size and a row is rewritten only a few times. Those below tinyBytes count as alike.
+	// Files below smallBytes are merged once there are mergeCount of similar size, meaning within a factor of mergeCount.
+	// Each merge thus multiplies the file size, and a row is rewritten only a few times. All files below tinyBytes count
+	// as similar.
 	mergeCount  = 8
 	tinyBytes   = 1 << 20
 	smallBytes  = 32 << 20
@@ -20,14 +21,15 @@ const (
 	// maxRunBytes and maxRunFiles bound the input of one run, so that a backlog does not delay the next export for long.
 	maxRunBytes = 1 << 30
 	maxRunFiles = 10_000
-	// maxSmallManifests is the number of manifests below smallManifestFiles at which they are merged.
+	// maxSmallManifests is the number of small manifests that triggers a merge. A manifest is small if it lists fewer than
+	// smallManifestFiles live files.
 	maxSmallManifests  = 100
 	smallManifestFiles = 1000
 )
 
 // planRewrites returns groups of data files, each of which is to become one file. usable says which files can be read.
 func planRewrites(files []iceberg.DataFile, usable func(*iceberg.DataFile) bool) (groups [][]iceberg.DataFile) {
-	if hasEqualityDeletes(files) { // they would not apply to a rewritten file
+	if hasEqualityDeletes(files) { // equality deletes would not apply to a rewritten file
 		return nil
 	}
 	deletes := iceberg.DeletesOf(files)
@@ -69,7 +71,8 @@ func hasManyDeleted(rows, deleted int64) bool {
 	return deleted > 0 && deleted*100 >= rows*deletedPercent
 }
 
-// planMerges returns the groups of small files of one partition, each oldest first, and the other files.
+// planMerges divides the files of one partition into groups of small files to merge, each sorted oldest first, and the
+// rest.
 func planMerges(files []iceberg.DataFile) (groups [][]iceberg.DataFile, rest []iceberg.DataFile) {
 	slices.SortFunc(files, func(a, b iceberg.DataFile) int {
 		return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Path, b.Path))
@@ -95,7 +98,8 @@ func planMerges(files []iceberg.DataFile) (groups [][]iceberg.DataFile, rest []i
 	return groups, rest
 }
 
-// deletedRows counts the rows of the delete files that belong to a single data file.
+// deletedRows sums the rows of the delete files that have a ReferencedDataFile. It ignores delete files that may cover
+// several data files.
 func deletedRows(deletes []iceberg.DataFile) (rows int64) {
 	for _, d := range deletes {
 		if d.ReferencedDataFile != "" {

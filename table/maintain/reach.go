@@ -31,14 +31,14 @@ func (s pathSet) has(path string) bool {
 	return has
 }
 
-// add reports whether the path is new.
+// add adds path to the set, and reports whether it was absent.
 func (s pathSet) add(path string) bool {
 	before := len(s)
 	s[digestOf(iceberg.Canonical(path))] = struct{}{}
 	return len(s) > before
 }
 
-// reach is the manifest lists and manifests of some snapshots.
+// reach holds the manifest lists and manifests that are reachable from a set of snapshots.
 type reach struct {
 	storage   *iceberg.Storage
 	scan      iceberg.Scan
@@ -90,7 +90,8 @@ func (r *reach) manifestPaths() (paths []string) {
 	return paths
 }
 
-// usedPaths returns everything that the snapshots of a table refer to.
+// usedPaths returns the paths of all manifest lists, manifests, data files and delete files that the table's snapshots
+// refer to.
 func usedPaths(ctx context.Context, t *iceberg.Table) (pathSet, error) {
 	used := pathSet{}
 	all, err := reachOf(ctx, t, t.Snapshots, iceberg.Scan{}, used)
@@ -100,7 +101,7 @@ func usedPaths(ctx context.Context, t *iceberg.Table) (pathSet, error) {
 	return used, all.addFiles(ctx, used)
 }
 
-// purge deletes the files that only the expired snapshots have, and returns their number.
+// purge deletes the files that only the expired snapshots refer to, and returns their number.
 func purge(ctx context.Context, t *iceberg.Table, expired []*iceberg.Snapshot) (deleted int, _ error) {
 	seen := pathSet{}
 	used, err := reachOf(ctx, t, witnesses(t.Metadata, expired), iceberg.Scan{}, seen)

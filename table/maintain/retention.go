@@ -14,19 +14,22 @@ import (
 const (
 	// defaultMaxAge is how long a snapshot stays after the next one has replaced it.
 	defaultMaxAge = 24 * time.Hour
-	// maxSnapshots and maxSnapshotBytes keep the table's metadata, which every commit writes, under 2 MB.
+	// maxSnapshots and maxSnapshotBytes limit the retained snapshots so that the table's metadata, which every commit
+	// rewrites, stays under about 2 MB. They do not apply if the table sets propertyMaxAge.
 	maxSnapshots     = 1000
 	maxSnapshotBytes = 1_600_000
 	// snapshotOverhead is about the size of a snapshot's JSON and log entry without summary and path.
 	snapshotOverhead = 260
-	// batchShare gives each limit a slack of one tenth, so that snapshots expire in batches instead of one per commit.
+	// batchShare is the divisor for the slack in the snapshot age, count and size limits. With a tenth of slack, snapshots
+	// expire in batches instead of one per commit.
 	batchShare = 10
 
 	propertyMaxAge   = "history.expire.max-snapshot-age-ms"
 	propertyMinCount = "history.expire.min-snapshots-to-keep"
 )
 
-// planExpiry returns the snapshots to expire. It keeps main's history back to the snapshot needed, if that is in it.
+// planExpiry returns the snapshots to expire. If needed is the id of a snapshot on the main branch, that snapshot and
+// all later ones on the branch are kept.
 func planExpiry(m *iceberg.Metadata, nowMs, needed int64) (expired []*iceberg.Snapshot, err error) {
 	if m.SharesFiles() {
 		return nil, nil
@@ -66,7 +69,8 @@ func planExpiry(m *iceberg.Metadata, nowMs, needed int64) (expired []*iceberg.Sn
 	return expired, nil
 }
 
-// heldSnapshots returns the snapshots that a branch, a tag or the caller keeps.
+// heldSnapshots returns the ids of the snapshots that must not expire: those retained by a branch or tag, and the main
+// branch back to the snapshot with the id needed.
 func heldSnapshots(m *iceberg.Metadata, ages map[int64]int64, maxAge, minCount, needed int64) map[int64]bool {
 	held := map[int64]bool{}
 	for name, ref := range m.Refs {
@@ -110,10 +114,12 @@ func sizeOf(s *iceberg.Snapshot) int {
 	return size
 }
 
-// witnesses returns the listed snapshots that must be read to learn which files of some expired ones are still in use.
+// witnesses returns the remaining snapshots that must be read to learn which files of the expired snapshots are still
+// in use.
 //
-// It leaves out a snapshot that firn wrote after all expired ones, and whose parent is listed: its files are either the
-// parent's, or newer than the expired snapshots. Another writer's may bring back an old file, as a cherry-pick does.
+// Apart from the current snapshot, it omits any that firn wrote after all expired ones and whose parent remains: its
+// files are either the parent's, or newer than the expired snapshots. This does not hold for other writers, which may
+// bring back an old file, as a cherry-pick does.
 func witnesses(m *iceberg.Metadata, expired []*iceberg.Snapshot) (list []*iceberg.Snapshot) {
 	var newest int64
 	for _, s := range expired {

@@ -8,29 +8,30 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// RewriteFunc writes the rows of some data files of one partition into new files with unique names, in the table's
-// current schema. It omits the rows that the position delete files of each path delete. The files have no
-// statistics, except that Lower has an empty value for each column that has bounds in any file of the run.
+// RewriteFunc copies the rows of data files from one partition into new, uniquely named files with the table's current
+// schema. It omits the rows deleted by deletes, which maps each data file's path to its position delete files. The
+// files in data carry no statistics, except that Lower has an empty entry for each column that has bounds in any file
+// selected by the run.
 type RewriteFunc func(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile) ([]iceberg.DataFile, error)
 
 // Options connect maintenance with the table's writer. Each function may be nil.
 type Options struct {
-	// Rewrite merges data files. Without it, they stay as they are.
+	// Rewrite merges data files. If it is nil, no data files are rewritten.
 	Rewrite RewriteFunc
 	// Summary returns the summary entries to carry over into a maintenance snapshot, such as the export position.
 	Summary func(*iceberg.Table) (map[string]string, error)
 	// Needed returns the id of the oldest snapshot of main that must not expire, or 0.
 	Needed func(*iceberg.Table) int64
-	// FullRows is the number of rows at which Rewrite starts another file whatever its size, or 0.
+	// FullRows is the maximum number of rows per file that Rewrite writes, or 0 if there is no limit.
 	FullRows int64
-	// Orphans also deletes the files of crashed runs, which takes reading all manifests.
+	// Orphans enables the deletion of uncommitted files left by crashed runs, which requires reading all manifests.
 	Orphans bool
 }
 
 // Report counts what a run has done.
 type Report struct {
-	RewrittenFiles   int `json:"rewritten_files"` // data and delete files that have left the table
+	RewrittenFiles   int `json:"rewritten_files"` // data and delete files that were removed from the table
 	WrittenFiles     int `json:"written_files"`   // the new files that replace the rewritten ones
 	MergedManifests  int `json:"merged_manifests"`
 	ExpiredSnapshots int `json:"expired_snapshots"`

@@ -11,22 +11,24 @@ import (
 )
 
 const (
-	// plannedKey is the object that holds a large table's plannedNote, so that a new process need not scan all files
-	// again.
+	// plannedKey is the key of the object that holds a large table's plannedNote, so that a new process need not scan all
+	// files again.
 	plannedKey = "_firn/planned.json"
-	// planInterval is the minimum time between two full scans of a large table for files to merge.
+	// planInterval is the time between full scans of a large table for files to merge, unless there is a backlog of
+	// merges.
 	planInterval = time.Hour
-	// largeFiles is the file count above which a table is large. Fewer fit into one manifest, and scanning them all costs
-	// less than reading and writing a plannedNote.
+	// largeFiles is the live file count above which a table is scanned incrementally. Up to this many files fit into one
+	// manifest, and scanning them all costs less than reading and writing a plannedNote.
 	largeFiles = 2000
 )
 
 // plannedNote records the last full scan for files to merge. Losing it only causes another scan.
 type plannedNote struct {
-	TableUUID      string `json:"table_uuid"`
-	TimeMs         int64  `json:"time_ms"`
-	SequenceNumber int64  `json:"sequence_number"` // older manifests wait for the next full scan
-	NothingDue     bool   `json:"nothing_due"`     // the snapshot at SequenceNumber needed no maintenance
+	TableUUID string `json:"table_uuid"`
+	TimeMs    int64  `json:"time_ms"`
+	// Manifests up to this sequence number are skipped until the next full scan.
+	SequenceNumber int64 `json:"sequence_number"`
+	NothingDue     bool  `json:"nothing_due"` // true if a full scan at SequenceNumber found nothing to rewrite
 }
 
 func isLarge(list []iceberg.Manifest) bool { return iceberg.LiveFiles(list) > largeFiles }
@@ -50,7 +52,7 @@ func readPlanned(ctx context.Context, t *iceberg.Table, list []iceberg.Manifest)
 	return due, nil
 }
 
-// advance stores the note with the table's current snapshot.
+// advance stores the note with SequenceNumber set to that of the table's current snapshot.
 func (n plannedNote) advance(ctx context.Context, t *iceberg.Table, nothingDue bool) error {
 	if t.Current() == nil { // another writer has emptied the table
 		return nil

@@ -7,19 +7,19 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// selection is the part of a table that one run works on.
+// selection is the set of files that one maintenance run has chosen to rewrite or remove.
 type selection struct {
 	planned *iceberg.Snapshot
-	data    []iceberg.Manifest // the data manifests that the census has read
-	// chosen has the paths of data files, including missing ones that delete files refer to, and those of sharedDeletes
-	// that apply to no data file.
+	data    []iceberg.Manifest // the data manifests that were scanned for candidates
+	// chosen holds the path digests of the data files to rewrite. To remove dangling deletes, it also holds those of
+	// missing data files that a delete file still refers to, and of sharedDeletes that apply to no data file.
 	chosen map[digest]bool
-	// unaffected has the paths of manifests that list neither a chosen file nor deletes that apply to one.
+	// unaffected is true for the paths of manifests known to list neither a chosen file nor deletes that apply to one.
 	unaffected map[string]bool
 
 	bytes      int64 // the total size of the chosen data files
 	entries    int   // the number of entries in the chosen files' manifests
-	incomplete bool  // more files are due than one run takes
+	incomplete bool  // true if more files need rewriting than the limits of one run allow
 }
 
 // choose adds the given data files to the selection, or none of them if it has reached the limits of a run.
@@ -42,8 +42,8 @@ func (s *selection) affected(list []iceberg.Manifest) []iceberg.Manifest {
 	return iceberg.Where(list, func(m iceberg.Manifest) bool { return !s.unaffected[m.Path] })
 }
 
-// files returns the chosen files that a version of the table has, and the delete files that may apply to them. It
-// includes at most one equality delete file, and only the statistics that a RewriteFunc needs.
+// files returns the chosen files that are live in t, and the delete files that may apply to them. It includes at most
+// one equality delete file, and only the statistics that a RewriteFunc needs.
 func (s *selection) files(ctx context.Context, t *iceberg.Table, scan iceberg.Scan) (
 	files []iceberg.DataFile, _ error,
 ) {
@@ -77,7 +77,8 @@ func (s *selection) files(ctx context.Context, t *iceberg.Table, scan iceberg.Sc
 	return files, err
 }
 
-// dangling is danglingDeletes for the result of files. It leaves out deletes that may apply to other data files.
+// dangling is like danglingDeletes, but takes the partial file list that s.files returns. It omits delete files that
+// may still apply to data files outside that list.
 func (s *selection) dangling(m *iceberg.Metadata, files []iceberg.DataFile) []iceberg.DataFile {
 	return slices.DeleteFunc(danglingDeletes(m, files), func(d iceberg.DataFile) bool {
 		return d.ReferencedDataFile == "" && !s.chosen[digestOf(d.Path)]
@@ -98,10 +99,11 @@ func (s *selection) change(ctx context.Context, t *iceberg.Table, w *rewrite) (*
 		return nil, err
 	}
 	change.Unaffected = s.unaffected
-	for a := range t.Ancestors() { // a catalog may list only the current snapshot
+	for a := range t.Ancestors() { // also check the parent's id, because a catalog may list only the current snapshot
 		if a.ID == s.planned.ID || a.ParentID != nil && *a.ParentID == s.planned.ID {
 			return change, nil
 		}
 	}
-	return nil, errOvertaken // a rollback may have brought back the data files of chosen deletes
+	// The planned snapshot may have been rolled back, so that the chosen delete files are no longer dangling.
+	return nil, errOvertaken
 }

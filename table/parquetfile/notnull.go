@@ -6,7 +6,8 @@ import (
 	"github.com/parquet-go/parquet-go"
 )
 
-// lowerLevels removes the definition levels of NotNull columns from the values of a leaf: the file has none for them.
+// lowerLevels adjusts the definition levels of a leaf's values for NotNull columns, which are optional in columns.Rows
+// but required in the file. It fails if such a column is null.
 func (w *Writer) lowerLevels(values []parquet.Value, leaf int) error {
 	for i := len(w.notNull) - 1; i >= 0; i-- { // children first, which leaves the levels of their parents as they are
 		column := &w.notNull[i]

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// group keeps its fields in order; the library's sorts them by name.
+// group is a Parquet group node that preserves the order of its fields. parquet.Group sorts them by name.
 type group struct {
 	parquet.Group
 	fields []parquet.Field
@@ -27,7 +27,7 @@ func groupOf(schema columns.Schema) group {
 	return g
 }
 
-// SchemaOf returns the library's schema of a file. Columns that have field ids keep them.
+// SchemaOf converts schema to a Parquet schema, preserving any field ids.
 func SchemaOf(schema columns.Schema) *parquet.Schema {
 	return parquet.NewSchema("record", groupOf(schema))
 }
@@ -100,8 +100,8 @@ func decimalType(precision int) parquet.Type {
 	return parquet.FixedLenByteArrayType(columns.DecimalBytes(precision))
 }
 
-// withoutBounds disables min/max statistics for columns whose values may be large, because the footer would hold them
-// in full.
+// withoutBounds returns options that disable min/max statistics for UUID columns, and for columns whose values may be
+// large, because the footer would hold such values in full.
 func withoutBounds(schema columns.Schema, parent []string) (options []parquet.WriterOption) {
 	for _, column := range schema {
 		path := append(slices.Clone(parent), column.Name)
@@ -120,8 +120,9 @@ func withoutBounds(schema columns.Schema, parent []string) (options []parquet.Wr
 	return options
 }
 
-// unindexed is the type of a column without bounds. The library would give it an index in which every page has empty
-// bounds, and readers that trust the index would skip pages that their filter matches.
+// unindexed wraps a Parquet type to suppress the column index of a column without min/max statistics. parquet-go would
+// otherwise write empty bounds for every page, and readers that trust the index would skip pages that match their
+// filter.
 type unindexed struct{ parquet.Type }
 
 // NewColumnIndexer implements parquet.Type.

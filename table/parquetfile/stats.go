@@ -11,16 +11,19 @@ import (
 )
 
 const (
-	// boundBytes limits the bounds of strings and bytes, which every manifest repeats. It covers a key with a UUID.
+	// boundBytes is the length to which the bounds of string and binary columns are truncated, to keep manifests small. It
+	// is enough for a record key that contains a UUID.
 	boundBytes = 64
-	// filePathID is the column of a delete file that names a data file. Readers need its bounds in full.
+	// filePathID is the field id of the file_path column in a position delete file. Its bounds must not be truncated,
+	// because readers use them to identify the data file.
 	filePathID = 2147483546
 )
 
-// Stats is what a manifest of an Iceberg table records about a file.
+// Stats holds the statistics that an Iceberg manifest records for a file.
 type Stats struct {
-	Rows    int64         `json:"rows"`
-	Columns []ColumnStats `json:"columns"` // the columns that have a field id and are not in a list or map
+	Rows int64 `json:"rows"`
+	// The leaf columns that have a field id, are not in a list or map, and pass hasStats.
+	Columns []ColumnStats `json:"columns"`
 }
 
 // ColumnStats describes the values of one column in a file.
@@ -28,7 +31,7 @@ type ColumnStats struct {
 	ID     int   `json:"id"`
 	Values int64 `json:"values"` // including nulls
 	Nulls  int64 `json:"nulls"`
-	// Lower and Upper are in Iceberg's binary form of single values. Nil means that there is no bound.
+	// Lower and Upper are the column's bounds, in Iceberg's single-value binary serialization. Nil means no bound.
 	Lower []byte `json:"lower,omitzero"`
 	Upper []byte `json:"upper,omitzero"`
 }
@@ -107,7 +110,7 @@ func isNaN(element *format.SchemaElement, value []byte) bool {
 	return false
 }
 
-// comparison returns the order of a column's plain values.
+// comparison returns a function that compares two PLAIN-encoded values of a column.
 func comparison(element *format.SchemaElement) func(a, b []byte) int {
 	kind, isNumber := map[format.Type]parquet.Type{
 		format.Int32: parquet.Int32Type, format.Int64: parquet.Int64Type,
@@ -122,7 +125,7 @@ func comparison(element *format.SchemaElement) func(a, b []byte) int {
 	return func(a, b []byte) int { return kind.Compare(kind.Kind().Value(a), kind.Kind().Value(b)) }
 }
 
-// decimalBound returns the shortest big-endian two's complement of a plain value.
+// decimalBound converts a PLAIN-encoded decimal to an Iceberg bound: its shortest big-endian two's complement.
 func decimalBound(element *format.SchemaElement, value []byte) []byte {
 	switch element.Type.V {
 	case format.Int32:
@@ -145,7 +148,8 @@ func truncate(value []byte, isText bool) []byte {
 	return value[:end]
 }
 
-// truncateUp returns a short value that is not less than the given one, or nil if there is none. It changes value.
+// truncateUp shortens an upper bound to about boundBytes, rounding up so that the result is not less than value. It
+// returns nil if that is impossible. It may modify value.
 func truncateUp(value []byte, isText bool) []byte {
 	if len(value) <= boundBytes {
 		return value

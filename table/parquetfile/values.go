@@ -9,9 +9,8 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// content mirrors the first fields of parquet.Value; a test checks the layout. The library's constructors take a
-// sixth of a typed export's time, so convert copies a value of the right kind and levels, and sets its content in
-// place.
+// content mirrors the first fields of parquet.Value; a test checks the layout. It lets convert set a value's content in
+// place, instead of calling parquet-go's constructors, which take a sixth of a typed export's time.
 type content struct {
 	ptr *byte
 	u64 uint64 // the bits of a number, or the count of bytes

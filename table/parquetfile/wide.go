@@ -10,19 +10,22 @@ import (
 )
 
 const (
-	// WideLeaves is the number of leaf columns above which a file counts as wide, and its memory per column is limited. It
-	// exceeds the maximum of inferred columns plus the fixed ones (key, offset and so on).
+	// WideLeaves is the number of leaf columns above which a file counts as wide, so that its row count and its buffers
+	// per column are limited. It is above the maximum number of inferred columns plus the fixed ones (key, offset and so
+	// on).
 	WideLeaves = 512
-	// wideCells bounds a wide file to about 16 row groups. Writers and readers hold the footer, which describes each
-	// column of each row group, even if all its values are null.
+	// wideCells limits the rows times leaf columns of a file with more than WideLeaves columns, to about 16 row groups.
+	// Writers and readers keep the footer in memory, and it describes every column of every row group, even if all its
+	// values are null.
 	wideCells = 16 * rowGroupBytes / cellBytes
-	// widePageBytes are shared by the open pages of all columns.
+	// widePageBytes is the total size of the page buffers of a wide file, divided evenly among its columns.
 	widePageBytes = 16 << 20
-	// wideChunkBytes is the least memory for a column's finished pages. The library's default is 32 KiB.
+	// wideChunkBytes is the allocation unit for buffering a column's finished pages in a wide file. parquet-go's default
+	// is 32 KiB.
 	wideChunkBytes = 2 << 10
 )
 
-// MaxRows returns how many rows a file with so many leaf columns should have at most.
+// MaxRows returns the recommended maximum number of rows for a file with the given number of leaf columns.
 func MaxRows(leaves int) int64 {
 	if leaves <= WideLeaves {
 		return math.MaxInt64

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// LotBytes is the recommended amount of data per Write. A page ends with the Write that fills half a zstd block,
-	// so it stays within one block.
+	// LotBytes is the recommended amount of data per Write. A zstd page of raw values is closed by the first Write that
+	// takes it past half a zstd block, so with Writes of this size it fits in one block.
 	LotBytes = 56 << 10
-	// rowGroupBytes, before compression, bounds a writer's memory: a row group is held until it is complete.
+	// rowGroupBytes is the target uncompressed size of a row group. It bounds a Writer's memory, because a row group is
+	// buffered until it is complete.
 	rowGroupBytes = 64 << 20
 	// cellBytes is the size counted for each cell, in addition to its byte content.
 	cellBytes = 8
@@ -24,10 +25,10 @@ const (
 	writeBytes = 256 << 10
 )
 
-// Compressions are the names of the codecs, the default first.
+// Compressions returns the names of the supported codecs, with the default first.
 func Compressions() []string { return []string{"zstd", "snappy", "gzip", "none"} }
 
-// Options are the library's options for one writer of files of a schema.
+// Options returns the parquet-go writer options for a schema and codec. They must not be shared between writers.
 func Options(schema columns.Schema, compression string) ([]parquet.WriterOption, error) {
 	codec, known := map[string]compress.Codec{
 		"zstd": &zstdCodec{}, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
@@ -36,7 +37,8 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 	if !known {
 		return nil, fmt.Errorf("unknown compression %q", compression)
 	}
-	// Every reader knows plain and dictionary encodings in version 1 pages. The library's defaults are newer.
+	// Use plain and dictionary encodings in version 1 pages, which every reader supports. parquet-go defaults to newer
+	// formats.
 	options := append(withoutBounds(schema, nil), parquet.DefaultEncoding(&parquet.Plain), parquet.DataPageVersion(1))
 	if compression == "zstd" && schema.TypeOf(columns.Value) != "" {
 		options = append(options, parquet.PageBufferSize(zstdBlockBytes/2))
@@ -46,10 +48,10 @@ func Options(schema columns.Schema, compression string) ([]parquet.WriterOption,
 		parquet.WriteBufferSize(writeBytes)), nil
 }
 
-// Writer writes one file after the other and reuses its buffers. It is not for concurrent use.
+// Writer writes Parquet files one at a time, reusing its buffers. It is not safe for concurrent use.
 type Writer struct {
 	file    *parquet.GenericWriter[any]
-	kinds   []parquet.Kind // by leaf
+	kinds   []parquet.Kind // the physical type of each leaf column
 	notNull []columns.Place
 	values  []parquet.Value
 	held    int // bytes of the open row group
@@ -71,7 +73,7 @@ func NewWriter(schema columns.Schema, compression string) (*Writer, error) {
 	return w, nil
 }
 
-// Begin begins a file. All files of a writer have metadata with the same keys.
+// Begin starts a new file on out. The metadata must have the same keys for every file of a Writer.
 func (w *Writer) Begin(out io.Writer, metadata map[string]string) {
 	w.file.Reset(out)
 	w.held = 0

@@ -6,13 +6,14 @@ import (
 )
 
 const (
-	// zstdBlockBytes is the format's largest block. The encoder is quicker for a page of one block: it keeps no history.
+	// zstdBlockBytes is zstd's maximum block size. A page that fits in one block compresses faster, because the encoder
+	// keeps no history.
 	zstdBlockBytes = 128 << 10
-	// zstdWindowBytes covers a page with the largest record that topics take by default.
+	// zstdWindowBytes is the zstd window size. It covers a page with one record of the default maximum size.
 	zstdWindowBytes = 1 << 20
 )
 
-// zstdCodec is the library's fastest level with blocks of the full size. It is not for concurrent use.
+// zstdCodec is a Parquet codec that uses zstd's fastest level with full-size blocks. It is not safe for concurrent use.
 type zstdCodec struct {
 	library.Codec
 	encoder *zstd.Encoder

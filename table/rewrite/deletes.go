@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// The leaves of a position delete file.
+// The leaf column indexes of a position delete file.
 const (
 	pathLeaf = iota
 	positionLeaf
@@ -21,7 +21,7 @@ func DeleteColumns() columns.Schema {
 	}
 }
 
-// Positions is a set of rows of one data file. It takes one bit a row. The zero value is empty.
+// Positions is a bitmap of row positions in one data file. The zero value is an empty set.
 type Positions struct {
 	words []uint64
 	count int64
@@ -38,7 +38,7 @@ func (p *Positions) Add(row int64) {
 	}
 }
 
-// Has reports whether the set has a row.
+// Has reports whether the set contains row.
 func (p *Positions) Has(row int64) bool {
 	return row/64 < int64(len(p.words)) && p.words[row/64]&(1<<(row%64)) != 0
 }
@@ -46,7 +46,7 @@ func (p *Positions) Has(row int64) bool {
 // Len returns the number of rows.
 func (p *Positions) Len() int64 { return p.count }
 
-// Deleted returns the rows of a data file that some position delete files delete.
+// Deleted reads the given position delete files, and returns the rows that they delete from the file data.
 func Deleted(ctx context.Context, storage *iceberg.Storage, data *iceberg.DataFile, deletes []iceberg.DataFile) (
 	*Positions, error,
 ) {
@@ -84,7 +84,8 @@ func (p *Positions) read(ctx context.Context, storage *iceberg.Storage, data, de
 	return nil
 }
 
-// WriteDeletes writes the position delete file of a data file. The writer must have the DeleteColumns.
+// WriteDeletes writes position deletes for the given rows of a data file. w must have been created with the schema
+// DeleteColumns.
 func (w *Writer) WriteDeletes(ctx context.Context, data *iceberg.DataFile, deleted *Positions) (
 	[]iceberg.DataFile, error,
 ) {

@@ -1,5 +1,6 @@
 // Package rewrite reads the Parquet files of an Iceberg table by field id, whichever engine wrote them, and writes data
-// files and position delete files. With both it rewrites and merges files without their deleted rows.
+// files and position delete files. It also rewrites and merges data files, dropping their deleted rows.
 //
-// table/upsert and the maintenance of tables use it. It never commits, and never changes or deletes a file.
+// table/upsert and table maintenance use it. It never commits, and never modifies or deletes an existing file of the
+// table.
 package rewrite

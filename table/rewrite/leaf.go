@@ -14,16 +14,18 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// bufferedValues are decoded at a time for each leaf.
+// bufferedValues is the number of values that are decoded at a time for each leaf column.
 const bufferedValues = 128
 
-// levels maps the file's levels to the schema's, down to one column. They differ where a column became optional.
+// levels maps a Parquet file's definition levels to those of the reader's schema, along the path from the root to one
+// column. The two differ where a required column has become optional.
 type levels struct {
 	definitions []uint8         // the schema's level for each level of the file; the last also covers deeper ones
 	parent      *parquet.Column // the deepest group that the file has; nil for the root
 }
 
-// enter returns the levels within a column that the file has.
+// enter returns l extended to source, a child column in the file. required is true if the reader's schema requires that
+// column.
 func (l levels) enter(source *parquet.Column, required bool) levels {
 	level := l.definitions[len(l.definitions)-1]
 	if !required {
@@ -36,17 +38,18 @@ func (l levels) enter(source *parquet.Column, required bool) levels {
 	return levels{definitions: append(slices.Clone(kept), level), parent: source}
 }
 
-// leaf reads a leaf of the schema. If the file lacks it within a struct, the source is a neighbour in that struct,
-// whose levels show where the struct is null.
+// leaf reads one leaf column of the reader's schema from a file. If the file lacks the column but has its enclosing
+// struct, source is another leaf of that struct, which is read only to learn where the struct is null.
 type leaf struct {
 	column      *columns.Column
 	source      *parquet.Column // nil if every row is null, or if fault is set
-	former      *columns.Column // the source's column, if column has replaced it
+	former      *columns.Column // the old column that the file stores, if a type change has replaced it with column
 	fault       error
 	missing     bool
 	repeated    bool
 	definitions []uint8
-	repetition  int // deeper repetition levels belong to the neighbour
+	// The highest repetition level to keep; higher ones occur only if source stands in for a missing column.
+	repetition int
 
 	groups        int   // number of row groups started
 	row, groupEnd int64 // row of the next value, and the end of its row group
@@ -56,7 +59,8 @@ type leaf struct {
 	buffer, ahead []parquet.Value
 }
 
-// sourceOf returns the file's column for a child of a group, or for one that the child has replaced, or nil.
+// sourceOf returns the child of group that has the field id of column, or else of a column that it has replaced. It
+// returns nil if there is none.
 func sourceOf(group *parquet.Column, column *columns.Column) *parquet.Column {
 	for ; column != nil; column = column.Former {
 		if source := childByID(group, column.ID); source != nil {
@@ -73,7 +77,8 @@ func childByID(group *parquet.Column, id int) *parquet.Column {
 	return nil
 }
 
-// bind adds the leaves of a column. The source is nil if the file lacks it.
+// bind appends to r.leaves a reader for each leaf of column. source is the matching column in the file, or nil if the
+// file lacks it.
 func (r *Reader) bind(column *columns.Column, source *parquet.Column, at levels) {
 	former := column.Former
 	for former != nil && (source == nil || former.ID != source.ID()) {
@@ -117,7 +122,7 @@ func (r *Reader) bindAll(column *columns.Column, l leaf) {
 	}
 }
 
-// holds reports whether a column can take the values of the file's column with its id.
+// holds reports whether the file's column source can be read as the type of column.
 func holds(column *columns.Column, source *parquet.Column) bool {
 	if children := source.Columns(); source.Repeated() || source.Leaf() != (len(column.Children) == 0) {
 		return false
@@ -178,12 +183,12 @@ func (l *leaf) fill(row int64) (err error) {
 func (l *leaf) close() {
 	if l.pages != nil {
 		parquet.Release(l.page)
-		_ = l.pages.Close() // it only returns buffers
+		_ = l.pages.Close() // Close only releases buffers
 	}
 	l.pages, l.page, l.values, l.ahead = nil, nil, nil, nil
 }
 
-// put adds a value of the source as a cell.
+// put converts a value read from the file to a cell, and appends it to the leaf of rows with the given index.
 func (l *leaf) put(rows *columns.Rows, index int, value parquet.Value, converter *columns.Converter) error {
 	if value.RepetitionLevel() > l.repetition {
 		return nil
@@ -230,7 +235,7 @@ func integer(value parquet.Value) int64 {
 	return value.Int64()
 }
 
-// decimalBits converts a decimal of any physical type into the cell for a precision.
+// decimalBits converts a decimal of any physical type to the Cell.Bits of a decimal column with the given precision.
 func decimalBits(rows *columns.Rows, value parquet.Value, precision int) uint64 {
 	var long [8]byte
 	var wide [16]byte
@@ -241,7 +246,7 @@ func decimalBits(rows *columns.Rows, value parquet.Value, precision int) uint64 
 		binary.BigEndian.PutUint64(stored, uint64(integer(value)))
 	}
 	for i := range wide {
-		wide[i] = byte(int8(stored[0]) >> 7) // the sign
+		wide[i] = byte(int8(stored[0]) >> 7) // sign extension
 	}
 	copy(wide[len(wide)-len(stored):], stored)
 	if precision <= columns.LongPrecision {

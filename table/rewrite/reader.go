@@ -17,11 +17,12 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// readBytes is the largest request for one column. A smaller file takes a single request.
+// readBytes is the read buffer size for one column. Open fetches a file of up to this size whole, in one request.
 const readBytes = 512 << 10
 
-// Reader reads single leaves of a file, as cells of a schema that may be newer than the file. It fetches only the
-// leaves and row groups that are asked for. For each leaf, rows must be asked for in ascending order, each once.
+// Reader reads individual leaf columns of a Parquet file, converting them to a schema that may be newer than the file.
+// Unless the file is small, it fetches only the requested leaves and row groups. For each leaf, rows must be read in
+// ascending order, each at most once.
 type Reader struct {
 	path   string
 	object object
@@ -31,7 +32,8 @@ type Reader struct {
 	converter columns.Converter
 }
 
-// object is a file in a bucket. It keeps the first error, which the library may report as the end of a column.
+// object is an io.ReaderAt for a file in a bucket. It records the first read error, which parquet-go may misreport as
+// the end of a column.
 type object struct {
 	ctx    context.Context
 	bucket objectstore.Bucket
@@ -50,14 +52,14 @@ func (o *object) ReadAt(dst []byte, position int64) (int, error) {
 	return n, err
 }
 
-// Open reads the footer of a file. The schema must have field ids.
+// Open reads the footer of a Parquet file and returns a Reader for it. The schema must have field ids.
 func Open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile, schema columns.Schema) (
 	*Reader, error,
 ) {
 	return open(ctx, storage, file, schema, readBytes)
 }
 
-// open reads a file of at most wholeBytes into memory.
+// open is like Open, but reads the whole file into memory if its size is at most wholeBytes.
 func open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile, schema columns.Schema,
 	wholeBytes int64,
 ) (_ *Reader, err error) {
@@ -76,7 +78,8 @@ func open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile,
 		}
 		r.object.whole = bytes.NewReader(data)
 	}
-	// The default codec shares its decoders within the process, but their channels belong to one synctest bubble.
+	// Use a separate zstd codec: the default one shares its decoders across the process, and their channels cannot be used
+	// from more than one synctest bubble.
 	r.file, err = parquet.OpenFile(&r.object, file.Size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
 		parquet.SkipMagicBytes(true), parquet.OptimisticRead(true), parquet.ReadBufferSize(readBytes),
 		parquet.FileCompressionCodecs(new(zstd.Codec)))
@@ -94,7 +97,8 @@ func open(ctx context.Context, storage *iceberg.Storage, file *iceberg.DataFile,
 	return r, nil
 }
 
-// explain names the file in an error. It also turns a panic into one: the library trusts the lengths in a file.
+// explain adds the file's path to *err. It must be deferred, because it also converts a panic to an error: parquet-go
+// may panic on corrupt lengths in a file.
 func (r *Reader) explain(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("it is corrupt: %v", cause)
@@ -104,24 +108,24 @@ func (r *Reader) explain(err *error) {
 	}
 }
 
-// Close releases the pages.
+// Close releases the reader's page buffers.
 func (r *Reader) Close() {
 	for i := range r.leaves {
 		r.leaves[i].close()
 	}
 }
 
-// Has reports whether the file has a top-level leaf.
+// Has reports whether the file contains the leaf with the given index, which must be a top-level column.
 func (r *Reader) Has(index int) bool { return r.leaves[index].source != nil }
 
-// Scalar is the value of a leaf that is in no list or map.
+// Scalar is the value of a leaf column that is not nested in a list or map.
 type Scalar struct {
 	Null   bool
 	Number int64  // the value of an int, long or timestamp
 	Bytes  []byte // the value of a string or binary; valid until the leaf is read again
 }
 
-// Scalar reads a row's value of a leaf that is in no list or map.
+// Scalar reads one row's value of the leaf column with the given index, which must not be nested in a list or map.
 func (r *Reader) Scalar(row int64, index int) (_ Scalar, err error) {
 	defer r.explain(&err)
 	l := &r.leaves[index]
@@ -142,7 +146,8 @@ func (r *Reader) Scalar(row int64, index int) (_ Scalar, err error) {
 	return Scalar{Number: integer(value)}, nil
 }
 
-// Read adds a row's cells of the leaves [first, end) to rows of the schema. It does not change rows.Count.
+// Read appends one row's cells for the leaf columns [first, end) to rows, which must have the Reader's schema. It does
+// not change rows.Count.
 func (r *Reader) Read(row int64, first, end int, rows *columns.Rows) (err error) {
 	defer r.explain(&err)
 	for index := first; index < end; index++ {
@@ -182,7 +187,7 @@ func (r *Reader) step(l *leaf) (more bool, err error) {
 	return false, nil
 }
 
-// seek makes the first value of a row the next one of a leaf.
+// seek advances l to the first value of row.
 func (r *Reader) seek(l *leaf, row int64) error {
 	for row >= l.groupEnd {
 		l.close()

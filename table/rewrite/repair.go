@@ -9,32 +9,34 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// Repair moves values from the column "other" into the columns that take them, and counts the rest.
+// Repair moves values from the catch-all column "other" into the typed columns that can now hold them, and counts the
+// rest.
 type Repair struct {
 	// Columns are the export's columns, which map to record fields. The table decides their types.
 	Columns columns.Schema
-	// Declared is set if the records have schemas.
+	// Declared is true if the field types come from record schemas rather than from inference.
 	Declared bool
-	// Needs, unless it is nil, receives what the columns reject.
+	// Needs, if not nil, collects the column types needed for the values that still do not fit.
 	Needs columns.Needs
-	// CountOnly makes Survey count all files, and each row that a repair would change as one more misfit.
+	// CountOnly makes Survey count the misfits of every file, and return no files to rewrite. Each row that a repair would
+	// change counts as one more misfit.
 	CountOnly bool
 
-	// Moved counts the rows that have gained values, and Misfits the values that stay.
+	// Moved counts the rows in which values were moved out of "other". Misfits counts the values that remain there.
 	Moved   int64
 	Misfits []columns.Misfit
 }
 
 // Leftover is a row with values that stay in "other".
 type Leftover struct {
-	Other     []byte // valid during the call
+	Other     []byte // the row's "other" value; valid only during the callback
 	Kinds     uint64 // the same for rows with the same kinds of misfits
 	Partition int32
 	Offset    int64
 }
 
-// withFields prepares the columns of a table for the repair. Partition columns receive no values: a row stays in its
-// partition, where queries for the value would not look.
+// withFields returns schema with its columns mapped to record fields as in r.Columns. It excludes partition source
+// columns from the repair: a rewritten row stays in its partition, so queries for the moved value would miss it.
 func (r *Repair) withFields(table *iceberg.Table, schema columns.Schema) columns.Schema {
 	schema = schema.WithFields(r.Columns)
 	for _, place := range schema.Places() {
@@ -60,7 +62,7 @@ func (r *Repair) end(file *columns.Repair) {
 	}
 }
 
-// copy is Writer.copy with a repair of each row.
+// copy is like Writer.copy, but repairs each row before writing it.
 func (r *Repair) copy(ctx context.Context, w *Writer, schema columns.Schema, in input) error {
 	file := r.begin(schema, in)
 	defer r.end(file)

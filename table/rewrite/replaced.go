@@ -12,22 +12,22 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// KeyReplaced is the table property that has Replaced as JSON.
+// KeyReplaced is the table property that stores Replaced as JSON.
 const KeyReplaced = "firn.replaced"
 
-// ErrInexact says that a stored value would change if its column had the new type.
+// ErrInexact means that a stored value cannot be converted exactly to its column's new type.
 var ErrInexact = errors.New("a stored value does not fit the new type exactly")
 
-// Replaced records the columns of a table that have been replaced. A rollback brings their files back, but does not
-// revert the schema or the properties.
+// Replaced records the columns that a type change has replaced with new field ids. It is needed to convert old data
+// files after a rollback, which brings those files back but does not revert the schema or the properties.
 type Replaced struct {
 	// Sequence is the sequence number of the last replacement. Older files need to be rewritten.
 	Sequence int64 `json:"sequence"`
-	// Former has the replaced columns by the id of the current one.
+	// Former maps the id of a current column to the column that it replaced.
 	Former map[int]*columns.Column `json:"former"`
 }
 
-// ReplacedIn returns the replacements of a table.
+// ReplacedIn parses the table's KeyReplaced property. It returns the zero value if the property is not set.
 func ReplacedIn(table *iceberg.Table) (r Replaced, err error) {
 	if text := table.Properties[KeyReplaced]; text != "" {
 		if err := json.Unmarshal([]byte(text), &r); err != nil {
@@ -49,8 +49,8 @@ func (r Replaced) Has(id int) bool {
 	return false
 }
 
-// Replace is Table.Replace for columns that have their new types. The result also has the property KeyReplaced, so
-// that a Rewriter converts the values.
+// Replace calls iceberg.Table.Replace with the ids and types of the wider columns. It also records the old columns in
+// the result's KeyReplaced property, so that a Rewriter converts their values.
 func Replace(table *iceberg.Table, wider ...columns.Column) (next *iceberg.Table, ids map[int]int, err error) {
 	replaced, err := ReplacedIn(table)
 	if err != nil {
@@ -77,7 +77,7 @@ func Replace(table *iceberg.Table, wider ...columns.Column) (next *iceberg.Table
 	return next, ids, err
 }
 
-// columnsOf returns the current columns of a table, with those that they have replaced.
+// columnsOf returns the current columns of a table, with Former set on each column that has replaced an older one.
 func columnsOf(table *iceberg.Table) (columns.Schema, error) {
 	schema, err := datafile.Columns(table.Schema().Fields)
 	if err != nil {
@@ -90,8 +90,8 @@ func columnsOf(table *iceberg.Table) (columns.Schema, error) {
 	return schema, err
 }
 
-// CheckExact returns ErrInexact unless a column with a new type holds all its values in some files. It reads only that
-// column.
+// CheckExact returns ErrInexact if any undeleted value of a column in the data files cannot be converted exactly to a
+// new type. wider gives the column's id and the new type. Only that column is decoded.
 func CheckExact(ctx context.Context, table *iceberg.Table, wider columns.Column, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile,
 ) error {

@@ -20,9 +20,9 @@ const (
 	openBytes = 32 << 20
 )
 
-// Rewrite writes the undeleted rows of some data files of one partition into new files, in their order and with the
-// table's current columns. deletes has the position delete files by the path of the data file. The caller must make
-// sure that no equality deletes apply.
+// Rewrite copies the undeleted rows of data files from one partition into new files, in order and with the table's
+// current columns. deletes maps each data file's path to its position delete files. The caller must ensure that no
+// equality deletes apply.
 func (r Rewriter) Rewrite(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	deletes map[string][]iceberg.DataFile,
 ) ([]iceberg.DataFile, error) {
@@ -37,7 +37,7 @@ func deletedBy(table *iceberg.Table, deletes map[string][]iceberg.DataFile) omit
 	}
 }
 
-// Without is Rewrite with a function that returns the rows to omit from each file. It is called concurrently.
+// Without is like Rewrite, but calls omit, concurrently, to get the rows to drop from each file.
 func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile,
 	omit func(context.Context, *iceberg.DataFile) (*Positions, error),
 ) ([]iceberg.DataFile, error) {
@@ -72,7 +72,8 @@ func (r Rewriter) Without(ctx context.Context, table *iceberg.Table, data []iceb
 	return files, err
 }
 
-// columnsLike returns the table's columns, with bounds and dictionaries for the strings that have them in the files.
+// columnsLike returns the table's columns, set up to be written like the given files. A string or binary column gets
+// min/max bounds if any file has them, and dictionary encoding if that is effective in the last file.
 func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile) (columns.Schema, error) {
 	schema, err := columnsOf(table)
 	if err != nil {
@@ -84,7 +85,7 @@ func columnsLike(ctx context.Context, table *iceberg.Table, data []iceberg.DataF
 	}
 	defer last.Close()
 	groups := last.file.Metadata().RowGroups
-	for _, l := range last.leaves { // their columns point into schema
+	for _, l := range last.leaves { // l.column points into schema, so this loop updates the result
 		if l.column.Type != columns.String && l.column.Type != columns.Binary {
 			continue
 		}
@@ -106,7 +107,7 @@ type input struct {
 	omitted *Positions
 }
 
-// eachInput visits some files in their order, and opens the next ones meanwhile.
+// eachInput opens the data files and visits them in order. It opens upcoming files in the background.
 func eachInput(ctx context.Context, table *iceberg.Table, data []iceberg.DataFile, schema columns.Schema,
 	omit omitFunc, visit func(input) error,
 ) error {

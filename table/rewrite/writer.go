@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// lotRows go to the Parquet writer at a time, so that they stay in the CPU's cache.
+	// lotRows is the maximum number of rows passed to the Parquet writer at a time, small enough to stay in the CPU cache.
 	lotRows = 256
 	// fileBytes is the target file size, checked after each row group. Query engines prefer about this size.
 	fileBytes = 128 << 20
 )
 
-// Rewriter has the settings for new files.
+// Rewriter holds the settings for writing and rewriting a table's data files.
 type Rewriter struct {
 	FS          vfs.FS
 	Scratch     string // a directory of FS with room for one file
 	Compression string
 	Prefix      string  // the start of file names; a random UUID follows
-	Repair      *Repair // nil if rewritten rows keep their column "other"
+	Repair      *Repair // if not nil, moves values out of the column "other" as rows are rewritten
 }
 
 // Writer writes rows into new files of a table. It is not for concurrent use.
 type Writer struct {
-	// Rows takes the cells of the next row, until EndRow.
+	// Rows buffers the rows to write. Add the cells of one row, and then call EndRow.
 	Rows *columns.Rows
 
 	storage *iceberg.Storage
@@ -51,7 +51,7 @@ func (r Rewriter) NewWriter(storage *iceberg.Storage, schema columns.Schema) (*W
 	}, err
 }
 
-// EndRow counts the row that Rows has received.
+// EndRow completes the row that was just added to Rows. It may write out the buffered rows and upload a full file.
 func (w *Writer) EndRow(ctx context.Context) error {
 	if w.Rows.Count++; w.Rows.Count < lotRows && w.Rows.Size() < parquetfile.LotBytes {
 		return nil
@@ -89,7 +89,7 @@ func (w *Writer) endFile(ctx context.Context) error {
 	return w.storage.Bucket.Put(ctx, key, &w.file, w.file.Size(), objectstore.PutOptions{})
 }
 
-// Finish stores the remaining rows, and returns the files since the last call.
+// Finish uploads the remaining rows, and returns the files written since the previous call.
 func (w *Writer) Finish(ctx context.Context) ([]iceberg.DataFile, error) {
 	if err := w.writeRows(ctx); err != nil {
 		return nil, err

@@ -22,14 +22,16 @@ type Constant struct {
 }
 
 const (
-	// nullDirectory is the value that stands for null.
+	// nullDirectory is the value that stands for null in a Hive-style name=value directory.
 	nullDirectory = "__HIVE_DEFAULT_PARTITION__"
-	// nullWord is null for some versions of DuckDB, and a text for other writers.
+	// nullWord, as the value in a name=value directory, means null to some versions of DuckDB, but is ordinary text to
+	// other writers.
 	nullWord = "NULL"
 )
 
-// DirectoryFields returns the constants of each file, as Hive, Spark and DuckDB read them from its path. A field has
-// the same type in all files: the one in types, or else the one that fits all its values.
+// DirectoryFields returns, for each file, the fields given by the name=value directories in its path, as Hive, Spark
+// and DuckDB read them. A field has the same type in all files: the one in types, or else the one that fits all its
+// values.
 func DirectoryFields(files []string, types map[string]Type) [][]Constant {
 	all, seen := make([][]Constant, len(files)), map[string]Type{}
 	for i, file := range files {
@@ -65,7 +67,7 @@ func DirectoryFields(files []string, types map[string]Type) [][]Constant {
 	return all
 }
 
-// unescapePath resolves %2F and the like. As in Hive, any other % stays.
+// unescapePath decodes percent escapes such as %2F. As in Hive, a % that starts no valid escape is kept.
 func unescapePath(name string) string {
 	parts := strings.Split(name, "%")
 	plain := []byte(parts[0])
@@ -92,12 +94,12 @@ func typeOfText(text []byte) Type {
 	return Text
 }
 
-// hasConstant reports whether a name, in any case, is that of a constant.
+// hasConstant reports whether one of o.Constants has the given name, ignoring case.
 func (o *Options) hasConstant(name string) bool {
 	return slices.ContainsFunc(o.Constants, func(c Constant) bool { return strings.EqualFold(c.Name, name) })
 }
 
-// constant is a Constant as it is added to rows.
+// constant is a Constant with its JSON encoding precomputed for adding it to rows.
 type constant struct {
 	Constant
 	quoted, value []byte // name and value as JSON
@@ -138,7 +140,8 @@ func (r *Reader) prepareConstants() {
 	}
 }
 
-// addConstants appends the constants to a decoded row. A field that the row has itself stays.
+// addConstants appends the fields from directory names to a decoded row, if it is a JSON object. A field that the row
+// already has keeps its value.
 func (r *Reader) addConstants(p *Piece, row *Row) {
 	isObject, start := jsonscan.ByteAt(row.Value, 0) == '{', len(p.decoded)
 	if isObject {

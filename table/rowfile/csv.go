@@ -19,13 +19,14 @@ type table struct {
 	header     []byte
 	columns    []column
 	needed     int   // minimum cells per row: up to the last named column
-	picked     []int // the column of each of Options.Fields
+	picked     []int // the column index for each of Options.Fields, or noColumn
 	unitsLine  int64
-	totalIsRow bool // other rows also start with "Total", so the last is not a summary
-	allQuoted  bool // every cell is quoted, so "" is null like an empty cell
+	totalIsRow bool // true if other rows also start with a word like "Total", so that such a last row is data
+	allQuoted  bool // true if every sampled cell is quoted; a quoted empty cell is then null
 
-	sample          tableSample // this file's own sample, without the other files in Samples
-	watchCommas     bool        // numbers such as 1.500 are read as fractions only because no decimal comma was seen
+	sample tableSample // this file's own sample, without the other files in Samples
+	// True if numbers such as 1.500 are read as fractions only because the sample had no decimal comma.
+	watchCommas     bool
 	commas, escapes doubt
 	quotes          doubt // see countQuotes
 
@@ -40,12 +41,12 @@ type column struct {
 	given, kind Type
 	fields      []int // indexes of the Options.Fields that select it
 
-	odd         string // the first sampled value that is not a number, with its line
-	noThousands bool   // numbers such as 1.500 stay text, because the point may separate thousands
+	odd         string // the first sampled value that is not a number, a boolean or all digits, with its line number
+	noThousands bool   // true if numbers such as 1.500 stay text, because the point may separate thousands
 	misfits     doubt
 }
 
-// noColumn is the column of a field that is a Constant.
+// noColumn is the column index of a field that comes from a directory name (a Constant) rather than from the file.
 const noColumn = -1
 
 func (r *Reader) openCSV(start sample, c *cutter) error {
@@ -135,8 +136,8 @@ func (t *table) nameColumns(given []string) []string {
 	return names
 }
 
-// findColumn returns the index of a column, preferring an exact match to one in another case. For a Constant it
-// returns noColumn.
+// findColumn returns the index of wanted in names, preferring an exact match to a case-insensitive one. If only a
+// Constant has that name, it returns noColumn.
 func (t *table) findColumn(names []string, wanted string) (int, error) {
 	at := slices.Index(names, wanted)
 	if at < 0 {
@@ -148,7 +149,8 @@ func (t *table) findColumn(names []string, wanted string) (int, error) {
 	return at, nil
 }
 
-// dataRows finds out which rows of the sample will be rejected, and returns the others.
+// dataRows returns the sampled rows that hold valid data. It also sets unitsLine, totalIsRow and allQuoted from the
+// sample.
 func (t *table) dataRows(rows []sampleRow) []sampleRow {
 	if len(rows) == 0 {
 		t.allQuoted = false

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// EmptyRows is what becomes of a CSV row whose cells are all empty. With the zero value it is a record in a table of
-// one column and with EscapePostgres, and else it is skipped.
+// EmptyRows selects whether a CSV row whose cells are all empty becomes a record. The zero value keeps such rows in a
+// single-column file or with EscapePostgres, and skips them otherwise.
 type EmptyRows string
 
 // The values of EmptyRows.
@@ -62,7 +62,7 @@ func (e *emptyRows) split(text []byte, whole bool) cut {
 	return next
 }
 
-// isEmpty reports whether a line is a row of empty cells. An empty line is one only in a table of one column.
+// isEmpty reports whether line is a row of empty cells. A blank line counts as such a row only in a single-column file.
 func (e *emptyRows) isEmpty(line []byte) bool {
 	t, cells := e.table, 1
 	for _, c := range line {

@@ -11,20 +11,21 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// Escape is what a backslash means in a CSV file. The zero value reads as EscapeNone, and counts the values that look
-// escaped.
+// Escape selects how backslashes in a CSV file are interpreted. The zero value parses like EscapeNone, but reports
+// values that look escaped as a Doubt.
 type Escape string
 
-// The escapes.
+// The values of Escape.
 const (
 	// EscapeNone is RFC 4180: a backslash is an ordinary character.
 	EscapeNone Escape = "none"
-	// EscapePostgres is the text format of PostgreSQL's COPY and MySQL's INTO OUTFILE. It has no quotes. A backslash
-	// precedes a line end, a delimiter or itself, and only \N is null.
+	// EscapePostgres is the text format of PostgreSQL's COPY and MySQL's INTO OUTFILE. Quotes have no special meaning,
+	// line ends, delimiters and backslashes are escaped with a backslash, and \N means null.
 	EscapePostgres Escape = "postgres"
-	// EscapeSpark has \" and \\ within quotes.
+	// EscapeSpark is Spark's CSV format, which uses the escapes \" and \\ inside quoted cells.
 	EscapeSpark Escape = "spark"
-	// EscapeBackslash is EscapePostgres for a file with tabs and without \", and else EscapeSpark.
+	// EscapeBackslash selects EscapePostgres for a tab-delimited file whose sample contains no \", and EscapeSpark
+	// otherwise.
 	EscapeBackslash Escape = "backslash"
 )
 
@@ -42,7 +43,7 @@ func (s sample) dialect(delimiter byte, options *Options) dialect {
 	return d
 }
 
-// indexUnescaped is bytes.IndexByte for a text in which a backslash escapes the next byte.
+// indexUnescaped returns the index of the first c in text that is not escaped by a backslash, or -1.
 func indexUnescaped(text []byte, c byte) int {
 	for at := 0; ; at++ {
 		next := bytes.IndexByte(text[at:], c)
@@ -73,7 +74,7 @@ func hasEscapedQuote(text []byte) bool {
 	}
 }
 
-// splitPostgres is split for EscapePostgres.
+// splitPostgres finds the first row of text in the EscapePostgres format, where an escaped newline does not end a row.
 func splitPostgres(text []byte, whole bool) cut {
 	end := indexUnescaped(text, '\n')
 	next := cut{size: end + 1}
@@ -90,7 +91,8 @@ func splitPostgres(text []byte, whole bool) cut {
 	return next
 }
 
-// cutPostgres is cut for EscapePostgres. Every cell but \N counts as quoted, so an empty one is not null.
+// cutPostgres splits a row in the EscapePostgres format into p.cells. Every cell except \N is marked as quoted, so that
+// an empty one is an empty string rather than null.
 func (d dialect) cutPostgres(p *Piece, row []byte) {
 	p.cells = p.cells[:0]
 	for more := true; more; {
@@ -165,8 +167,8 @@ func (t *table) countEscapes(p *Piece, raw *rawRow) {
 	}
 }
 
-// watchQuotes raises a doubt for a file with tabs that may be in the format of EscapePostgres, where quotes are data.
-// Writers that quote every text also quote the header.
+// watchQuotes enables countQuotes for a tab-delimited file that may be in the EscapePostgres format, where quotes are
+// data. A quoted header rules that out, because writers that quote every string also quote the header.
 func (t *table) watchQuotes() {
 	if t.reader.options.Escape == "" && t.delimiter == '\t' && bytes.IndexByte(t.header, '"') < 0 {
 		t.quotes.reason = "the quotes around a value are removed; if they are part of it, as in a PostgreSQL or MySQL " +
@@ -174,7 +176,8 @@ func (t *table) watchQuotes() {
 	}
 }
 
-// countQuotes counts the cells of the current row whose quotes a CSV writer would not need.
+// countQuotes counts the needlessly quoted cells of the current row as a doubt, since their quotes may be part of the
+// value.
 func (t *table) countQuotes(p *Piece, raw *rawRow) {
 	if t.quotes.reason == "" {
 		return
@@ -207,7 +210,7 @@ func (t *table) looksEscaped(c cell) bool {
 }
 
 // escapeAdvice returns the Doubt.Reason for values with backslashes. It is empty if --escape has settled their meaning,
-// or if the first rows escape a quote as "", which the backslash dialects never do.
+// or if the file is not tab-delimited and its first rows escape a quote as "", which the backslash dialects never do.
 func (t *table) escapeAdvice(rows []sampleRow) string {
 	doubled := slices.ContainsFunc(rows, func(row sampleRow) bool {
 		return slices.ContainsFunc(row.cells, func(c cell) bool { return c.quoted && indexUnescaped(c.text, '"') >= 0 })

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// shapeRows is the number of rows sampled to detect the delimiter and header: over twice the length of a title
-	// block.
+	// shapeRows is the number of rows sampled to detect the delimiter and header. It is large enough for data rows to
+	// outnumber any title lines above the header.
 	shapeRows = 200
 	// typeRows is the number of rows sampled to infer column types.
 	typeRows = 10_000
@@ -39,7 +39,8 @@ func (s sample) rows(d dialect, from int64, limit int) []sampleRow {
 	return rows
 }
 
-// announcedDelimiter reads the first line "sep=;" that Excel understands; 0 if there is none.
+// announcedDelimiter returns the delimiter declared by an Excel-style first line such as "sep=;", or 0 if there is
+// none.
 func (s sample) announcedDelimiter() byte {
 	line := bytes.Trim(s.text[:lineEnd(s.text, 0, true)], "\"\r\n")
 	if rest, found := bytes.CutPrefix(line, []byte("sep=")); found && len(rest) == 1 {
@@ -61,7 +62,8 @@ func (s sample) delimiter(from int64, options *Options) byte {
 	return best
 }
 
-// usualWidth is the number of cells that the most rows have. Rows of one cell above a table do not count.
+// usualWidth returns the most common number of cells per row, and how many rows have it. It ignores single-cell title
+// rows above the table.
 func usualWidth(rows []sampleRow) (width, count int) {
 	first := slices.IndexFunc(rows, func(row sampleRow) bool { return len(row.cells) > 1 })
 	if first > 0 && first < len(rows)-1 {
@@ -99,8 +101,8 @@ func (r sampleRow) hasData() bool {
 	})
 }
 
-// findHeader returns the index of the row that names the columns. Titles, remarks and names of groups of columns fill
-// fewer cells than it does.
+// findHeader returns the index of the row that names the columns. It skips titles, comments and column group headings,
+// which it recognizes by their having fewer non-empty cells.
 func findHeader(rows []sampleRow) (int, error) {
 	rows = rows[:min(len(rows), shapeRows)]
 	width, _ := usualWidth(rows)

@@ -9,23 +9,24 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// Samples combines what the first rows of several CSV files show, so that files with the same column names get the
-// same types. Add all readers first, and then Apply it to each before its rows are read. The zero value is ready.
+// Samples combines the type samples of several CSV files, so that files with the same column names get the same types.
+// Call Add for all readers first, and then Apply for each before reading its rows. The zero value is ready to use.
 type Samples struct{ byNames map[string]*tableSample }
 
-// tableSample is what the first rows of one or more files show.
+// tableSample holds the value counts from the first rows of one or more CSV files, from which column types are
+// inferred.
 type tableSample struct {
 	columns map[string]columnSample
 	commas  bool // some numbers have, or probably have, a decimal comma
 }
 
-// columnSample counts the values of a column that are not missing.
+// columnSample counts a column's sampled values, in total and by apparent type. Missing values are not counted.
 type columnSample struct {
 	values, numbers, booleans, amounts int
 	thousands, fractions               int // numbers such as 1.500, and other numbers with a point
 }
 
-// Add adds the first rows of a reader. It ignores other formats than CSV.
+// Add merges the sample of r's first rows into s. It does nothing unless r reads CSV.
 func (s *Samples) Add(r *Reader) {
 	if r.table == nil {
 		return
@@ -45,7 +46,7 @@ func (s *Samples) Add(r *Reader) {
 	s.byNames[key], all.commas = all, all.commas || own.commas
 }
 
-// Apply gives the columns of a reader the types that fit all files with the same names.
+// Apply sets r's column types from the combined sample of all added files with the same column names.
 func (s *Samples) Apply(r *Reader) {
 	if r.table != nil {
 		r.table.chooseTypes(cmp.Or(s.byNames[r.table.sortedNames()], &r.table.sample))
@@ -61,7 +62,7 @@ func (t *table) sortedNames() string {
 	return fmt.Sprintf("%q", names)
 }
 
-// takeSample counts the values of the first rows.
+// takeSample fills t.sample by classifying the values of each column in rows.
 func (t *table) takeSample(rows []sampleRow) {
 	t.sample = tableSample{columns: map[string]columnSample{}, commas: t.delimiter == ';'}
 	var scratch []byte

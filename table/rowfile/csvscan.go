@@ -9,8 +9,8 @@ import (
 
 var errQuote = errors.New(`a quote is not closed, or text follows it: inside quotes, write " as ""`)
 
-// dialect splits CSV text into rows and cells. Unlike encoding/csv it finds the end of a row without decoding it, and
-// a stray quote spoils one line, not the rest of the file.
+// dialect splits CSV text into rows and cells. Unlike encoding/csv, it finds the end of a row without decoding the row,
+// and a stray quote invalidates only one line rather than the rest of the file.
 type dialect struct {
 	delimiter  byte
 	keepSpaces bool
@@ -105,7 +105,7 @@ func (d dialect) closingQuote(text []byte, at int) (closing, end int) {
 	return at - 1, end
 }
 
-// cut sets the piece's cells to those of a row. They alias the row or the piece.
+// cut splits row into cells and stores them in p.cells. Their text aliases row or p.decoded.
 func (d dialect) cut(p *Piece, row []byte) {
 	if d.escape == EscapePostgres {
 		d.cutPostgres(p, row)

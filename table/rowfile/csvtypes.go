@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// Type is what the values of a CSV column become in JSON.
+// Type is the JSON type to which the values of a CSV column are converted.
 type Type uint8
 
 // The column types. The zero value means that the type is inferred from the first rows.
@@ -21,7 +21,8 @@ const (
 	Boolean
 )
 
-// ParseTypes reads a list of TYPE and COLUMN=TYPE.
+// ParseTypes parses items of the form COLUMN=TYPE. A bare TYPE is the default for all other columns, and is stored
+// under the key "".
 func ParseTypes(list []string) (map[string]Type, error) {
 	types := map[string]Type{}
 	for _, item := range list {
@@ -70,7 +71,8 @@ func isAmount(text []byte) bool {
 	return len(unit) < len(text) && len(unit) <= longestUnit && !bytes.ContainsAny(unit, "0123456789") && !isDate
 }
 
-// appendTyped appends a value of a column that is not text. What does not fit is kept, as a string.
+// appendTyped appends a cell of a number or boolean column as JSON. A placeholder such as NA becomes null. Any other
+// cell that does not match the type becomes a string, and is counted as a doubt.
 func (t *table) appendTyped(dst []byte, p *Piece, c *column, text []byte, line int64) []byte {
 	if c.kind == Number {
 		if with, ok := t.appendNumber(dst, text); ok && !(c.noThousands && mayMarkThousands(text)) {
@@ -134,7 +136,7 @@ func (t *table) appendNumber(dst, text []byte) (with []byte, ok bool) {
 	if len(whole) == 0 && hasMark {
 		dst = append(dst, '0')
 	}
-	group, grouped := 0, false // digits since the last separator of thousands
+	group, grouped := 0, false // digits since the last thousands separator
 	for _, letter := range string(whole) {
 		switch {
 		case letter >= '0' && letter <= '9' || strings.ContainsRune("eE+-", letter):

@@ -9,12 +9,13 @@ import (
 	"slices"
 )
 
-// maxOpenDays bounds memory and file descriptors: an open file holds a page of each column. Records are mostly in
-// timestamp order, so one or two open files usually suffice.
+// maxOpenDays limits the per-day files that OpenDays keeps open, each of which holds a file descriptor and a page of
+// every column. Records are mostly in timestamp order, so one or two open files usually suffice.
 const maxOpenDays = 8
 
-// OpenDays reads the files into which an export by day has divided one range of offsets, in the order of the offsets.
-// A file is open only from its first record to its last. If too many overlap, the others go through a temporary file.
+// OpenDays returns a Reader that merges, in offset order, the per-day Parquet files that an export wrote for one offset
+// range. Each file is kept open only from its first record to its last. If too many would be open at once, the records
+// of the extra files are copied to a temporary file.
 func OpenDays(names []string, options Options) (r *Reader, err error) {
 	defer catchDamage(&err)
 	merged := &days{}
@@ -34,7 +35,7 @@ func OpenDays(names []string, options Options) (r *Reader, err error) {
 }
 
 type days struct {
-	waiting []*day // the lowest offset last
+	waiting []*day // sorted by descending offset, so that the next file to read is last
 	current *day
 	open    int // number of open files
 	spool   spool
@@ -72,7 +73,8 @@ func (m *days) next(p *Piece) (row rawRow, err error) {
 	return m.current.rows.take(p), nil
 }
 
-// start moves to the first row of a day.
+// start opens d at its first row. If that exceeds maxOpenDays, it copies the rows to the spool and closes the file
+// again.
 func (m *days) start(d *day) (err error) {
 	if err := d.advance(); err != nil {
 		return err
@@ -111,7 +113,7 @@ func (m *days) Close() error {
 type day struct {
 	name    string
 	file    *os.File
-	rows    *parquetFile // nil while it is closed
+	rows    *parquetFile // nil while the file is closed
 	spooled *spooledDay  // if set, rows come from the spool instead of the file
 	offset  int64        // the current row's offset, or the first row's while closed
 }

@@ -16,7 +16,7 @@ import (
 // spoolHeaderBytes is the size of the header before each record in a spool, which holds its offset and length.
 const spoolHeaderBytes = 16
 
-// temporaryFile returns a file without a name, so that a kill leaves nothing behind.
+// temporaryFile creates a temporary file and unlinks it, so that a killed process leaves nothing behind.
 func temporaryFile() (*os.File, error) {
 	file, err := os.CreateTemp("", "firn-import-")
 	if err != nil {
@@ -26,7 +26,7 @@ func temporaryFile() (*os.File, error) {
 	return file, nil
 }
 
-// spool is a temporary file with the records of the days that are not kept open.
+// spool is a temporary file that holds the records of the per-day export files beyond maxOpenDays.
 type spool struct {
 	file *os.File
 	size int64
@@ -62,7 +62,7 @@ type spooledDay struct {
 	header [spoolHeaderBytes]byte // the header of the current record
 }
 
-// advance moves to the next record and returns its offset. The record before it must have been taken.
+// advance reads the next record's header and returns its offset. take must have been called for the previous record.
 func (s *spooledDay) advance() (offset int64, err error) {
 	_, err = io.ReadFull(s.in, s.header[:])
 	return int64(binary.LittleEndian.Uint64(s.header[:])), err

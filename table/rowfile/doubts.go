@@ -7,14 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// Doubt counts the values or rows of an input that may not have been read as their writer meant them.
+// Doubt counts the values or rows of an input that were ambiguous and may have been misread.
 type Doubt struct {
 	Column string `json:"column,omitempty"`
-	Reason string `json:"reason"` // names the flag that resolves the doubt
+	Reason string `json:"reason"` // describes the ambiguity and how to resolve it
 	Count  int64  `json:"count"`
 }
 
-// doubt is a Doubt that several goroutines count.
+// doubt is a Doubt whose count can be updated concurrently.
 type doubt struct {
 	column, reason string
 	count          atomic.Int64
@@ -32,7 +32,7 @@ func (r *Reader) count(p *Piece, d *doubt, n int64, example func() string) {
 	r.doubts = append(r.doubts, d)
 }
 
-// Doubts returns the counts for the rows that were decoded so far.
+// Doubts returns the ambiguities found in the rows decoded so far, sorted by column and reason.
 func (r *Reader) Doubts() []Doubt {
 	r.mu.Lock()
 	defer r.mu.Unlock()

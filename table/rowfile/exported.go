@@ -36,7 +36,7 @@ func findExportedColumns(root *node, file *parquet.File) (*exportedColumns, erro
 			return nil, fmt.Errorf("the metadata firn.columns: %w", err)
 		}
 	}
-	// Tools that add or drop columns may keep the metadata.
+	// Match columns by name if firn.columns is missing or stale: tools that add or drop columns may leave it unchanged.
 	if !slices.EqualFunc(schema, root.children, func(c columns.Column, n *node) bool { return c.Name == n.name }) {
 		schema = nil
 		for _, n := range root.children {
@@ -106,7 +106,8 @@ func restoreField(n *node, column columns.Column) {
 	}
 }
 
-// joinFields leaves one child for each field that has several columns.
+// joinFields handles fields that were exported to several columns. It keeps the first child with each name, and moves
+// later ones to that child's others list.
 func (n *node) joinFields() {
 	all := n.children
 	n.children = nil
@@ -181,8 +182,8 @@ func (p *Piece) keep(value parquet.Value) []byte {
 	return p.text[start:]
 }
 
-// appendMerged appends an object with the members of two. Objects of the same name are merged likewise. Of other
-// values with the same name the second wins: a column may have only a part of a list or a time.
+// appendMerged appends the union of two JSON objects to dst, merging nested objects recursively. On any other conflict
+// second wins, because first is rebuilt from typed columns, which may hold only part of a list or a truncated time.
 func appendMerged(dst, first, second []byte) []byte {
 	type member struct{ name, value []byte }
 	var others []member

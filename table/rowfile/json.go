@@ -95,7 +95,8 @@ func enterField(decoder *json.Decoder, name string) bool {
 	return false
 }
 
-// watchOuterObject calls noteOuterObject if the whole text is one value, also if it is longer than the sample.
+// watchOuterObject arranges for noteOuterObject to be called if the whole input is a single JSON object. If the input
+// is longer than the sample, that happens when the first piece is read.
 func (r *Reader) watchOuterObject(start sample) {
 	if start.whole {
 		r.noteOuterObject(start.text)
@@ -115,8 +116,8 @@ func (r *Reader) watchOuterObject(start sample) {
 	}
 }
 
-// noteOuterObject points out that a text is one object that holds a table: a list of objects, as in the responses of
-// services, or the columns or rows that pandas writes without orient="records".
+// noteOuterObject warns if text is a single JSON object that appears to wrap a table: either an array of objects, as in
+// API responses, or the output of pandas without orient="records".
 func (r *Reader) noteOuterObject(text []byte) {
 	if text = bytes.TrimSpace(text); jsonscan.ByteAt(text, 0) != '{' || !jsonscan.Valid(text) {
 		return
@@ -182,7 +183,7 @@ func (j *jsonValues) split(text []byte, whole bool) cut {
 	}
 	size := valueEnd(text)
 	if size == 0 && whole {
-		j.inArray = false // the row's own error reports this
+		j.inArray = false // keep end from reporting the truncation a second time
 		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends in the middle of this value")}
 	}
 	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}
@@ -222,7 +223,7 @@ func valueEnd(text []byte) int {
 	return 0
 }
 
-// picker has the names of the fields that are picked from JSON.
+// picker holds the names of the fields to extract from each JSON row.
 type picker [][]byte
 
 func newPicker(names []string) picker {
@@ -257,7 +258,7 @@ func (p picker) decodeValue(piece *Piece, raw *rawRow, row *Row) error {
 	return err
 }
 
-// pick fills fields, and reports whether the text is JSON.
+// pick stores in fields the value of each field named in p, and reports whether text is valid JSON.
 func (p picker) pick(text []byte, fields [][]byte) bool {
 	if len(p) == 0 || jsonscan.ByteAt(text, 0) != '{' {
 		return jsonscan.SkipValue(text, 0) == len(text)
@@ -278,7 +279,8 @@ func (p picker) pick(text []byte, fields [][]byte) bool {
 	return end == len(text)
 }
 
-// lookUp finds a field whose name has escapes or another case, or that is nested.
+// lookUp returns the raw value at a dotted path in a JSON object, or nil. It unescapes member names, and falls back to
+// a case-insensitive match.
 func lookUp(object, path []byte) (found []byte) {
 	outer, inner, nested := bytes.Cut(path, []byte("."))
 	jsonscan.Members(object, func(name, value []byte) {

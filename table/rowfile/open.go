@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// maxPackings limits nested compression, against archives that contain themselves. Downloads may be compressed
-	// twice.
+	// maxPackings limits the layers of compression or archiving, to guard against archives that contain themselves. More
+	// than one is allowed because downloads may be compressed twice.
 	maxPackings = 3
-	// tarMagicAt is the position of tar's magic string. Other formats have theirs at the start.
+	// tarMagicAt is the byte offset of the magic string in a tar header.
 	tarMagicAt = 257
 	tarMagic   = "ustar"
 )
 
-// Open reads the start of an input and detects its format. The caller closes the input after the reader. Parquet and
-// zip are read from their ends, so they are copied to a temporary file unless the input is a regular file.
+// Open reads the start of in and detects its format. The caller must close in after closing the Reader. Parquet and zip
+// need random access, so they are copied to a temporary file unless in is a regular file.
 func Open(in io.Reader, options Options) (*Reader, error) {
 	r := &Reader{options: options}
 	if err := r.open(in); err != nil {
@@ -96,7 +96,8 @@ func foreignFormat(head string) error {
 	case begins("7z\xbc\xaf"), begins("Rar!\x1a"),
 		strings.LastIndex(head, "\x00"+tarMagic) == tarMagicAt-1:
 		return errors.New("it is a tar, 7z or rar archive: unpack it, and import the directory")
-	case begins("PARE") && strings.ContainsFunc(head, func(r rune) bool { return r < '\t' }): // not a CSV header
+	case begins("PARE") && strings.ContainsFunc(head, func(r rune) bool { return r < '\t' }):
+		// Control bytes rule out a CSV header that starts with "PARE".
 		return errEncrypted
 	case begins("\xd0\xcf\x11\xe0"):
 		return errSpreadsheet

@@ -32,7 +32,8 @@ type parquetFile struct {
 	leaves leaves // the current row's values
 }
 
-// catchDamage turns a panic into an error. The library trusts lengths and levels in a file, and so does node.
+// catchDamage, when deferred, converts a panic into an error. Both parquet-go and the methods of node may panic on
+// corrupt lengths or levels in a file.
 func catchDamage(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("the Parquet file is corrupt: %v", cause)
@@ -86,7 +87,7 @@ func (f *parquetFile) advance() error {
 	return nil
 }
 
-// Close releases the pages.
+// Close closes the reader of the current row group. It does not close the underlying file.
 func (f *parquetFile) Close() (err error) {
 	if f.rows != nil {
 		err, f.rows = f.rows.Close(), nil
@@ -146,7 +147,8 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 	return nil
 }
 
-// countUnknownTypes counts the values of columns whose annotation is not understood.
+// countUnknownTypes arranges for the values of columns with an unsupported logical or converted type to be counted as a
+// Doubt when they are read.
 func (r *Reader) countUnknownTypes(file *parquetFile) {
 	leaves := slices.DeleteFunc(slices.Clone(file.schema[1:]), func(e format.SchemaElement) bool {
 		return e.NumChildren.V > 0 || !e.Type.Valid
@@ -169,8 +171,8 @@ func (r *Reader) countUnknownTypes(file *parquetFile) {
 	})
 }
 
-// readParquet makes the reader take its rows from next, which copies one into a piece. They are decoded as exported
-// records.
+// readParquet sets r up to read rows by calling next, which copies one row into a Piece. The rows are decoded as
+// exported Kafka records, unless the caller replaces r.decode.
 func (r *Reader) readParquet(next func(*Piece) (rawRow, error)) {
 	var count int64
 	r.Format, r.decode = Parquet, newPicker(r.options.Fields).decodeRecord

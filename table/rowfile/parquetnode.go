@@ -12,20 +12,21 @@ import (
 // leaves holds the unconsumed values of the current row, by leaf column.
 type leaves [][]parquet.Value
 
-// node is a field of a Parquet schema. It puts its JSON together from the values of its leaves and their levels.
+// node is a field of a Parquet schema. It assembles the field's JSON from the values of its leaf columns and their
+// definition and repetition levels.
 type node struct {
 	name               string
 	label              []byte // JSON prefix: "name":
 	children           []*node
 	firstLeaf, endLeaf int
-	definition         int // definition level at which it is present
-	repetition         int // repetition level of its further elements
+	definition         int // the definition level at which the field is present
+	repetition         int // the repetition level of every element after the first
 	repeated           bool
 	wrapper            bool           // transparent group around one child, as in Parquet's list encoding
 	entry              bool           // a map entry, with key and value
 	sparse             bool           // children that are null are left out
 	variant            *variantColumn // nil unless it is a VARIANT column, or an element or a field within one
-	others             []*node        // later columns of the same exported field
+	others             []*node        // additional columns that an export wrote for the same field
 
 	scalar   // set only for a leaf
 	hasBytes bool
@@ -55,8 +56,8 @@ func newNode(column *parquet.Column) *node {
 	}
 	switch inner := n.children[0]; logicalType(column.Type()).(type) {
 	case *format.ListType:
-		// Old writers have no level between a list and its elements; these are the specification's rules for
-		// detecting that.
+		// Legacy writers omit the group between a list and its elements. Detect that with the backward-compatibility rules of
+		// the Parquet specification.
 		n.wrapper = true
 		inner.wrapper = inner.wrapper || len(inner.children) == 1 && !inner.children[0].repeated &&
 			inner.name != "array" && inner.name != n.name+"_tuple"
@@ -84,7 +85,7 @@ func (n *node) take(row leaves) parquet.Value {
 	return value
 }
 
-// eachLeaf visits the leaves below a node, with their names from there on.
+// eachLeaf visits the leaves below n, each with its dotted path from n appended to prefix.
 func (n *node) eachLeaf(prefix string, visit func(path string, leaf *node)) {
 	for _, child := range n.children {
 		if child.write != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// readRows reads a row group with the checksums of all its pages. The library's own reader starts with a seek past the
-// dictionary page, and loads that page later without verifying its checksum.
+// readRows returns a reader of a row group that verifies the checksums of all its pages. parquet-go's own reader starts
+// with a seek past the dictionary page, and loads that page later without verifying its checksum.
 func readRows(group parquet.RowGroup) parquet.RowReadSeekCloser {
 	var chunks []parquet.ColumnChunk
 	for _, chunk := range group.ColumnChunks() {
@@ -23,10 +23,12 @@ func (c sequentialChunk) Pages() parquet.Pages { return sequentialPages{c.Column
 
 type sequentialPages struct{ parquet.Pages }
 
-// SeekToRow ignores the only seek, which is to row 0 before the first read.
+// SeekToRow does nothing. The only seek is to row 0 before the first read, and it would skip the dictionary page's
+// checksum.
 func (sequentialPages) SeekToRow(int64) error { return nil }
 
-// codecs are the library's, and also accept a page of nulls for which the writer has stored no compressed bytes.
+// codecs returns an option that makes parquet-go's codecs accept empty input, which some writers store for a page of
+// nulls.
 func codecs() parquet.FileOption {
 	var all []compress.Codec
 	for kind := format.Snappy; kind <= format.Lz4Raw; kind++ {

@@ -18,12 +18,12 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// scalar is how the values of a Parquet type are written as JSON.
+// scalar converts the values of a primitive Parquet type to JSON.
 type scalar struct {
 	write  func(dst []byte, value parquet.Value) []byte
-	moment func(value parquet.Value) time.Time // nil except for time types
+	moment func(value parquet.Value) time.Time // converts a value to a time.Time; nil except for date and time types
 	binary bool                                // written as base64
-	opaque bool                                // the type has no annotation, or an unknown one
+	opaque bool                                // true if the type has no logical type annotation, or an unsupported one
 }
 
 // The layouts of times without a zone.
@@ -34,7 +34,7 @@ const (
 
 const (
 	secondsPerDay = 24 * 60 * 60
-	// maxScale is far above the 76 digits of the widest decimal in use.
+	// maxScale caps the decimal scale read from a file. It is far above the 76 digits of the widest decimal type in use.
 	maxScale = 1000
 )
 
@@ -74,7 +74,7 @@ func newScalar(t parquet.Type) scalar {
 	case *format.NullType:
 		return scalar{write: appendPhysical}
 	}
-	if t.Kind() == parquet.Int96 { // Spark's and Hive's times: nanoseconds, and a Julian day
+	if t.Kind() == parquet.Int96 { // Spark's and Hive's timestamps: nanoseconds of the day, and a Julian day number
 		return moments(time.RFC3339Nano, func(v parquet.Value) time.Time {
 			const epochDay = 2_440_588
 			parts := v.Int96()
@@ -159,7 +159,7 @@ func appendFloat(dst []byte, number float64, bits int) []byte {
 	return strconv.AppendFloat(dst, number, 'f', -1, bits)
 }
 
-// appendHalf reads IEEE 754's binary16: a sign, 5 bits of exponent and 10 of fraction.
+// appendHalf appends an IEEE 754 half-precision float (a sign bit, 5 exponent bits and 10 fraction bits) as JSON.
 func appendHalf(dst []byte, v parquet.Value) []byte {
 	half := uint32(binary.LittleEndian.Uint16(v.ByteArray()))
 	single := half>>15<<31 | half&0x7fff<<13

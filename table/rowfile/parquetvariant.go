@@ -11,15 +11,17 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// variantColumn is what the nodes of one VARIANT column share. Each group in it has a value in the variant encoding,
-// a typed_value that is shredded into Parquet columns, or for an object some fields in each.
+// variantColumn is the state shared by the nodes of one VARIANT column. Each group in the column stores its data either
+// in the child "value", in the variant encoding, or in the child "typed_value", shredded into Parquet columns. An
+// object may have fields in both.
 //
-// Its methods panic at corrupt data, as those of node do: see catchDamage.
+// Decoding panics on corrupt data; see catchDamage.
 type variantColumn struct {
 	names variant.Metadata // the field names of the current value
 }
 
-// markVariant marks a group of value and typed_value, and the groups within that.
+// markVariant marks n, a group with the children "value" and "typed_value", as part of a VARIANT column, and does the
+// same for the groups nested in typed_value.
 func (n *node) markVariant(column *variantColumn) {
 	n.variant, n.wrapper = column, false
 	switch typed := n.child("typed_value"); {
@@ -33,7 +35,8 @@ func (n *node) markVariant(column *variantColumn) {
 	}
 }
 
-// appendVariant appends the value of a marked group. If it has none, it appends null.
+// appendVariant appends the current value of a VARIANT group as JSON. If the group has no value, it appends null and
+// returns false.
 func (n *node) appendVariant(dst []byte, row leaves) (_ []byte, present bool) {
 	var err error
 	if names := n.child("metadata"); names != nil {
@@ -59,7 +62,8 @@ func (n *node) appendVariant(dst []byte, row leaves) (_ []byte, present bool) {
 	return typed.appendShreddedObject(dst, row, rest.ObjectValue()), true
 }
 
-// appendShreddedObject appends an object with the fields that are in columns, and the rest.
+// appendShreddedObject appends a JSON object that combines the fields shredded into n's columns with the unshredded
+// fields in rest.
 func (n *node) appendShreddedObject(dst []byte, row leaves, rest variant.Object) []byte {
 	dst = append(dst, '{')
 	for _, field := range n.children {
@@ -101,7 +105,7 @@ func appendVariantValue(dst []byte, v variant.Value) []byte {
 	return appendVariantScalar(dst, v)
 }
 
-// appendVariantScalar writes a value as a Parquet column of the same type is written.
+// appendVariantScalar appends a primitive variant value as JSON, in the same format as a Parquet column of that type.
 func appendVariantScalar(dst []byte, v variant.Value) []byte {
 	number := parquet.Int64Value(v.Int())
 	switch v.Type() {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding"
 )
 
-// The formats. CSV has any delimiter; JSON is an array, or values that span lines.
+// The input formats. CSV may use any delimiter. JSON is an array, or a sequence of values that may span lines.
 const (
 	CSV       = "csv"
 	JSONLines = "jsonl"
@@ -20,44 +20,44 @@ const (
 )
 
 const (
-	// pieceBytes and pieceRows keep a piece in a processor's cache while it is decoded.
+	// pieceBytes and pieceRows limit the size of a Piece, so that it stays in the CPU cache while it is decoded.
 	pieceBytes = 256 << 10
 	pieceRows  = 4096
 	// sampleBytes is how much of a text is used to detect its format: a few thousand rows.
 	sampleBytes = 1 << 20
-	// MaxRowBytes limits a row, and so the memory for a text without line breaks. Topics accept about 1 MiB by
-	// default.
+	// MaxRowBytes limits the size of a row, and thus the memory used for text without line breaks. It is well above the
+	// roughly 1 MiB that topics accept by default.
 	MaxRowBytes = 32 << 20
-	// maxNotes keeps the notes about a wide table on one screen.
+	// maxNotes limits the warnings that one call of Notes returns, so that they fit on a screen even for a wide table.
 	maxNotes = 20
 )
 
 // Options override format detection. A zero value means that the setting is detected from the content.
 type Options struct {
 	Fields   []string          // the fields to extract from each row; a.b is a field of a nested object
-	Format   string            // for text input
+	Format   string            // CSV, JSONLines or JSON
 	Encoding encoding.Encoding // the encoding of a text without a byte order mark
 	Array    string            // JSON: the field of the outer object that holds the rows
 	// Constants are added to each row, unless the rows are exported records.
 	Constants []Constant
 
-	// The rest is for CSV.
+	// The remaining fields apply only to CSV.
 	Delimiter  byte
 	HeaderLine int64           // the header's line number, counted from 1
-	Columns    []string        // names; without HeaderLine the file has no header
-	Types      map[string]Type // by column; "" stands for all others
+	Columns    []string        // the column names; if set without HeaderLine, the file is taken to have no header
+	Types      map[string]Type // types by column name; the key "" sets the default
 	Decimal    byte            // decimal mark of locale-formatted numbers
 	KeepSpaces bool            // keep the spaces around unquoted values
 	Escape     Escape
 	EmptyRows  EmptyRows
 }
 
-// Row is a row of a file. Its bytes are valid until its piece is filled again.
+// Row is a row of a file. Its byte slices are valid until its Piece is refilled or decoded again.
 type Row struct {
 	// Number identifies the row across runs: its first line in CSV and JSON Lines, and otherwise its index from 1.
 	Number int64
 	Text   []byte      // the raw row; JSON for Parquet
-	Err    error       // why the row cannot be used; the fields below are then not set
+	Err    error       // why the row cannot be used; if set, ignore the fields below
 	Value  []byte      // the row as JSON, or the value of Record
 	Fields [][]byte    // the texts of Options.Fields; nil is null or missing
 	Record *kgo.Record // the original record; nil unless the file is an export
@@ -69,7 +69,7 @@ type Piece struct {
 	text    []byte // the raw input of the rows
 	decoded []byte // the decoded output
 	cells   []cell // the cells of the current row
-	peeked  bool   // Next has not returned it yet
+	peeked  bool   // true if Peek has returned the piece, but Next has not yet
 }
 
 // rawRow is a row before it is decoded.
@@ -81,16 +81,16 @@ type rawRow struct {
 	record *kgo.Record
 }
 
-// Len is the number of rows.
+// Len returns the number of rows in p.
 func (p *Piece) Len() int { return len(p.rows) }
 
-// Last is the number of the piece's last row.
+// Last returns the Row.Number of the last row in p.
 func (p *Piece) Last() int64 { return p.rows[len(p.rows)-1].number }
 
-// Reader reads one input.
+// Reader reads the rows of one CSV, JSON or Parquet input.
 type Reader struct {
 	Format   string
-	Exported bool // the rows have a Record
+	Exported bool // true if the input holds exported Kafka records, so that Row.Record is set
 
 	options   Options
 	fill      func(*Piece) error // adds at least one row, or fails
@@ -99,17 +99,18 @@ type Reader struct {
 	closers   []io.Closer
 	table     *table // nil unless the input is CSV with columns
 	constants []constant
-	// marksFaults says that the text's encoding has no replacement character, so each one stands for lost bytes.
+	// marksFaults is true if the input's encoding cannot represent U+FFFD, so that any U+FFFD in the decoded text
+	// indicates invalid input bytes.
 	marksFaults bool
 
 	mu        sync.Mutex // guards the fields below
 	notes     []string
 	typeNotes []string // notes about column types, which Samples may change before the first row is read
-	unnoted   int      // notes beyond maxNotes
+	unnoted   int      // the number of notes dropped because of maxNotes
 	doubts    []*doubt
 }
 
-// Next fills a piece with the next rows. After the last it returns io.EOF.
+// Next fills p with the next rows. It returns io.EOF if there are no more.
 func (r *Reader) Next(p *Piece) error {
 	if r.peeked != nil {
 		*p, r.peeked = *r.peeked, nil
@@ -123,7 +124,7 @@ func (r *Reader) Next(p *Piece) error {
 	return r.fill(p)
 }
 
-// Peek returns the rows that Next will give.
+// Peek returns the rows that the next call of Next will return, without consuming them.
 func (r *Reader) Peek() (*Piece, error) {
 	p := new(Piece)
 	if err := r.Next(p); err != nil {
@@ -158,7 +159,7 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 	return nil
 }
 
-// Unit is what Row.Number counts.
+// Unit returns the unit of Row.Number for messages: "line" or "row".
 func (r *Reader) Unit() string {
 	if r.Format == CSV || r.Format == JSONLines {
 		return "line"
@@ -188,7 +189,7 @@ func (r *Reader) note(text string) {
 	}
 }
 
-// Close releases the files.
+// Close releases the decompressors and files that the Reader has opened. It does not close the input passed to Open.
 func (r *Reader) Close() {
 	for _, closer := range slices.Backward(r.closers) {
 		closer.Close()

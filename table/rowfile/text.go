@@ -20,10 +20,10 @@ var (
 	errEncoding = errors.New("it has bytes that are invalid in its encoding: check --encoding")
 )
 
-// replacement is what a decoder writes for bytes that it cannot read.
+// replacement is the Unicode replacement character, which a decoder substitutes for invalid bytes.
 const replacement = "\ufffd"
 
-// sample is the start of a text.
+// sample is the start of a text input, from which its format is detected.
 type sample struct {
 	text  []byte
 	whole bool // text is the entire input
@@ -68,8 +68,8 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 	return err
 }
 
-// asUTF8 decodes by the byte order mark, else as the options say. UTF-16 without a mark is detected by its zero
-// bytes.
+// asUTF8 returns a reader that converts raw to UTF-8. The encoding comes from the byte order mark, or else from
+// Options.Encoding. Without either, UTF-16 is detected by its zero bytes.
 func (r *Reader) asUTF8(raw *bufio.Reader) io.Reader {
 	head, _ := raw.Peek(4)
 	switch {
@@ -120,7 +120,7 @@ func checkEncoding(head []byte) error {
 
 func countLines(text []byte) int { return bytes.Count(text, []byte("\n")) }
 
-// returnsAsNewlines reads a text whose lines end with CR alone.
+// returnsAsNewlines is a reader that replaces each CR with LF, for text whose lines end with CR alone.
 type returnsAsNewlines struct{ io.Reader }
 
 func (r returnsAsNewlines) Read(p []byte) (int, error) {
@@ -142,21 +142,21 @@ type cut struct {
 	size  int    // bytes consumed; 0 if more text is needed
 	count int64  // lines or rows consumed
 	row   []byte // empty if the consumed text is not a row
-	keep  bool   // it is a row although it is empty
+	keep  bool   // true if row counts as a row even when it is empty
 	err   error  // why the row is invalid
 }
 
-// cutter cuts a text into pieces.
+// cutter splits a text input into Pieces of whole rows.
 type cutter struct {
 	in    io.Reader
 	split func(text []byte, whole bool) cut
 	end   func() error // if set, returns an error unless the text may end here
 	unit  string
-	skip  int64 // rows up to this number are title and header
+	skip  int64 // the number of leading title and header lines to skip
 
 	count int64  // lines or rows consumed so far
 	rest  []byte // input that was read but not yet split into rows
-	err   error  // the error from reading in
+	err   error  // the error, including io.EOF, that ended reading the input
 }
 
 func (c *cutter) fill(p *Piece) error {
@@ -196,8 +196,8 @@ func (c *cutter) ended() error {
 	return fmt.Errorf("after %s %d: %w", c.unit, c.count, damaged(err))
 }
 
-// read extends the piece's text to size bytes, unless the input ends. It copies no more than that from c.rest, which
-// may hold MaxRowBytes after a search for a closing quote.
+// read extends p.text to size bytes, first from c.rest and then from the input, unless the input ends. It does not copy
+// all of c.rest, which may hold MaxRowBytes after a search for a closing quote.
 func (c *cutter) read(p *Piece, size int) {
 	p.text = slices.Grow(p.text, max(size-len(p.text), 0))
 	if len(p.text) < len(c.rest) {
@@ -242,5 +242,5 @@ func isFence(line []byte) bool {
 	return found && len(bytes.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz")) == 0
 }
 
-// byteOrderMark can also appear in the middle of concatenated files.
+// byteOrderMark is stripped from the start of every row, because it also appears in the middle of concatenated files.
 const byteOrderMark = "\ufeff"

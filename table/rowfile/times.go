@@ -13,17 +13,18 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Times reads the times of a column. It remembers the layout of the last one, so each goroutine needs its own copy.
+// Times parses the timestamps of a column. It caches the last matching layout, so each goroutine needs its own copy.
 type Times struct {
 	zone   *time.Location
-	format string        // as given; empty accepts any unambiguous format
-	unit   time.Duration // of numbers, if the format says so
+	format string        // the format passed to NewTimes; empty accepts any unambiguous format
+	unit   time.Duration // the unit of numeric times if format names one, or else 0
 	layout string
 }
 
 const spreadsheetDay = 24 * time.Hour
 
-// NewTimes takes a format with the verbs of strftime, the name of a unit, or none. The zone is for times without one.
+// NewTimes returns a parser for format, which is a strftime pattern, a unit such as "unix-ms", or empty to detect the
+// format. zone applies to times that do not specify one.
 func NewTimes(format string, zone *time.Location) (Times, error) {
 	t := Times{zone: zone, format: format, unit: map[string]time.Duration{
 		"unix": time.Second, "unix-ms": time.Millisecond, "unix-us": time.Microsecond, "unix-ns": time.Nanosecond,
@@ -45,7 +46,7 @@ func NewTimes(format string, zone *time.Location) (Times, error) {
 	return t, nil
 }
 
-// Parse reads a time.
+// Parse parses text as a time in the format passed to NewTimes.
 func (t *Times) Parse(text []byte) (time.Time, error) {
 	text = bytes.TrimSpace(text)
 	var moment time.Time
@@ -79,7 +80,7 @@ func (t *Times) parseNumber(text string) (time.Time, error) {
 	}
 	unit := t.unit
 	if unit == 0 {
-		// As Unix times, numbers of these lengths would lie before 1977 or after 2500.
+		// Try YYYYMMDD[hhmm[ss]] first. As Unix times, such numbers would lie before 1977 or after 2500.
 		if n := len(text); (n == 8 || n == 12 || n == 14) && (text[:2] == "19" || text[:2] == "20") {
 			if moment, err := time.ParseInLocation("20060102150405"[:n], text, t.zone); err == nil {
 				return moment, nil

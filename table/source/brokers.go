@@ -36,7 +36,8 @@ type Brokers struct {
 	Topic   string
 	TopicID kafka.TopicID
 
-	attached, linked bool // whether the topic was attached or linked at the last call of LeaderEpochs
+	// Whether the topic is on a read replica, or is copied by a link, as of the last LeaderEpochs call.
+	attached, linked bool
 }
 
 var (
@@ -44,7 +45,8 @@ var (
 	errNothing  = errors.New("the leader returns no records")
 )
 
-// read visits the batches of a range. Unless r.Glance is set, the next fetch runs concurrently.
+// read visits the batches of a range. Unless r.Glance is set, it sends the next fetch while the previous one's batches
+// are being visited.
 func (b *Brokers) read(ctx context.Context, r export.Reading, visit func(record.Batch) error) error {
 	visitAll := func(batches []record.Batch) error {
 		for _, batch := range batches {
@@ -65,7 +67,7 @@ func (b *Brokers) read(ctx context.Context, r export.Reading, visit func(record.
 		visiting.Go(func() error { return visitAll(batches) })
 		return nil
 	})
-	return cmp.Or(visiting.Wait(), err) // a gap must not hide a visit that failed
+	return cmp.Or(visiting.Wait(), err) // prefer visit's error, because the caller would continue past a GapError
 }
 
 func (b *Brokers) fetchAll(ctx context.Context, r export.Range, maxBytes int32, take func([]record.Batch) error) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// committed returns the batches of a fetch that overlap a range, without markers and aborted ones, and the offset to
-// fetch next.
+// committed returns the batches of a fetch response that overlap r, without transaction markers and aborted batches,
+// and the offset to fetch next.
 func committed(answer *kmsg.FetchResponseTopicPartition, r export.Range) (
 	batches []record.Batch, next int64, err error,
 ) {

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// Compaction reads how the topic removes tombstones.
+// Compaction reads the topic's cleanup.policy and delete.retention.ms.
 func (b *Brokers) Compaction(ctx context.Context) (c export.Compaction, err error) {
 	described, err := kadm.NewClient(b.Client).DescribeTopicConfigs(ctx, b.Topic)
 	if err != nil {

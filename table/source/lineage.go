@@ -51,7 +51,8 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	return epochs, nil
 }
 
-// LogEpochs implements export.Lineage. A linked or attached log has only the epochs of its source.
+// LogEpochs implements export.Lineage. On a read replica or the destination of a link, a log contains the leader epochs
+// of the source cluster, so they are looked up instead of taken from leaders.
 func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error) {
 	if !b.linked && !b.attached {
 		return leaders, nil
@@ -74,7 +75,8 @@ func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[i
 
 var errEpochsUnread = errors.New("the read replica has not read the source's leader epochs yet")
 
-// logEnds returns the newest epoch and the end offset of the partitions that are the keys of a map.
+// logEnds returns the newest leader epoch and the end offset of each partition in partitions. The map's values are
+// ignored.
 func (b *Brokers) logEnds(ctx context.Context, partitions map[int32]int32) (map[int32]epochs.End, error) {
 	admin, ends := kadm.NewClient(b.Client), map[int32]epochs.End{}
 	var starts kadm.ListedOffsets
@@ -120,8 +122,8 @@ func (b *Brokers) epochEnds(ctx context.Context, asked map[int32]int32) (map[int
 	return records.ListEpochEnds(ctx, b.Client, b.Topic, asked)
 }
 
-// sourceEpochEnds is like epochEnds, for an attached topic. It treats the newest epoch as open-ended, because this read
-// replica may be behind the one that the table was exported from.
+// sourceEpochEnds is like epochEnds, for a topic on a read replica. It treats the newest epoch as open-ended, because
+// this read replica may lag behind the cluster from which the table was last exported.
 func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error) {
 	logs, err := b.logEnds(ctx, asked)
 	if err != nil {
@@ -134,14 +136,16 @@ func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (m
 	for partition, epoch := range asked {
 		if log := logs[partition]; epoch >= int32(log.Epoch) {
 			ends[partition] = epochs.End{Epoch: kafka.LeaderEpoch(epoch), EndOffset: math.MaxInt64}
-		} else if ends[partition].EndOffset >= log.EndOffset { // the manifest has changed between the requests
+		} else if ends[partition].EndOffset >= log.EndOffset {
+			// The read replica has loaded a newer manifest between the two requests.
 			return nil, fmt.Errorf("partition %d: %w", partition, errEpochsUnread)
 		}
 	}
 	return ends, nil
 }
 
-// KeptStart implements export.Lineage. It addresses the leader itself, because the client would drop the tagged field.
+// KeptStart implements export.Lineage. It sends ListOffsets directly to the leader, because the client's own routing
+// would drop firn's tagged field.
 func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, err error) {
 	const earliest = -2
 	err = retry.Do(ctx, acrossElection(), func() error {

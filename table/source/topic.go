@@ -16,54 +16,56 @@ import (
 )
 
 const (
-	// requestBytes and requestsAhead size the read-ahead: enough to keep one job busy, in little memory.
+	// requestBytes is the size of one read request, and requestsAhead the number buffered when reading from the bucket.
+	// That is enough to keep one export job busy with little memory.
 	requestBytes  = 2 << 20
 	requestsAhead = 8
-	// glanceBytes is what one request reads for a sample.
+	// glanceBytes is the request size used when sampling records.
 	glanceBytes = 256 << 10
 )
 
-// Topic is the source of an export. It needs Brokers, a snapshot, or both.
+// Topic is the export.Source for one topic. It needs Brokers, a snapshot passed to Use, or both.
 type Topic struct {
 	Brokers *Brokers
-	// Window lets Read leave out batches that have no record in it. The caller still has to check each record.
+	// Window is a time range. Read may skip batches that have no record in it, but the caller must still check each
+	// record.
 	Window records.Window
-	// Renew makes a newer snapshot when an object has gone and there are no brokers to ask.
+	// Renew, if not nil, returns a fresh snapshot. It is called when an object of the current snapshot has been deleted
+	// and Brokers is nil.
 	Renew func(context.Context) (*bulk.Snapshot, error)
-	// Detour is called once, with the reason, if records that should be in the bucket are read from the brokers
-	// instead.
+	// Detour is called with the error the first time that a read from the bucket fails and falls back to the brokers.
 	Detour func(reason error)
-	// BadObject is called for each read that finds an object missing or corrupt. It may be nil.
+	// BadObject, if not nil, is called each time a read falls back to the brokers because an object is missing or corrupt.
 	BadObject func(key string, corrupt bool)
-	// BucketBytes and BrokerBytes count the batches that were read, without those of samples.
+	// BucketBytes and BrokerBytes count the bytes of the batches read from the bucket and from brokers, excluding samples.
 	BucketBytes, BrokerBytes atomic.Int64
 
 	history  atomic.Pointer[history]
 	detoured sync.Once
-	skips    sync.Map     // see skipsOf
-	limit    *limit.Bytes // nil if there is none
+	skips    sync.Map     // caches the lookups of skipsOf
+	limit    *limit.Bytes // the read rate limit; nil if there is none
 	step     int64        // bytes charged to limit at a time
 }
 
 var _ export.Source = (*Topic)(nil)
 
-// history is a snapshot with its readers.
+// history is the part of a topic that can be read from the bucket: a bulk.Snapshot and the readers for it.
 type history struct {
 	bucket         segment.Getter
 	snapshot       *bulk.Snapshot
-	held           map[int32]bulk.Range // by partition
+	held           map[int32]bulk.Range // the offset range that the snapshot covers in each partition
 	whole, glances *bulk.Reader
 }
 
 // Limit sets a rate limit for all reads except samples; 0 means none. Call it before the first read.
 func (t *Topic) Limit(bytesPerSecond int64) {
-	const stepsPerSecond = 20 // a wait for each small batch would oversleep
+	const stepsPerSecond = 20 // throttle in steps, because sleeping for each small batch would oversleep
 	if bytesPerSecond > 0 {
 		t.limit, t.step = limit.NewBytes(float64(bytesPerSecond)), max(bytesPerSecond/stepsPerSecond, 1)
 	}
 }
 
-// count adds bytes to a counter, and waits if the limit says so.
+// count adds bytes to counter, and waits as long as the rate limit requires.
 func (t *Topic) count(ctx context.Context, counter *atomic.Int64, bytes int64) (err error) {
 	if total := counter.Add(bytes); t.limit != nil {
 		if steps := total/t.step - (total-bytes)/t.step; steps > 0 {
@@ -129,7 +131,8 @@ func (t *Topic) objects(ctx context.Context, r export.Range) (objects []export.R
 	}
 	for e, err := range h.whole.Extents(ctx, bulk.Range{Partition: r.Partition, From: r.From, To: r.To}) {
 		if err != nil {
-			return objects, context.Cause(ctx) // the rest is estimated; Read handles the error later
+			// Ignore err: the caller estimates the remaining sizes, and Read deals with the failure later.
+			return objects, context.Cause(ctx)
 		}
 		objects = append(objects, export.Range{Partition: e.Partition, From: e.From, To: e.To, Bytes: e.Bytes})
 	}
@@ -141,7 +144,7 @@ type reading struct {
 	export.Reading
 	visit   func(record.Batch) error
 	stopped error  // the error that visit returned
-	gone    string // key of the object for which the snapshot was renewed last
+	gone    string // the key of the deleted object that last caused a snapshot renewal
 }
 
 // Read implements export.Source.
@@ -213,7 +216,8 @@ func (t *Topic) noteBadObject(err error) {
 	var gone *bulk.GoneError
 	var damaged *bulk.DamagedError
 	switch {
-	case t.BadObject == nil, errors.As(err, new(*segment.LostError)): // an intact object may name lost offsets
+	case t.BadObject == nil, errors.As(err, new(*segment.LostError)):
+		// A LostError comes from an intact object that records lost offsets.
 	case errors.As(err, &gone):
 		t.BadObject(gone.Key, false)
 	case errors.As(err, &damaged):

@@ -17,7 +17,7 @@ type Uploaded struct{ Snapshot *bulk.Snapshot }
 
 var _ export.Lineage = Uploaded{}
 
-// LeaderEpochs implements export.Lineage. No leader is known.
+// LeaderEpochs implements export.Lineage. It returns nil, because the current leaders are unknown without a broker.
 func (Uploaded) LeaderEpochs(context.Context) (map[int32]int32, error) { return nil, nil }
 
 // LogEpochs implements export.Lineage.
@@ -47,5 +47,6 @@ func (u Uploaded) EpochEnds(_ context.Context, asked map[int32]int32) (map[int32
 	return ends, nil
 }
 
-// KeptStart implements export.Lineage. Without a broker, no table waits for an undo.
+// KeptStart implements export.Lineage. It returns math.MaxInt64, so that an export without a broker never waits for
+// deleted records to be brought back.
 func (Uploaded) KeptStart(context.Context, int32) (int64, error) { return math.MaxInt64, nil }

@@ -13,11 +13,12 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// windowLookups is the number of partitions that are searched at a time. Each may need the memory of one request.
+// windowLookups is the number of partitions in which the offsets of a time window are looked up concurrently. Each
+// lookup may buffer one response.
 const windowLookups = 16
 
-// Narrow looks up the time window's offsets again, and moves the start of each range to the first offset that may be
-// in it. It calls warn concurrently.
+// Narrow advances the start of each wanted range to the first offset that may be in t.Window, discarding any cached
+// lookups first. It may call warn concurrently.
 func (t *Topic) Narrow(ctx context.Context, wanted []export.Wanted, warn func(partition int32, note string)) error {
 	t.skips.Clear()
 	group, ctx := errgroup.WithContext(ctx)
@@ -34,7 +35,8 @@ func (t *Topic) Narrow(ctx context.Context, wanted []export.Wanted, warn func(pa
 	return group.Wait()
 }
 
-// skipsOf returns the offsets of a partition that the window does not need. Concurrent reads share one lookup.
+// skipsOf returns the offset ranges of a partition that have no records in t.Window. The result is cached, and
+// concurrent callers share one lookup.
 func (t *Topic) skipsOf(ctx context.Context, partition int32) (records.Skips, error) {
 	if t.Window.IsZero() {
 		return records.Skips{}, nil

@@ -14,7 +14,7 @@ type Cursor struct {
 	// Key and Value are valid until the next call of Next.
 	Key, Value []byte
 
-	// Entries that were never spilled.
+	// memory and slots hold the remaining entries if the cursor reads from memory rather than from the file.
 	memory []byte
 	slots  []slot
 
@@ -25,7 +25,8 @@ type Cursor struct {
 	err     error
 }
 
-// runReader is positioned at an entry of a run. The run's start moves past the blocks that it has loaded.
+// runReader iterates over the entries of one sorted run in the scratch file. It advances run.start past each block that
+// it loads.
 type runReader struct {
 	run
 	block, rest []byte
@@ -82,7 +83,8 @@ func (c *Cursor) sink(i int) {
 	}
 }
 
-// before orders readers by their current keys, and readers with equal keys by their runs.
+// before reports whether r's current key sorts before other's. On a tie the earlier run comes first, which keeps the
+// sort stable.
 func (r *runReader) before(other *runReader) bool {
 	order := bytes.Compare(r.key, other.key)
 	return order < 0 || order == 0 && r.end < other.end

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// File is a scratch file in a directory. It is created at the first write and has no name, so that it is deleted with
-// the process.
+// File is a scratch file in Dir. It is created by the first write and unlinked at once, so it disappears when the
+// process exits.
 type File struct {
 	FS  vfs.FS
 	Dir string
@@ -19,7 +19,7 @@ type File struct {
 	size int64
 }
 
-// Write appends.
+// Write appends data to the file, creating the file if necessary.
 func (f *File) Write(data []byte) (n int, err error) {
 	if f.file == nil {
 		err = f.create()

@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// blockBytes of entries are compressed together. A merge holds one block of each run.
+	// blockBytes is the target size of a block of entries that are compressed together. A merge keeps one block of each
+	// sorted run in memory.
 	blockBytes = 32 << 10
-	// lengthBytes precede a block, and give its compressed size.
+	// lengthBytes is the size of the prefix that holds a block's compressed length.
 	lengthBytes = 4
 	// slotBytes is the size of a slot.
 	slotBytes = 12
 )
 
-// Sorter sorts entries by key. Entries with equal keys keep their order. It is not for concurrent use.
+// Sorter sorts key-value entries by key, spilling to a scratch file when they exceed its memory. The sort is stable. A
+// Sorter is not safe for concurrent use.
 type Sorter struct {
 	memoryBytes int
 	count       int64
@@ -36,10 +38,10 @@ type Sorter struct {
 	plain, packed []byte // buffers for one block, uncompressed and compressed
 }
 
-// slot is an entry in memory: its key ends and its value starts at middle.
+// slot locates an entry in Sorter.memory: the key is [start, middle), and the value is [middle, end).
 type slot struct{ start, middle, end uint32 }
 
-// run is a sorted sequence of blocks in the file.
+// run is the byte range of the scratch file that holds one sorted sequence of entries.
 type run struct{ start, end int64 }
 
 // NewSorter returns a sorter that holds about memoryBytes, which must be under 2 GiB, and spills the rest into dir.
@@ -47,7 +49,7 @@ func NewSorter(fs vfs.FS, dir string, memoryBytes int) *Sorter {
 	return &Sorter{memoryBytes: memoryBytes, file: File{FS: fs, Dir: dir}}
 }
 
-// Add copies an entry. It invalidates all cursors.
+// Add adds a copy of key and value as an entry. It invalidates all cursors.
 func (s *Sorter) Add(key, value []byte) error {
 	size := len(key) + len(value)
 	if len(s.memory)+size+slotBytes*len(s.slots) > s.memoryBytes {
@@ -55,7 +57,8 @@ func (s *Sorter) Add(key, value []byte) error {
 			return err
 		}
 	}
-	if needed := len(s.memory) + size; needed > cap(s.memory) { // append would leave five times the size as garbage
+	// Grow fourfold, because append's smaller steps would leave five times the size as garbage.
+	if needed := len(s.memory) + size; needed > cap(s.memory) {
 		s.memory = append(make([]byte, 0, max(needed, min(4*needed, s.memoryBytes))), s.memory...)
 	}
 	start := len(s.memory)
@@ -88,7 +91,7 @@ func (s *Sorter) sort() {
 	s.sorted = true
 }
 
-// spill writes the memory as a run.
+// spill sorts the buffered entries and writes them to the scratch file as one sorted run.
 func (s *Sorter) spill() error {
 	if len(s.slots) == 0 {
 		return nil
@@ -135,7 +138,7 @@ func (s *Sorter) Open(ctx context.Context) (*Cursor, error) {
 	return newCursor(&s.file, s.runs), nil
 }
 
-// mergeRuns replaces each group of consecutive runs with one run in a new file.
+// mergeRuns merges every width consecutive sorted runs into one, in a new scratch file that replaces the old one.
 func (s *Sorter) mergeRuns(ctx context.Context, width int) error {
 	next, runs := File{FS: s.file.FS, Dir: s.file.Dir}, []run(nil)
 	for group := range slices.Chunk(s.runs, width) {

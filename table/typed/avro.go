@@ -27,7 +27,7 @@ func (r *reader) readAvro(t *avroType, input []byte) error {
 	return r.err
 }
 
-// avro reads a value into a datum that is null.
+// avro decodes a value of type t into r.Data[at], which must be null beforehand.
 func (r *reader) avro(t *avroType, at int) {
 	if t.encoding == avroUnion {
 		branch := r.below(uint64(r.zigzag()), len(t.children))
@@ -77,7 +77,8 @@ func (r *reader) below(n uint64, limit int) uint64 {
 	return n
 }
 
-// avroChildren reads the fields of a record, an element or an entry.
+// avroChildren decodes a record's fields, an array element, or a map entry's key and value into consecutive new datums,
+// and returns the index of the first. It charges cost to the reader's budget.
 func (r *reader) avroChildren(t *avroType, cost int) (first int) {
 	if r.enter(); r.spend(cost) {
 		first = r.Grow(len(t.children))
@@ -95,7 +96,7 @@ func (r *reader) avroBlocks(t *avroType, at int) (bits uint64) {
 	for count := r.zigzag(); count != 0 && r.err == nil; count = r.zigzag() {
 		if count < 0 {
 			count = -count
-			r.zigzag() // the size of the block
+			r.zigzag() // skip the block's size in bytes, which follows a negative count
 		}
 		if uint64(count) > uint64(r.budget/datumCost) {
 			r.fail(errTooLarge)

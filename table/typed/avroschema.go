@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// avroEncoding is how a type is written.
+// avroEncoding identifies the binary encoding of an Avro type.
 type avroEncoding uint8
 
 const (
@@ -34,16 +34,16 @@ const (
 	avroUnion
 )
 
-// avroType is a type that is prepared for decoding.
+// avroType is an Avro type compiled for decoding.
 type avroType struct {
 	encoding avroEncoding
-	size     int         // the size in bytes, or for a record its cost in the reader's budget
-	children []*avroType // fields, branches, the element, or key and value
+	size     int         // the byte size of a fixed, float or double; for a record, its cost in reader.budget
+	children []*avroType // a record's fields, a union's branches, an array's element, or a map's key and value
 	symbols  []string
 	defaults []any                   // the default values of a record's fields
 	source   *columns.SourceType     // the type of the decoded datum
 	declared *columns.SourceType     // the type from which the column is derived
-	convert  func(r *reader, at int) // completes the datum of a logical type; may be nil
+	convert  func(r *reader, at int) // converts or validates the decoded datum of a logical type; may be nil
 }
 
 type avroCompiler struct {
@@ -161,7 +161,8 @@ func (c *avroCompiler) define(node *avro.SchemaNode) *avroType {
 	return t
 }
 
-// hasTypes reports whether the members of a struct that need a column have exactly these types.
+// hasTypes reports whether the members of struct t have exactly the wanted types, in order. One extra member of the
+// null type is allowed at the end.
 func hasTypes(t *columns.SourceType, wanted ...columns.Type) bool {
 	var kinds []columns.Type
 	for _, member := range t.Members {
@@ -184,7 +185,8 @@ func (c *avroCompiler) union(node *avro.SchemaNode, namespace string) *avroType 
 	return t
 }
 
-// tagRecords names the records of a union that has several, because their fields may be the same.
+// tagRecords tags each record branch of a union with its type name if the union has several, because their fields alone
+// may not tell them apart.
 func (c *avroCompiler) tagRecords(union *avroType) {
 	var records []int
 	for i, branch := range union.children {
@@ -204,8 +206,8 @@ func (c *avroCompiler) tagRecords(union *avroType) {
 	}
 }
 
-// applyConnect applies a logical type of Connect or Debezium. It takes precedence: for a decimal without a precision,
-// Connect declares 64 digits to Avro.
+// applyConnect applies a Kafka Connect or Debezium logical type, and reports whether it did. Such a type takes
+// precedence over Avro's, because Connect declares a decimal of unknown precision to Avro as having 64 digits.
 func (t *avroType) applyConnect(node *avro.SchemaNode) (applied bool) {
 	name, _ := node.Props["connect.name"].(string)
 	parameters, _ := node.Props["connect.parameters"].(map[string]any)

@@ -16,13 +16,13 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// wholeValue is the only field of a row whose value is not a struct.
+// wholeValue is the name of the single field in which a record value is wrapped if it is not a struct.
 const wholeValue = "value"
 
-// compiled is a schema that is prepared for decoding. It is safe for concurrent use.
+// compiled is a registry schema prepared for decoding. It is safe for concurrent use.
 type compiled struct {
 	identity string // the schema's text and references
-	record   string // its name in subjects; see recordName
+	record   string // the record name used in subject names; see recordName
 	only     *root  // the schema's single root type; nil for Protobuf
 	protobuf *protoschema.Schema
 
@@ -31,14 +31,14 @@ type compiled struct {
 	roots    map[protoreflect.FullName]*root
 }
 
-// root is the type of whole keys or values: a schema, or one of its messages.
+// root is the top-level type of a record key or value: an Avro or JSON schema, or one message of a Protobuf schema.
 type root struct {
 	name    protoreflect.FullName // the name of a Protobuf message
 	avro    *avroType
 	message *protoMessage
 	json    *connect.Schema     // always a struct
-	row     *columns.SourceType // the struct for Avro and Protobuf
-	wrapped bool                // the value is the struct's field wholeValue
+	row     *columns.SourceType // the struct type of a row, for Avro and Protobuf
+	wrapped bool                // true if the value is not a struct, and so is wrapped in the field wholeValue
 	shapes  shapes              // for Avro and Protobuf
 }
 
@@ -116,7 +116,8 @@ func (c *compiled) rootOf(descriptor protoreflect.MessageDescriptor) *root {
 	return r
 }
 
-// fields returns the fields of a row, which in Debezium's envelope is "after".
+// fields returns the columns for the root's fields. If debezium is true, it uses the fields of the envelope's "after"
+// struct.
 func (r *root) fields(debezium bool) columns.Schema {
 	if r.json != nil {
 		return r.json.RowFields(debezium)

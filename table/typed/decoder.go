@@ -15,15 +15,15 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// recentTypes is the size of a decoder's own type cache, which avoids the cache that all jobs share.
+// recentTypes is the number of types that each Decoder caches itself, to avoid locking the shared Schemas cache.
 const recentTypes = 16
 
 var errNotFramed = errors.New("the value has no schema id, in its first five bytes or in the header " +
 	schema.ValueHeader)
 
-// Options say how records are decoded.
+// Options configures a Decoder.
 type Options struct {
-	// Debezium requires each value to be a change event.
+	// Debezium, if true, requires each non-null value to be a Debezium change event.
 	Debezium bool
 	// RawKeys leaves keys unchanged, even if they seem to have a schema id.
 	RawKeys bool
@@ -34,7 +34,7 @@ type Options struct {
 	TextKeys bool
 }
 
-// Decoder decodes one record at a time.
+// Decoder decodes records with schemas from a registry. It is not safe for concurrent use.
 type Decoder struct {
 	ctx     context.Context
 	schemas *Schemas
@@ -49,20 +49,20 @@ type Decoder struct {
 	wrapped []byte
 }
 
-// usedType is a root with its schema.
+// usedType is the top-level type of a decoded key or value, together with the schema that defines it.
 type usedType struct {
 	*root
 	id     schema.ID
 	schema *compiled
 }
 
-// Decoder returns a decoder whose requests end with the context.
+// Decoder returns a new Decoder that uses ctx for its registry requests.
 func (s *Schemas) Decoder(ctx context.Context, options Options) *Decoder {
 	return &Decoder{ctx: ctx, schemas: s, options: options, events: connect.Decoder{Debezium: options.Debezium}}
 }
 
-// Decode returns the event of a record, which is valid until the next call. An error is the reason why the record is a
-// dead letter, unless EndsRun reports true for it.
+// Decode decodes a record into an event, which is valid until the next call. An error means that the record should
+// become a dead letter, unless EndsRun reports true for it.
 func (d *Decoder) Decode(record *columns.Record) (*connect.Event, error) {
 	d.key.shape, d.key.schema = nil, nil
 	event, err := d.decode(record)
@@ -112,7 +112,8 @@ func (d *Decoder) decode(record *columns.Record) (_ *connect.Event, err error) {
 	return d.events.DecodeTree(r)
 }
 
-// lastHeader returns the value of the last header with a name, like schema.Header.
+// lastHeader returns the value of the last header with the given name. Like schema.Header, it falls back to Apicurio's
+// equivalent header.
 func lastHeader(r *columns.Record, name string) (value []byte) {
 	for _, header := range slices.Backward(r.Headers) {
 		if string(header.Key) == name {
@@ -125,7 +126,8 @@ func lastHeader(r *columns.Record, name string) (value []byte) {
 	return value
 }
 
-// read decodes Avro or Protobuf into the reader's tree. For a JSON Schema it returns the valid text.
+// read decodes an Avro or Protobuf payload into d.reader.Tree. For a JSON Schema it instead returns the payload as
+// text, after checking that it is well-formed JSON.
 func (d *Decoder) read(frame schema.Frame) (text []byte, err error) {
 	text, err = d.readFrame(frame)
 	if other, found := frame.Instead(err); found && !EndsRun(err) {

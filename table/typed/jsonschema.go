@@ -11,11 +11,12 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// Beyond these limits, the parts of a JSON Schema get no type of their own: references can double them at each level.
+// maxJSONSteps and maxJSONDepth limit the work of translating a JSON Schema, which references can double at each level.
+// Subschemas beyond the limits are treated as untyped JSON.
 const maxJSONSteps, maxJSONDepth = 100_000, 64
 
-// jsonCompiler translates a JSON Schema. It only derives types: values are not validated, and those of another type go
-// to the column "other".
+// jsonCompiler translates a JSON Schema to a Connect schema. It only derives types. Values are not validated against
+// the schema; one that does not match its type goes to the column "other".
 type jsonCompiler struct {
 	schema  *jsonschema.Schema
 	parents []*jsontree.Object
@@ -86,7 +87,7 @@ func (c *jsonCompiler) union(branches []any) (only *connect.Schema) {
 	return only
 }
 
-// own returns the type that a schema's own keywords describe.
+// own returns the type described by node's own keywords, ignoring $ref, allOf, oneOf and anyOf.
 func (c *jsonCompiler) own(node *jsontree.Object) *connect.Schema {
 	s := plain(columns.JSON)
 	switch c.typeOf(node) {
@@ -179,7 +180,8 @@ func (c *jsonCompiler) object(node *jsontree.Object) *connect.Schema {
 	return plain(columns.JSON)
 }
 
-// withConnectType applies what Connect's converter adds: an exact type, and a logical type as the title.
+// withConnectType refines s with the annotations that Kafka Connect's JSON Schema converter writes: an exact type in
+// "connect.type", and a logical type name in "title".
 func withConnectType(s *connect.Schema, node *jsontree.Object) *connect.Schema {
 	switch kind := node.String("connect.type"); kind {
 	case "int8", "int16", "int32", "float32", "float64", "bytes":
@@ -198,7 +200,7 @@ func listIn(node *jsontree.Object, name string) []any {
 	return list
 }
 
-// objectIn returns a member that is an object, or an empty object if it is anything else.
+// objectIn returns the named member of node if it is an object, and an empty object otherwise.
 func objectIn(node *jsontree.Object, name string) *jsontree.Object {
 	if object, found := node.Values[name].(*jsontree.Object); found {
 		return object

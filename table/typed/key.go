@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// keyText is the memory for the JSON of a key.
+// keyText holds a Decoder's buffers and state for converting record keys to JSON.
 type keyText struct {
 	compact bytes.Buffer
 	members [][2][]byte
@@ -31,8 +31,9 @@ func keyFrame(r *columns.Record) (schema.Frame, bool) {
 	return schema.Unframe(r.Key, lastHeader(r, schema.KeyHeader))
 }
 
-// decodeKey returns a key as JSON, which is its identity in upserts. Its fields are sorted by name and nulls are
-// omitted, so that it stays the same if its schema reorders fields or gains an optional one.
+// decodeKey converts a record key to the JSON by which upserts identify its row. The top-level fields are sorted by
+// name and nulls are omitted, so that the result stays the same if the key schema reorders fields or gains an optional
+// one.
 func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 	text, err := d.read(frame)
 	if err == nil {

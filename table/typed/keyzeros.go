@@ -9,11 +9,13 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// maxKeyFields bounds the fields of a key that are compared between versions: messages can be recursive.
+// maxKeyFields limits the fields of a Protobuf key that are compared across schema versions, because nested and
+// recursive messages can expand to very many.
 const maxKeyFields = 1000
 
-// learnKeyZeros compares the versions of a Protobuf key's message, and adds the fields that only some have to
-// connect.Event.KeyZeros. A zero is not written, so such a key has the same payload under each version.
+// learnKeyZeros finds the fields that only some versions of a Protobuf key's message have, and records their zero
+// values for connect.Event.KeyZeros. Protobuf does not encode zeros, so a key with a zero in such a field has the same
+// payload under each version, and must count as the same key.
 func (d *Decoder) learnKeyZeros(key *usedType) error {
 	if key.message == nil || d.options.KeySubject == "" || d.key.compared[key.name] {
 		return nil
@@ -50,7 +52,8 @@ func (d *Decoder) learnKeyZeros(key *usedType) error {
 	return nil
 }
 
-// countZeros counts the values that an empty message has, and those of the messages in it.
+// countZeros increments counts for each field that has a default value in an empty message m, descending into nested
+// messages. The map key is the field's path followed by that value as JSON.
 func countZeros(m *protoMessage, path string, parents []*protoMessage, counts map[string]int) {
 	var empty reader
 	if m.convert != nil || slices.Contains(parents, m) || len(counts) > maxKeyFields || empty.readProtobuf(m, nil) != nil {
@@ -61,7 +64,7 @@ func countZeros(m *protoMessage, path string, parents []*protoMessage, counts ma
 		if at := int(empty.Data[0].Bits) + i; empty.Data[at].Type != nil {
 			counts[string(empty.AppendJSON(name, at))]++
 		} else if f.message != nil {
-			counts[string(name)]++ // not a value, but counts towards the limit
+			counts[string(name)]++ // count the nested message too, so that maxKeyFields limits the recursion
 			countZeros(f.message, string(name), append(parents, m), counts)
 		}
 	}

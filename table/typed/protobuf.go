@@ -23,7 +23,8 @@ func (r *reader) readProtobuf(m *protoMessage, input []byte) error {
 	return r.err
 }
 
-// members returns the first member of a message, and creates them if it is null.
+// members returns the index in r.Data of the first member of the message at r.Data[at]. If the message is still null,
+// it allocates the members first.
 func (r *reader) members(m *protoMessage, at int) (first int) {
 	if r.Data[at].Type == nil {
 		r.spend(m.cost)
@@ -32,7 +33,8 @@ func (r *reader) members(m *protoMessage, at int) (first int) {
 	return int(r.Data[at].Bits)
 }
 
-// element appends a null to a list, and creates the list if it is null.
+// element appends a null element to the list at r.Data[list], creating the list if necessary, and returns the element's
+// index.
 func (r *reader) element(list int, t *columns.SourceType) (at int) {
 	r.spend(datumCost)
 	at = r.Grow(1)
@@ -41,7 +43,8 @@ func (r *reader) element(list int, t *columns.SourceType) (at int) {
 	return at
 }
 
-// message reads fields up to the end of the input, or of a group if its number is not 0.
+// message decodes fields of m into r.Data[at] until the input ends or, if group is not 0, until the end tag of that
+// group.
 func (r *reader) message(m *protoMessage, at int, group protowire.Number) {
 	r.enter()
 	for first := r.members(m, at); r.err == nil && (r.position < len(r.input) || group != 0); {
@@ -81,7 +84,7 @@ func (r *reader) field(f *protoField, first int, wire protowire.Type) (read bool
 			}
 		}
 		r.protoValue(f, at)
-	case wire == protowire.BytesType && f.repeated != nil && f.message == nil: // packed
+	case wire == protowire.BytesType && f.repeated != nil && f.message == nil: // a packed repeated field
 		outer := r.narrow()
 		for r.position < len(r.input) && r.err == nil {
 			r.protoValue(f, r.element(at, f.repeated))
@@ -93,7 +96,8 @@ func (r *reader) field(f *protoField, first int, wire protowire.Type) (read bool
 	return true
 }
 
-// narrow reads a length and ends the input after so many bytes. It returns the input as it was.
+// narrow reads a length prefix and limits r.input to that many further bytes. It returns the previous r.input for the
+// caller to restore.
 func (r *reader) narrow() (outer []byte) {
 	data, _ := r.take(r.varint())
 	outer, r.input = r.input, r.input[:r.position]
@@ -128,7 +132,9 @@ func (r *reader) setScalar(f *protoField, at int, bits uint64) {
 	case protoreflect.BoolKind:
 		bits = min(bits, 1)
 	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
-		if bits>>32 == 0 { // otherwise it is negative, or was written as an int64 and must not be truncated
+		// Sign-extend only if the high bits are clear; otherwise it is already extended, or is an int64 that must not be
+		// truncated.
+		if bits>>32 == 0 {
 			bits = uint64(int32(bits))
 		}
 	case protoreflect.Sint32Kind, protoreflect.Sint64Kind:
@@ -145,7 +151,8 @@ func (r *reader) setScalar(f *protoField, at int, bits uint64) {
 	r.Set(at, f.source, bits)
 }
 
-// complete gives absent fields their values, and converts maps and well-known types.
+// complete is the second decoding pass over a message. It fills in the defaults of absent fields, and converts maps and
+// well-known types.
 func (r *reader) complete(m *protoMessage, at int) {
 	r.enter()
 	first := r.members(m, at)

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// unknownFields is the last member of every message. It lists the encoded fields that the schema does not define,
-	// and gets no column.
+	// unknownFields is the name of a synthetic last member of every message. It holds the encoded fields that the schema
+	// does not define, and gets no column.
 	unknownFields = "#unknown"
 	// uint64Digits is the precision of the decimal that holds a uint64.
 	uint64Digits = 20
@@ -23,9 +23,10 @@ type protoMessage struct {
 	byNumber map[protowire.Number]*protoField
 	unknown  *columns.SourceType
 	cost     int
-	source   *columns.SourceType     // the type of the decoded datum
-	declared *columns.SourceType     // the type from which the column is derived
-	convert  func(r *reader, at int) // completes the datum of a well-known type; may be nil
+	source   *columns.SourceType // the type of the decoded datum
+	declared *columns.SourceType // the type from which the column is derived
+	// Converts a decoded well-known message, such as Timestamp, to its column type; may be nil.
+	convert func(r *reader, at int)
 }
 
 type protoField struct {
@@ -35,14 +36,14 @@ type protoField struct {
 	wire     protowire.Type
 	source   *columns.SourceType // the type of a single value
 	repeated *columns.SourceType // a list or a map; nil for a single value
-	implicit bool                // an absent value is zero, not null
+	implicit bool                // true if an absent value means zero rather than null
 	oneof    []*protoField       // the members of its oneof, including itself
 	message  *protoMessage
 	enum     protoreflect.EnumValueDescriptors
 	keyText  *columns.SourceType // the string type to which a map's keys are converted
 }
 
-// protoCompiler has the prepared messages of one schema.
+// protoCompiler compiles the messages of one Protobuf schema for decoding, and caches them by name.
 type protoCompiler map[protoreflect.FullName]*protoMessage
 
 func (c protoCompiler) message(descriptor protoreflect.MessageDescriptor) *protoMessage {

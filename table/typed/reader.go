@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// A few bytes can stand for many nulls, defaults or long names. The budget of a value bounds its size as a tree and
-	// as JSON: a base, a share for each of its bytes, and a maximum of about four million fields and elements.
+	// A few input bytes can expand to many nulls, defaults or long names, so each value has a budget for its decoded size,
+	// as a tree and as JSON. It is baseBudget, plus budgetPerByte for each input byte up to maxBudget. That allows about
+	// four million fields and elements.
 	baseBudget, budgetPerByte, maxBudget = 1 << 20, 4 << 10, 128 << 20
-	// datumCost is the memory of a datum, and the size of a number as JSON.
+	// datumCost is the budget charged per datum. It covers the datum's memory, or a number's length as JSON.
 	datumCost = 32
-	// maxDepth bounds the stack for recursive types.
+	// maxDepth limits the nesting of a decoded value, and thus the stack depth for recursive types.
 	maxDepth = 1000
-	// maxDecimalBytes bounds the conversion to digits, which takes more than linear time.
+	// maxDecimalBytes limits the size of a decimal's unscaled value, because converting it to digits takes more than
+	// linear time.
 	maxDecimalBytes = 32 << 10
 )
 
@@ -26,10 +28,10 @@ var (
 	errNotText   = errors.New("a string is not UTF-8")
 )
 
-// reader decodes one key or value at a time into its tree. It stops at the first error.
+// reader decodes one Avro or Protobuf key or value at a time into its Tree. It stops at the first error.
 type reader struct {
 	columns.Tree        // its Bytes start with a copy of the input
-	input        []byte // up to the end of the current Protobuf message
+	input        []byte // the input; for Protobuf, cut off at the end of the current message
 	position     int
 	budget       int
 	depth        int
@@ -82,7 +84,8 @@ func (r *reader) zigzag() int64 {
 	return int64(n>>1) ^ -int64(n&1)
 }
 
-// take returns the next bytes and their span, or nothing if the input is too short.
+// take consumes size bytes, and returns them and their columns.Span. If the input is too short, it sets r.err and
+// returns nil.
 func (r *reader) take(size uint64) (data []byte, span uint64) {
 	start := r.position
 	if size > uint64(len(r.input)-start) {
@@ -109,14 +112,16 @@ func (r *reader) littleEndian(size uint64) (n uint64) {
 	return n
 }
 
-// keep takes the result of appending to r.Bytes, and returns the span of what was appended.
+// keep replaces r.Bytes with extended, the result of appending to it. It charges the new bytes to the budget, and
+// returns their columns.Span.
 func (r *reader) keep(extended []byte) (span uint64) {
 	r.spend(len(extended) - len(r.Bytes))
 	span, r.Bytes = columns.Span(len(r.Bytes), len(extended)), extended
 	return span
 }
 
-// checkDecimal reports whether a decimal may be converted to digits.
+// checkDecimal reports whether a decimal is small enough to convert to digits, and charges its scale to the budget. If
+// it is too large, checkDecimal sets r.err.
 func (r *reader) checkDecimal(unscaled []byte, scale int) bool {
 	if len(unscaled) > maxDecimalBytes {
 		r.fail(errTooLarge)
@@ -124,7 +129,7 @@ func (r *reader) checkDecimal(unscaled []byte, scale int) bool {
 	return r.spend(min(max(scale, 0), columns.MaxPlainScale))
 }
 
-// decimalText returns the span of the digits of a decimal whose scale is part of the value.
+// decimalText appends a variable-scale decimal to r.Bytes as text, and returns its columns.Span.
 func (r *reader) decimalText(unscaled []byte, scale int32) (span uint64) {
 	if !r.checkDecimal(unscaled, int(scale)) {
 		return 0
@@ -132,7 +137,7 @@ func (r *reader) decimalText(unscaled []byte, scale int32) (span uint64) {
 	return r.keep(columns.AppendDecimal(r.Bytes, unscaled, int(scale)))
 }
 
-// costOf returns what a struct takes from the budget.
+// costOf returns the amount charged to reader.budget for one value of the struct type t.
 func costOf(t *columns.SourceType) (cost int) {
 	for _, member := range t.Members {
 		cost += datumCost + len(member.Name)

@@ -14,7 +14,7 @@ import (
 // maxVersions limits the schema versions that a plan reads in addition to those in its sample. Each takes a request.
 const maxVersions = 1000
 
-// Sample is a decoder that remembers the schemas of its records.
+// Sample decodes sampled records and remembers their schemas, from which it derives a table's columns.
 type Sample struct {
 	decoder *Decoder
 	seen    []*usedType
@@ -63,7 +63,8 @@ func (s *Sample) KeyType() columns.Type {
 	return columns.String
 }
 
-// Fields returns the fields for columns.Schema.Merge: those of all versions of the subjects that the sample shows.
+// Fields returns the fields to pass to columns.Schema.Merge. They are the union of the sampled records' schemas and the
+// other versions of their subjects.
 func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
 	subjects, shown, err := s.subjects(topic)
 	if err != nil {
@@ -87,7 +88,8 @@ func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
 		}
 	}
 	for _, t := range s.seen {
-		if !covered[t] { // deleted or without a subject; merged first so that other versions win
+		// The schema is not among its subject's versions, or has no subject; merge it first so that the listed versions win.
+		if !covered[t] {
 			fields = columns.Unite(fields, t.fields(s.decoder.options.Debezium))
 		}
 	}
@@ -97,8 +99,8 @@ func (s *Sample) Fields(topic string) (fields columns.Schema, err error) {
 	return fields, nil
 }
 
-// versions returns the last versions of a subject that can be used, the oldest first. It omits deleted versions after
-// the latest, which are mistakes that were taken back.
+// versions compiles up to limit of a subject's most recent versions, oldest first, skipping any that are unusable. It
+// omits soft-deleted versions above the latest live one, since they were withdrawn as mistakes.
 func (s *Sample) versions(subject string, limit int) (versions []*compiled, _ error) {
 	ctx, source := s.decoder.ctx, s.decoder.schemas.source
 	var numbers []int

@@ -8,11 +8,12 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// maxCachedBytes of schema text are kept compiled: thousands of versions of a wide table. A failure counts as
-// entryBytes.
+// maxCachedBytes limits the schema cache, measured in bytes of schema text. It is enough for thousands of versions of a
+// wide table. Each entry, even a failed lookup, counts entryBytes on top of its text.
 const maxCachedBytes, entryBytes = 32 << 20, 512
 
-// errEmpty keeps a registry whose topic is deleted, or not yet copied, from making dead letters of all records.
+// errEmpty is returned instead of schema.ErrNotFound if the registry has no schemas at all, as when its topic was
+// deleted or is not copied yet. It fails the export, which would otherwise turn every record into a dead letter.
 var errEmpty = fmt.Errorf("%w: it lists no schemas at all; check that the producers use this registry, that its topic "+
 	"is complete, and that you may list its subjects", schema.ErrUnavailable)
 
@@ -21,8 +22,9 @@ type lister interface {
 	IDs(ctx context.Context) ([]schema.ID, error)
 }
 
-// Schemas caches the schemas for one plan, whose records all exist before it is created. It also remembers unknown ids,
-// so it must not outlive that plan. It is safe for concurrent use.
+// Schemas is a cache of compiled registry schemas for one export plan. It also caches unknown ids, which is correct
+// only for records that existed before the cache was created, so it must not be reused for a later plan. It is safe for
+// concurrent use.
 type Schemas struct {
 	source schema.Source
 
@@ -30,7 +32,7 @@ type Schemas struct {
 	cached         map[schema.ID]lookUp
 	bytes          int
 	missed, served bool               // whether any lookup has found no schema, and whether any has found one
-	listed         map[schema.ID]bool // nil if the ids are unknown
+	listed         map[schema.ID]bool // all ids in the registry; nil unless list has succeeded
 	listsGUIDs     bool
 }
 
@@ -44,7 +46,8 @@ func NewSchemas(source schema.Source) *Schemas {
 	return &Schemas{source: source, turn: make(chan struct{}, 1), cached: map[schema.ID]lookUp{}}
 }
 
-// EndsRun reports whether an error of Decode is a failure of the registry, and so no reason for a dead letter.
+// EndsRun reports whether an error from Decode must abort the export run instead of making the record a dead letter:
+// the registry is unavailable, or the context is done.
 func EndsRun(err error) bool {
 	return errors.Is(err, schema.ErrUnavailable) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, context.DeadlineExceeded)
@@ -78,7 +81,7 @@ func (s *Schemas) get(ctx context.Context, id schema.ID) (*compiled, error) {
 	return found.schema, found.err
 }
 
-// fetch returns a schema, schema.ErrNotFound, or an error that ends the run.
+// fetch reads a schema from the registry. Any error is either schema.ErrNotFound or one for which EndsRun is true.
 func (s *Schemas) fetch(ctx context.Context, id schema.ID) (stored schema.Stored, err error) {
 	if len(s.listed) > 0 && (id.Number != 0 || s.listsGUIDs) && !s.listed[schema.ID{Number: id.Number, GUID: id.GUID}] {
 		return stored, schema.ErrNotFound
@@ -101,8 +104,8 @@ func (s *Schemas) fetch(ctx context.Context, id schema.ID) (stored schema.Stored
 	return stored, schema.ErrNotFound
 }
 
-// list reads all ids, because binary data that starts with a zero can look like millions of them. If the source cannot
-// list them, each takes one request.
+// list loads all of the registry's schema ids into s.listed, if the source supports that. Binary data that starts with
+// a zero byte can look like millions of different ids, each of which would otherwise cost a request.
 func (s *Schemas) list(ctx context.Context) {
 	source, lists := s.source.(lister)
 	if !lists {

@@ -9,10 +9,11 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// shapes describes a type in two roles: as a key, and as a Debezium envelope with a row.
+// shapes lazily computes the connect.Shape of a type, for use as a Debezium key or as the envelope of a row.
 type shapes struct{ key, row func() *connect.Shape }
 
-// keyShape describes a primary key in Avro or Protobuf, which does not say that its fields are required.
+// keyShape returns the shape of r as a Debezium primary key. Protobuf schemas do not declare key fields as required, so
+// for Protobuf it marks them all as such.
 func (r *root) keyShape() *connect.Shape {
 	shape := shapeOf(r.fields(false), r.avro)
 	for i := 0; r.avro == nil && i < len(shape.Fields); i++ {
@@ -40,7 +41,8 @@ func indexOfMember(t *columns.SourceType, name string) int {
 	return slices.IndexFunc(t.Members, func(m columns.Member) bool { return m.Name == name })
 }
 
-// shapeOf describes some fields of a record. record is nil for Protobuf, which does not carry database defaults.
+// shapeOf builds a connect.Shape from fields, taking their defaults and nullability from the Avro record. record is nil
+// for Protobuf, which does not carry database defaults.
 func shapeOf(fields columns.Schema, record *avroType) *connect.Shape {
 	shape := &connect.Shape{}
 	for _, column := range fields {
@@ -73,12 +75,13 @@ func plainDefault(value any, t *columns.SourceType) []byte {
 	}
 	text, err := json.Marshal(value)
 	if err != nil {
-		return []byte("{}") // it fits no column of numbers, so the default counts as unknown
+		return []byte("{}") // JSON has no NaN or infinity; an object fits no numeric column, so the default counts as unknown
 	}
 	return text
 }
 
-// jsonDefault returns the default of a property, or nil. For an optional one it may be in a branch.
+// jsonDefault returns the default of a JSON Schema property, or nil. It also looks in the oneOf branches, where an
+// optional property may declare it.
 func jsonDefault(property *jsontree.Object) []byte {
 	for _, part := range append([]any{property}, listIn(property, "oneOf")...) {
 		if node, _ := part.(*jsontree.Object); node != nil && node.Values["default"] != nil {

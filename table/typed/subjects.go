@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// subjects returns the subjects whose versions shape the table, and the sampled types of each.
+// subjects returns the registry subjects of the sampled records' schemas, and the sampled types grouped by subject.
 func (s *Sample) subjects(topic string) (subjects []string, shown map[string][]*usedType, err error) {
 	shown = map[string][]*usedType{}
 	for _, t := range s.seen {
@@ -29,19 +29,20 @@ func (s *Sample) subjects(topic string) (subjects []string, shown map[string][]*
 	return subjects, shown, nil
 }
 
-// subjectOf returns the subject under which a topic's producers have registered a type, or "" if that is in doubt.
-// Anybody can register the same schema under a subject of their own, and evolve it differently.
+// subjectOf returns the subject under which the topic's producers registered t, or "" if it cannot tell. Other subjects
+// with the same schema must not be used, because their owners may evolve it differently.
 func (s *Sample) subjectOf(topic string, t *usedType) (string, error) {
 	ctx, source := s.decoder.ctx, s.decoder.schemas.source
 	names, err := source.Subjects(ctx, t.id)
 	if err != nil {
 		return "", err
 	}
-	own := []string{topic + "-value"} // as by TopicNameStrategy, TopicRecordNameStrategy and RecordNameStrategy
+	// The subject names of TopicNameStrategy, TopicRecordNameStrategy and RecordNameStrategy.
+	own := []string{topic + "-value"}
 	if record := cmp.Or(string(t.name), t.schema.record); record != "" {
 		own = append(own, topic+"-"+record, record)
 	}
-	if len(names) > 0 { // all these subjects are in the same schema context
+	if len(names) > 0 { // add the prefix of the schema context, which all of names share
 		in, _ := subjectname.Split(names[0])
 		for i := range own {
 			own[i] = in + own[i]

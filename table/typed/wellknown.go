@@ -13,8 +13,9 @@ import (
 
 const confluentDecimal = "confluent.type.Decimal"
 
-// applyWellKnown gives a well-known message the type that it stands for. Anyone can define a message with such a name,
-// so its fields are checked. A value that is invalid stays a struct, which then fits no column.
+// applyWellKnown maps a well-known message, such as google.protobuf.Timestamp, to the corresponding column type. Anyone
+// can define a message with such a name, so its fields are checked too. An invalid value stays a struct, and so does
+// not fit the column.
 func (m *protoMessage) applyWellKnown(name protoreflect.FullName) {
 	const i32, i64 = columns.Int, columns.Long
 	as := func(kind columns.Type, unit time.Duration, convert func(*reader, int), fields ...columns.Type) {
@@ -46,7 +47,7 @@ func (m *protoMessage) applyWellKnown(name protoreflect.FullName) {
 	}
 }
 
-// integer returns a member of a struct.
+// integer returns the value of an integer member of the struct at r.Data[at].
 func (r *reader) integer(at, member int) int64 {
 	return int64(r.Data[int(r.Data[at].Bits)+member].Bits)
 }
@@ -66,7 +67,7 @@ func (r *reader) timestamp(at int, coarse, fine *columns.SourceType) {
 func (m *protoMessage) date(r *reader, at int) {
 	year, month, day := int(r.integer(at, 0)), time.Month(r.integer(at, 1)), int(r.integer(at, 2))
 	t := time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
-	if year > 0 && t.Month() == month && t.Day() == day { // a zero means that the date is partial
+	if year > 0 && t.Month() == month && t.Day() == day { // reject partial dates, in which the year, month or day is 0
 		r.Set(at, m.declared, uint64(t.Unix()/int64(columns.Day/time.Second)))
 	}
 }
@@ -87,7 +88,8 @@ func (m *protoMessage) decimal(r *reader, at int) {
 	r.Set(at, m.declared, r.decimalText(r.Content(int(r.Data[at].Bits)), int32(r.integer(at, 2))))
 }
 
-// unwrap replaces a message with the one field that it has. The only enum among these is NullValue.
+// unwrap replaces a decoded wrapper message, such as Int32Value or Value, with the value of the field that is set. An
+// enum field is taken to be NullValue, and becomes null.
 func (m *protoMessage) unwrap(r *reader, at int) {
 	first := int(r.Data[at].Bits)
 	r.Set(at, nil, 0)

@@ -7,25 +7,26 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// alteration is what an ALTER TABLE has done to existing rows, for which the database sends no events.
+// alteration describes the effect on existing rows of an ALTER TABLE in the source database, for which Debezium sends
+// no row events.
 type alteration struct {
 	field string
 	// before is the first event after the ALTER TABLE. Only earlier rows are affected; nil means all rows.
 	before *place
 	// initial is an encoded row with the field's value in earlier rows, or nil if that is unknown.
 	initial   []byte
-	reused    bool // earlier rows may have the value of a dropped column
-	missed    bool // the value is known, but has no column
-	unsure    bool // a null in an earlier row may be a real NULL in the database
-	confirmed bool // an earlier run may have marked the field, because the value was not known yet
+	reused    bool // true if earlier rows may hold the value of a dropped column with the same name
+	missed    bool // true if the field's initial value is known, but no column can hold it
+	unsure    bool // true if a null in an earlier row may be a real NULL in the database
+	confirmed bool // true if initial was in doubt at first, so that an earlier run may have marked the field as uncertain
 }
 
 // tableAlterations are a source table's alterations that are not yet applied to the Iceberg table's rows.
 type tableAlterations struct {
 	source string
 	list   []alteration
-	// unnamed replaces list for rows that do not name their source table, because an earlier release wrote them. They may
-	// have a field that the History has not seen.
+	// unnamed is used instead of list for rows without a firn.source header, which an older firn release wrote. Such rows
+	// predate the History, so they may already have a field that it considers new.
 	unnamed []alteration
 }
 
@@ -34,7 +35,8 @@ func (c *Changes) isNew(p *place) bool { return p != nil && p.Offset >= c.From[p
 
 func (c *Changes) isNewField(field string) bool { return slices.Contains(c.history.NewFields, field) }
 
-// settleAlterations adds the run's schemas to the history, and derives what its rows and the table's rows lack.
+// settleAlterations adds the source table schemas seen in this run to the history. It then derives the alterations to
+// apply to the run's own rows (origin.alterations) and to the table's existing rows (c.pending).
 func (c *Changes) settleAlterations() {
 	slices.SortStableFunc(c.origins.sightings, func(a, b sighting) int { return a.compareProcessing(b.place) })
 	for _, field := range c.NewFields {
@@ -92,7 +94,8 @@ func (c *Changes) alterationsAfter(o *origin) (list []alteration) {
 	return list
 }
 
-// appendAddition appends the alteration for an added column, unless earlier rows are right as they are.
+// appendAddition appends the alteration for a column that was added to a source table, unless null is already the
+// correct value in earlier rows.
 func (c *Changes) appendAddition(list []alteration, name string, f *sourceField, before *place) []alteration {
 	added := alteration{field: name, before: before, reused: f.Reused, confirmed: f.Zero != nil}
 	switch {
@@ -108,7 +111,7 @@ func (c *Changes) appendAddition(list []alteration, name string, f *sourceField,
 	return append(list, added)
 }
 
-// rowWith returns an encoded row that has only one field, or nil if its column cannot hold the value.
+// rowWith returns an encoded row in which only the named field is set, or nil if no column can hold the value.
 func (c *Changes) rowWith(name string, declared columns.Column, value []byte) []byte {
 	schema := c.Columns.Clone()
 	for i := range schema {
@@ -126,8 +129,8 @@ func (c *Changes) rowWith(name string, declared columns.Column, value []byte) []
 	return c.layout.appendRow(nil, rows)
 }
 
-// MissedDefaults visits the first event of each added field whose default no column can hold. Call it after the last
-// Add.
+// MissedDefaults calls visit for each field that a source table has gained with a default that no column can hold,
+// passing the position of the first event with that field. Call it after the last Add.
 func (c *Changes) MissedDefaults(visit func(partition int32, offset int64)) {
 	c.settle()
 	for _, p := range c.pending {
@@ -163,7 +166,8 @@ func (c *Changes) hasReached(p, event place) bool {
 	return p.Offset >= event.Offset
 }
 
-// alter applies alterations to a row, and reports whether it has changed. It never replaces a value.
+// alter applies alterations to a row, and reports whether it has changed. It fills in nulls and marks fields as
+// uncertain, but never overwrites a non-null value.
 func (c *Changes) alter(v *version, alterations []alteration) (changed bool) {
 	for _, a := range alterations {
 		switch {

@@ -11,50 +11,55 @@ import (
 	"github.com/firnlog/firn/table/spill"
 )
 
-// defaultSortBytes of changes are sorted at a time. One merge then takes about 30 GiB of them.
+// defaultSortBytes is the default of Options.SortBytes. It is enough to sort about 30 GiB of changes in a single merge
+// pass.
 const defaultSortBytes = 32 << 20
 
 var errNoKey = errors.New("the record has no key, which an upsert requires")
 
-// Decoder returns the event of a record, which is valid until the next call, or the reason why it has none.
+// Decoder decodes a record into an event, which is valid until the next call.
 type Decoder interface {
 	Decode(record *columns.Record) (*connect.Event, error)
 }
 
-// Options describe a run.
+// Options configures the upserts of one export run.
 type Options struct {
-	Columns columns.Schema // with the table's field ids
+	Columns columns.Schema // the columns to write, with the table's field ids
 	Topic   string
 	Decoder Decoder
 	Files   rewrite.Rewriter
-	// RewriteFiles replaces the files that lose rows, instead of writing delete files for them.
+	// RewriteFiles selects copy-on-write: data files with replaced or deleted rows are rewritten, instead of getting
+	// delete files.
 	RewriteFiles bool
 	// From holds the offset in each partition at which the run starts.
 	From map[int32]int64
 	// LostEnds holds the offset in each partition below which the log has lost exported records. Lower offsets may have
 	// been used twice, so they do not give the order of records.
 	LostEnds map[int32]int64
-	// History is Result.Learnt of the last run. The run modifies it.
+	// History is the Result.Learnt of the previous run. This run may modify it.
 	History History
 	// RememberRemovals records deleted keys in the History, so that an older record in another partition cannot bring them
 	// back. It is needed if the topic has several partitions.
 	RememberRemovals bool
-	// NewFields had no column before the run. They count as added to a source table that the History does not have.
+	// NewFields are the record fields that had no column before this run. If a source table is not in the History yet,
+	// they are treated as newly added to it.
 	NewFields []string
 	// IgnoreAlterations leaves earlier rows as they are when the columns of their source table change.
 	IgnoreAlterations bool
 	// HasMarks is true if earlier runs have marked rows with a firn.placeholder or firn.uncertain header.
 	HasMarks bool
-	// SortBytes is the memory for sorting changes; the other sorts together take less. 0 means 32 MiB.
+	// SortBytes is the memory for sorting the changes by key; 0 means 32 MiB. The auxiliary sorts together use at most as
+	// much again.
 	SortBytes int
 }
 
-// Changes collects the records of a run. It is not for concurrent use.
+// Changes collects the records of one export run, to apply them to a table as upserts. It is not safe for concurrent
+// use.
 type Changes struct {
 	Options
 	layout      layout
 	rows        *columns.Rows // a buffer for one row
-	sorted      *spill.Sorter // versions by key
+	sorted      *spill.Sorter // the encoded row versions, sorted by record key
 	nulls       []byte        // an encoded row in which every column is null
 	identity    identity
 	history     History
@@ -62,12 +67,13 @@ type Changes struct {
 	spans       map[string]*nameSpan
 	truncations []truncation
 	pending     []tableAlterations
-	settled     bool // the history has the run's schemas and truncations
+	settled     bool // true once settle has added the run's schemas and truncations to history
 
-	incomplete int64 // number of versions with unavailable fields
+	incomplete int64 // the number of events in which Debezium omitted unchanged large values
 	inherited  []int // the leaf columns to read from old rows, to fill in unavailable fields
 	moves      moves
-	postgres   bool // the source is PostgreSQL, which never sends the placeholder for a null
+	// True if the source is PostgreSQL, for which Debezium never sends the unavailable-value placeholder for a null.
+	postgres bool
 
 	holeEnds             map[int32]int64
 	compacted, witnessed bool
@@ -83,7 +89,7 @@ type Changes struct {
 	prepared *Result
 }
 
-// New returns an empty collection. It must be closed.
+// New returns an empty Changes. The caller must close it.
 func New(options Options) *Changes {
 	options.SortBytes = cmp.Or(options.SortBytes, defaultSortBytes)
 	options.Columns = options.Columns.Clone()
@@ -109,8 +115,8 @@ func (c *Changes) newSorter(share int) *spill.Sorter {
 // Close frees the scratch files.
 func (c *Changes) Close() { c.sorted.Close() }
 
-// Add adds a record, or returns the reason why it is a dead letter. Records must come partition by partition, in the
-// order of their offsets, and before Prepare.
+// Add adds a record. If the record is rejected, reason says why; err reports a failure to write a scratch file. Records
+// must be added one partition at a time, in offset order, and before Prepare.
 func (c *Changes) Add(record *columns.Record) (reason, err error) {
 	event, reason := c.Decoder.Decode(record)
 	if reason != nil {
@@ -165,5 +171,6 @@ func (c *Changes) noteUnavailable(event *connect.Event) {
 	}
 }
 
-// TakeMisfits returns the values of the added records that are only in the column "other".
+// TakeMisfits returns and resets the counts of the added records' values that did not fit their columns and went to the
+// column "other".
 func (c *Changes) TakeMisfits() []columns.Misfit { return c.rows.TakeMisfits() }

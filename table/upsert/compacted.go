@@ -43,8 +43,8 @@ func (c *Changes) holeBefore(p place) (end int64) {
 	return max(end, c.holeEnds[p.Partition])
 }
 
-// Witness notes that the log still has a record, or returns the reason why its key cannot be decoded. Call it after the
-// last Add, in the order of each partition's offsets.
+// Witness records that the topic still contains a record with this key, for RemoveVanished. If the key cannot be
+// decoded, reason says why. Call it after the last Add, in offset order within each partition.
 func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 	event, reason := c.Decoder.Decode(&columns.Record{Key: record.Key, Headers: record.Headers})
 	if reason != nil || event.Record.Key == nil {
@@ -64,9 +64,9 @@ func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 // the key and has since expired.
 func (c *Changes) RemoveVanished() { c.witnessed = true }
 
-// MayMissVanished reports, after Prepare, whether Witness may have seen a record of a deleted key, so that its row was
-// kept. A tombstone removes only the records in its partition whose keys have the same bytes. repartitioned says that
-// the topic has new partitions.
+// MayMissVanished reports, after Prepare, whether RemoveVanished may have kept the row of a deleted key. A tombstone
+// only compacts away records with the same key bytes in its own partition, so an older record can survive in another
+// partition or under another key schema. repartitioned is true if the topic has gained partitions.
 func (c *Changes) MayMissVanished(repartitioned bool) bool {
 	return c.witnessed && (repartitioned || c.history.Scattered || c.mixedKeySchemas)
 }

@@ -3,7 +3,7 @@ package upsert
 import "hash/maphash"
 
 const (
-	// keysPerWord gives under 1% of false positives.
+	// keysPerWord is the number of keys per 64-bit word of the Bloom filter, for a false positive rate under 1%.
 	keysPerWord = 4
 	// maxFilterWords limits the filter to 16 MiB. Beyond that, false positives cause extra sorting, but such a run is
 	// large anyway.

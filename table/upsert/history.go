@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// History is what runs have learnt about a topic and what its table's rows do not show. It describes the log, so it
-// stays true if a commit fails or is rolled back. Its JSON is a stored format.
+// History is the state that upsert runs pass on to each other: facts about a topic that its table's rows do not show.
+// It describes the log, so it stays valid if a commit fails or is rolled back. Its JSON encoding is persisted.
 type History struct {
 	Tables map[string]*sourceTable `json:"tables,omitempty"` // by connect.Event.Source
 	Holes  map[int32]hole          `json:"holes,omitempty"`
@@ -18,18 +18,20 @@ type History struct {
 	Moves map[int64]int64 `json:"moves,omitempty"`
 	// Removals encodes the most recently deleted keys: the hash, partition and timestamp of each.
 	Removals []byte `json:"removals,omitempty"`
-	// Forgotten is the timestamp of the newest removal that ForgetKeys has dropped, or 0.
+	// Forgotten is the timestamp of the newest entry that ForgetKeys has dropped from Removals, or 0.
 	Forgotten int64 `json:"forgotten,omitempty"`
-	// NewFields has Options.NewFields of all runs. Rows from before the History lack them.
+	// NewFields accumulates Options.NewFields across runs. Rows written before the History began are known to lack these
+	// fields.
 	NewFields []string              `json:"new_fields,omitempty"`
 	Names     map[string]sourceName `json:"names,omitempty"` // by connect.Event.Source
-	// Scattered says that a key has had records in several partitions, so that a forgotten removal can matter.
+	// Scattered is true once any key has been seen in more than one partition. A deleted key that is no longer in Removals
+	// could then be brought back by an older record.
 	Scattered bool `json:"scattered,omitempty"`
-	// KeyFields has the fields that keys have had, by connect.Event.Source.
+	// KeyFields lists the field names seen in record keys, by connect.Event.Source.
 	KeyFields map[string][]string `json:"key_fields,omitempty"`
 }
 
-// writable returns a copy whose maps are not nil. It shares the tables.
+// writable returns a copy of h with its own non-nil maps. The sourceTable values are shared with h.
 func (h *History) writable() History {
 	w := History{
 		Tables: map[string]*sourceTable{}, Holes: map[int32]hole{}, Moves: map[int64]int64{}, Names: map[string]sourceName{},
@@ -74,7 +76,8 @@ func hashOf(key []byte) keyHash {
 	return keyHash(sum[:hashBytes])
 }
 
-// removals keep a key from returning when a later run reads an older record of it in another partition.
+// removals is the set of recently deleted keys. It keeps a key from reappearing when a later run reads an older record
+// of it from another partition.
 type removals struct {
 	byKey  map[keyHash]place
 	newest int64 // the timestamp of the newest removal
@@ -94,7 +97,8 @@ func parseRemovals(stored []byte) removals {
 	return r
 }
 
-// overrule reports whether a key was removed after its newest version in the run.
+// overrule reports whether r holds a deletion of k's current key that is newer than the key's newest version in this
+// run.
 func (r *removals) overrule(k *keys) bool {
 	if len(r.byKey) == 0 || k.last[0].Timestamp >= r.newest {
 		return false
@@ -103,7 +107,8 @@ func (r *removals) overrule(k *keys) bool {
 	return removed && !k.replaces(p)
 }
 
-// mayLack reports whether a removal after a record may have been forgotten.
+// mayLack reports whether a deletion newer than the record at p may be missing from r, because of maxRemovals or an
+// erasure.
 func (r *removals) mayLack(p place, h *History) bool {
 	return r.full && p.Timestamp < r.oldest || h.Forgotten != 0 && p.Timestamp < h.Forgotten
 }
@@ -114,7 +119,7 @@ func (r *removals) add(key []byte, p place) {
 	}
 }
 
-// encode returns the newest removals.
+// encode returns the newest maxRemovals deletions, newest first, in the format of History.Removals.
 func (r *removals) encode() (stored []byte) {
 	type removal struct {
 		hash keyHash

@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// identity turns a key into the bytes that are compared. Those are the key without connect.Event.KeyZeros.
+// identity normalizes record keys for comparison, by removing the zero-valued fields listed in connect.Event.KeyZeros.
 type identity struct {
 	zeros map[string]bool
 	text  []byte
@@ -17,7 +17,7 @@ func (i *identity) ofEvent(event *connect.Event) []byte {
 	return i.of(event.Record.Key)
 }
 
-// of returns the identity of a key, which is valid until the next call.
+// of returns the normalized form of key, which is valid until the next call.
 func (i *identity) of(key []byte) []byte {
 	if len(i.zeros) == 0 || jsonscan.ByteAt(key, 0) != '{' || !jsonscan.Valid(key) {
 		return key

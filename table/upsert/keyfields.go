@@ -14,8 +14,8 @@ const (
 	maxKeyNameBytes = 128
 )
 
-// seeKeyFields compares the fields of a row's key with those of earlier keys. It skips opaque keys, and those whose
-// schemas show a change for certain: see keyForm.
+// seeKeyFields records the field names of key in the history, and sets c.newKeyField if earlier keys of the source
+// table lacked one. It skips opaque keys, and keys with a known shape, whose changes origin.keyForm detects reliably.
 func (c *Changes) seeKeyFields(event *connect.Event, key []byte) {
 	if event.Key != nil || event.KeySchema == nil && len(event.Source) == 0 || jsonscan.ByteAt(key, 0) != '{' {
 		return
@@ -37,5 +37,6 @@ func (c *Changes) seeKeyFields(event *connect.Event, key []byte) {
 	})
 }
 
-// NewKeyField returns a field that the keys of earlier rows lack, or "". It may be renamed, added, or only optional.
+// NewKeyField returns a key field that first appeared in this run, or "". The field may have been renamed or added, or
+// may just be optional.
 func (c *Changes) NewKeyField() string { return c.newKeyField }

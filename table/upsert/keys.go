@@ -9,18 +9,18 @@ import (
 	"github.com/firnlog/firn/table/spill"
 )
 
-// keys visits each key of a run once, in order.
+// keys iterates over the distinct record keys of a run, in sorted order.
 type keys struct {
 	key []byte
-	// last has the last version of each partition that has the key, the newest first. It is empty if the key was only
-	// passed to Changes.Witness.
+	// last holds the key's last version in each partition, newest first. It is empty if the key was only passed to
+	// Changes.Witness.
 	last []version
 	// witnesses holds, for each partition, the key's last record that was passed to Changes.Witness.
 	witnesses []place
 
 	attempt *attempt
 	cursor  *spill.Cursor
-	more    bool // the cursor is at the first entry of the next key
+	more    bool // true if the cursor is at the first entry of another key
 	spare   version
 	failure error
 }
@@ -72,7 +72,7 @@ func (k *keys) next() bool {
 	return true
 }
 
-// load decodes a sorted entry, and applies what has happened to its source table since.
+// load decodes an entry of c.sorted into v, and applies any later TRUNCATE or ALTER TABLE of its source table.
 func (c *Changes) load(v *version, entry []byte) {
 	if v.decode(entry); !c.compacted {
 		v.holeEnd = 0
@@ -91,7 +91,8 @@ func (k *keys) changesIn(partition int32) bool {
 	return slices.ContainsFunc(k.last, func(v version) bool { return v.Partition == partition })
 }
 
-// replaces reports whether the key's newest version is newer than a record of an earlier run.
+// replaces reports whether the current key's changes supersede the record at old, from an earlier run. They do if one
+// is in the same partition, or if the newest has at least old's timestamp.
 func (k *keys) replaces(old place) bool {
 	return len(k.last) > 0 && old.Timestamp <= k.last[0].Timestamp || k.changesIn(old.Partition)
 }

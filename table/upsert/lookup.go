@@ -12,11 +12,12 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// oldFile is a data file of the table.
+// oldFile is an existing data file of the table, with the delete files that may apply to it.
 type oldFile struct {
 	iceberg.DataFile
 	deletes []iceberg.DataFile
-	// overlaps is set if a changed key is within the file's bounds.
+	// overlaps is true if the file must be searched for replaced rows, usually because a changed key is within its key
+	// bounds.
 	overlaps bool
 }
 
@@ -32,7 +33,8 @@ func parseAddress(address []byte) (file int, row int64) {
 	return int(binary.BigEndian.Uint32(address)), int64(binary.BigEndian.Uint64(address[4:]))
 }
 
-// markOverlaps builds the filters, and finds the files that may have a key whose old row is needed.
+// markOverlaps builds the Bloom filters a.changed and a.needsRow from the run's keys, and sets overlaps on the data
+// files that may contain one of the keys.
 func (a *attempt) markOverlaps(ctx context.Context) error {
 	if len(a.files) == 0 {
 		return nil
@@ -50,13 +52,14 @@ func (a *attempt) markOverlaps(ctx context.Context) error {
 		if len(k.last) > 0 && k.last[0].isIncomplete() || a.moves.byOldKey[string(k.key)] != nil {
 			a.needsRow.add(k.key)
 		}
-		// This is the least key that is not below these files' lower bounds.
+		// For each file taken from rest, k.key is the first key at or above its lower bound, so it alone decides the overlap.
 		for a.changed.add(k.key); len(rest) > 0 && bytes.Compare(rest[0].Lower[id], k.key) <= 0; rest = rest[1:] {
 			upper, bounded := rest[0].Upper[id]
 			rest[0].overlaps = !bounded || bytes.Compare(k.key, upper) <= 0
 		}
 	}
-	// Read all files if any key may have vanished, or if keys are compared in another form than the files' bounds use.
+	// Search all files if rows of vanished keys are to be removed, or if normalized keys cannot be compared with the
+	// files' bounds.
 	if a.witnessed || len(a.identity.zeros) > 0 {
 		for i := range a.files {
 			a.files[i].overlaps = true
@@ -65,8 +68,8 @@ func (a *attempt) markOverlaps(ctx context.Context) error {
 	return cmp.Or(k.err(), ctx.Err())
 }
 
-// collect adds the live rows of a file whose keys may have changed to a.candidates. The file need not be sorted. Only
-// its keys are read, and other columns of the row groups that have a candidate.
+// collect adds to a.candidates the live rows of a.files[number] whose keys may have changed. The file need not be
+// sorted. It reads the whole key column, but other columns only in row groups that contain a candidate.
 func (a *attempt) collect(ctx context.Context, number int) error {
 	file := &a.files[number]
 	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
@@ -98,7 +101,8 @@ func (a *attempt) collect(ctx context.Context, number int) error {
 	return nil
 }
 
-// addCandidate adds an entry of the row's address and its version, which has only the cells that may be inherited.
+// addCandidate adds an existing row to a.candidates, unless a TRUNCATE removes it. The entry holds the row's address
+// and version, with only the cells that a newer version may need to inherit.
 func (a *attempt) addCandidate(r *rewrite.Reader, file int, row int64, key []byte) error {
 	identity := a.identity.of(key)
 	needsRow := a.needsRow.mayHave(identity)

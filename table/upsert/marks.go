@@ -9,11 +9,11 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// The headers that rows of Debezium's events get. Unlike columns, they need no change to a table's schema.
+// The headers that firn adds to rows from Debezium events. Unlike columns, they need no change to a table's schema.
 const (
-	sourceHeader      = "firn.source"      // connect.Event.Source
-	placeholderHeader = "firn.placeholder" // a field that has the placeholder
-	uncertainHeader   = "firn.uncertain"   // a field that may differ from the database
+	sourceHeader      = "firn.source"      // names the row's source table, as in connect.Event.Source
+	placeholderHeader = "firn.placeholder" // names a field that holds Debezium's placeholder for an unavailable value
+	uncertainHeader   = "firn.uncertain"   // names a field whose value may differ from the database
 )
 
 // wholeRow is the field name that marks a whole row as uncertain: the database may no longer have it under this key.
@@ -33,7 +33,8 @@ const (
 // The definition levels of a header's key and value.
 const headerKeyLevel, headerValueLevel = 1, 2
 
-// nameSource gives a record the header of its source table, and removes any others that could be taken for firn's.
+// nameSource adds the firn.source header to r, after removing any firn.source, firn.placeholder or firn.uncertain
+// headers that the record came with.
 func (c *Changes) nameSource(r *columns.Record, source []byte) {
 	c.headers = slices.DeleteFunc(append(c.headers[:0], r.Headers...), func(h columns.Header) bool {
 		return string(h.Key) == sourceHeader || stateOf(h.Key) != found
@@ -52,7 +53,7 @@ func stateOf(header []byte) state {
 	return found
 }
 
-// readMarks sets a row's source and absent fields from its headers in c.rows.
+// readMarks sets old.source and old.absent from the firn.* headers of the row in c.rows.
 func (c *Changes) readMarks(old *oldRow) {
 	values := c.rows.Leaves[c.layout.headers+1].Cells
 	for i, name := range c.rows.Leaves[c.layout.headers].Cells {
@@ -118,7 +119,8 @@ func (a *attempt) unmarkFound(marks []absent) {
 	}
 }
 
-// ClearedBy returns Result.Cleared for the removal of some rows of a file.
+// ClearedBy returns the negative misfit counts, as in Result.Cleared, for removing the rows of file that removes
+// selects. It counts their firn.placeholder and firn.uncertain headers.
 func ClearedBy(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile, headers columns.Column,
 	removes func(row int64) bool,
 ) (cleared []columns.Misfit, _ error) {
@@ -144,7 +146,8 @@ func ClearedBy(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile
 	return cleared, nil
 }
 
-// countMarks adds values to the misfit count of each of fields whose value was not found.
+// countMarks adjusts the misfit counts in list by values, which may be negative, for each of fields that is not in the
+// state found.
 func countMarks(list []columns.Misfit, fields []absent, values int64) []columns.Misfit {
 	for _, a := range fields {
 		m := columns.Misfit{Field: a.field, Values: values, Kind: columns.Unapplied, Advice: uncertainAdvice}

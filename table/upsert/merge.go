@@ -57,7 +57,8 @@ func (a *attempt) merge(ctx context.Context) error {
 	return cmp.Or(err, k.err(), cursor.Err())
 }
 
-// replace consumes the candidates up to a key, and reports whether its newest version takes the place of its row.
+// replace consumes the existing rows up to and including k's current key, and adds the superseded ones to m.replaced.
+// wins is true if the run's newest version of the key takes effect, and hadRow if the table had a row for the key.
 func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
 	wins = len(k.last) > 0
 	for ; m.more && err == nil && bytes.Compare(m.cursor.Key, k.key) <= 0; m.more = m.cursor.Next() {

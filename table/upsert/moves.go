@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// maxMoveBytes limits the memory for moves to about 200,000 key changes. Further rows of a run keep their
-	// placeholders, and are counted.
+	// maxMoveBytes limits the memory for tracking primary key changes, to about 200,000 per run. The rows of further key
+	// changes keep Debezium's placeholders, and count as misfits.
 	maxMoveBytes = 32 << 20
-	moveBytes    = 150 // the memory for one move, without its key
+	moveBytes    = 150 // the estimated memory for one primary key change, excluding the key
 	// maxHistoryMoves limits History.Moves to about 250 KiB. Debezium repeats only the events since it last stored
 	// its offset.
 	maxHistoryMoves = 10_000
@@ -30,8 +30,9 @@ type moves struct {
 	bytes    int
 }
 
-// addMove returns the number of an event's move, or 0. An event that Debezium repeats after a restart is not a move:
-// the old key may have another row by then, and the new key has the values.
+// addMove registers an event as a primary key change and returns its number. It returns 0 if the event has no old key,
+// if maxMoveBytes is exceeded, or if Debezium is repeating the event after a restart. In that last case the old key may
+// belong to another row by now, and the new key already has the values.
 func (c *Changes) addMove(event *connect.Event, at place) int {
 	m, oldKey := &c.moves, c.identity.of(event.OldKey())
 	offset, seen := c.history.Moves[event.LSN]
@@ -86,8 +87,8 @@ func (d *donors) read(at donor, v *version) error {
 	return nil
 }
 
-// complete gives a version the values that its row had under the old key. Fields that the old row lacked stay in the
-// state sought.
+// complete fills in the omitted values of a version created by a primary key change, from the row under the old key.
+// Fields that the old row also lacked stay in the state sought.
 func (d *donors) complete(l *layout, v *version) error {
 	if v.move == 0 || d.byMove[v.move].size == 0 {
 		return nil
@@ -102,7 +103,8 @@ func (d *donors) complete(l *layout, v *version) error {
 	return nil
 }
 
-// findDonors replays the history of each old key, and then passes values along rows that have moved several times.
+// findDonors fills a.donors with the row that each primary key change deleted, by replaying the versions of each old
+// key. It then propagates values through rows whose key changed several times.
 func (a *attempt) findDonors(ctx context.Context) error {
 	if len(a.moves.places) == 0 {
 		return nil
@@ -167,7 +169,7 @@ type replay struct {
 	deleted, doubtful bool
 }
 
-// run consumes the entries of the cursor's key, and reports whether another follows.
+// run replays all entries with the cursor's current key, and reports whether another key follows.
 func (r *replay) run(changes *spill.Cursor) (more bool, err error) {
 	var v version
 	key := bytes.Clone(changes.Key)
@@ -191,8 +193,8 @@ func (r *replay) run(changes *spill.Cursor) (more bool, err error) {
 	return more, err
 }
 
-// donate stores the row as the source of the next move's values. It does so only if the row's deletion was seen,
-// because otherwise this may not be its last version.
+// donate stores r.row as the source of omitted values for the next primary key change. It does so only if the row's
+// deletion was seen, because otherwise this may not be its last version.
 func (r *replay) donate() error {
 	move := r.moves[0]
 	if r.moves = r.moves[1:]; !r.deleted || len(r.row.row) == 0 {

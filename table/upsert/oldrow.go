@@ -8,14 +8,14 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// oldRow is a row of the table. Its version has only the cells that were asked for.
+// oldRow is an existing row of the table. Its version holds only the cells that readCells has loaded.
 type oldRow struct {
 	version
 	key, source []byte
 }
 
-// readOld sets a.old to a row without cells. Its offset, source table and firn.* headers are only read if details is
-// set.
+// readOld resets a.old to the given row, and reads its partition and timestamp but no field values. If details is true,
+// it also reads the offset and the firn.* headers.
 func (a *attempt) readOld(r *rewrite.Reader, row int64, key []byte, details bool) error {
 	const microsPerMilli = 1000
 	old, l := &a.old, &a.layout
@@ -47,7 +47,7 @@ func (a *attempt) readOld(r *rewrite.Reader, row int64, key []byte, details bool
 	return err
 }
 
-// readCells gives a.old the cells of some leaves.
+// readCells reads the given leaf columns of a row into a.old.row.
 func (a *attempt) readCells(r *rewrite.Reader, row int64, leaves []int) error {
 	defer a.rows.Reset()
 	for _, leaf := range leaves {
@@ -59,18 +59,20 @@ func (a *attempt) readCells(r *rewrite.Reader, row int64, leaves []int) error {
 	return nil
 }
 
-// revisesRows reports whether the run may affect rows whose keys it does not have.
+// revisesRows reports whether the run includes a TRUNCATE or ALTER TABLE, which can affect rows whose keys are not in
+// the run.
 func (c *Changes) revisesRows() bool { return len(c.truncations) > 0 || len(c.pending) > 0 }
 
-// revise adds the rows of a file that a truncation or an alteration affects to those that are removed, and writes the
-// altered ones again. It also subtracts the misfits of removed rows from the counts.
+// revise applies the run's truncations and alterations to a data file. It adds the affected rows to removed, and writes
+// new copies of the altered ones. It also subtracts the misfits of removed rows from the counts.
 func (a *attempt) revise(ctx context.Context, file *oldFile, deleted, removed *rewrite.Positions) error {
 	r, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	whole, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns) // a Reader reads each cell only once
+	// A second Reader, because one Reader cannot read the same cell twice.
+	whole, err := rewrite.Open(ctx, a.table.Storage, &file.DataFile, a.Columns)
 	if err != nil {
 		return err
 	}

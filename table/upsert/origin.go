@@ -9,45 +9,47 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// maxSightings limits the sightings to 5 MiB. Beyond it only new origins are recorded, because schemas that alternate
-// so often show no order.
+// maxSightings limits the schema switches recorded in origins.sightings to about 5 MiB. Beyond it, only the first use
+// of a schema is recorded, because schemas that alternate so often have no meaningful order.
 const maxSightings = 100_000
 
-// originID is a source table with one version of its schemas.
+// originID identifies a Debezium source table together with one version of its row and key schemas.
 type originID struct {
 	source   string
 	row, key *connect.Shape
 }
 
-// origin is what the rows with one originID share.
+// origin holds the state shared by all rows from one source table with the same row and key schemas.
 type origin struct {
 	originID
-	fields  []string // the names that the table's columns have for row.Fields
+	fields  []string // for each of row.Fields, the field name by which the table's columns know it
 	serials []serialField
-	routed  bool // its keys name the source table
+	routed  bool // true if the record keys name the source table; see connect.IsRouted
 
-	// These are set once all records are added.
+	// Changes.settle sets truncations and alterations after all records are added.
 	truncations []place
 	alterations []alteration
 }
 
-// sighting is a record whose origin differs from that of its table's previous record in the partition.
+// sighting is a record at which a source table first appears in a partition or switches to different schemas. origin is
+// an index into origins.list.
 type sighting struct {
 	place
 	origin int
 }
 
-// origins holds all origins that a run has seen.
+// origins holds every combination of source table and schemas that a run has seen.
 type origins struct {
 	list      []origin
 	sightings []sighting
 
 	index    map[originID]int
-	previous map[string]sighting // by source
+	previous map[string]sighting // the last sighting of each source table
 	last     sighting
 }
 
-// see returns the index of the origin of an event with a row.
+// see returns the index in s.list of the event's source table and schemas, adding them if they are new. The event must
+// have a row.
 func (s *origins) see(event *connect.Event, at place, rows *columns.Rows) int {
 	if len(s.list) > 0 && s.last.Partition == at.Partition {
 		if o := &s.list[s.last.origin]; o.row == event.Row && o.key == event.Key && o.source == string(event.Source) {
@@ -73,7 +75,8 @@ func (s *origins) see(event *connect.Event, at place, rows *columns.Rows) int {
 	if id.row == nil || continues && before.origin == index || known && len(s.sightings) >= maxSightings {
 		return index
 	}
-	if continues && at.compareProcessing(before.place) < 0 { // sorting by time must keep the partition's order
+	// Clamp the times, so that sorting the sightings by time preserves their offset order.
+	if continues && at.compareProcessing(before.place) < 0 {
 		s.last.Timestamp, s.last.Processed = before.Timestamp, before.Processed
 	}
 	s.sightings, s.previous[id.source] = append(s.sightings, s.last), s.last

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/table/spill"
 )
 
-// rowWriter writes encoded rows into files of their partitions. Rows of a partition keep their order.
+// rowWriter writes encoded rows to data files, grouped by table partition. Rows within a partition keep their order.
 type rowWriter struct {
 	layout      *layout
 	files       *rewrite.Writer

@@ -2,23 +2,25 @@ package upsert
 
 import "cmp"
 
-// place is the position of a record in the history of its topic.
+// place identifies a record by partition and offset, with the times that order it against records of other partitions.
 type place struct {
 	Partition int32 `json:"partition"`
 	Offset    int64 `json:"offset"`
-	Timestamp int64 `json:"timestamp"`           // Unix milliseconds
-	Processed int64 `json:"processed,omitempty"` // see connect.Event; it orders records of the same millisecond
+	Timestamp int64 `json:"timestamp"` // Unix milliseconds
+	// connect.Event.Processed, Debezium's processing time; it breaks timestamp ties.
+	Processed int64 `json:"processed,omitempty"`
 }
 
 // noPartition is the partition of a row that another engine has inserted.
 const noPartition = -1
 
-// compareTime orders records of different partitions.
+// compareTime orders records by timestamp, and then by Debezium's processing time.
 func (p place) compareTime(other place) int {
 	return cmp.Or(cmp.Compare(p.Timestamp, other.Timestamp), cmp.Compare(p.Processed, other.Processed))
 }
 
-// compareProcessing is compareTime with Debezium's clock first.
+// compareProcessing orders records by Debezium's processing time if both have one, and otherwise or on a tie by
+// compareTime.
 func (p place) compareProcessing(other place) int {
 	if p.Processed != 0 && other.Processed != 0 && p.Processed != other.Processed {
 		return cmp.Compare(p.Processed, other.Processed)

@@ -14,30 +14,32 @@ import (
 // Result is what a commit must change in the table.
 type Result struct {
 	Add, Remove []iceberg.DataFile
-	Rows        int64 // the number of rows written for changed keys
+	Rows        int64 // the number of rows written, for changed keys or because of an ALTER TABLE
 	Removed     int64 // old rows that were replaced or deleted
-	// Undecided counts the rows that stay although the log lacks their keys, because it may have lost their records.
+	// Undecided counts the rows that are kept although the topic no longer has their keys, because the log may have lost
+	// their records.
 	Undecided int64
 	// Unchecked counts the new rows whose keys may have been deleted later in another partition, by a deletion that the
 	// History has forgotten. It excludes the rows that are marked as uncertain.
 	Unchecked int64
-	// Marked counts the values that new rows lack. Cleared has negative counts for those that removed rows lacked.
+	// Marked counts the values in new rows that got a firn.placeholder or firn.uncertain header. Cleared holds negative
+	// counts for such values that were removed or resolved.
 	Marked, Cleared []columns.Misfit
 	// Learnt is the updated History. It must be stored before the commit.
 	Learnt History
 
-	basis []string // the paths of the files that it depends on
+	basis []string // the sorted paths of the existing data and delete files from which the result was computed
 }
 
-// attempt applies the changes to one state of the table.
+// attempt is the state of one Prepare call, which applies the changes to one snapshot of the table.
 type attempt struct {
 	*Changes
 	Result
 	table             *iceberg.Table
 	files             []oldFile
 	changed, needsRow filter
-	candidates        *spill.Sorter // old rows by key
-	replaced          *spill.Sorter // addresses of old rows
+	candidates        *spill.Sorter // existing rows that the run may replace, sorted by key
+	replaced          *spill.Sorter // the addresses (see addressBytes) of existing rows to remove
 	donors            donors
 	old               oldRow // the old row that was read last
 	writer            *rowWriter
@@ -45,7 +47,8 @@ type attempt struct {
 }
 
 // Prepare writes the files that apply the changes to the table's current snapshot. After a failed commit, call it again
-// with the reloaded table: it returns the same result unless another writer has touched files that may have the keys.
+// with the reloaded table. It reuses its previous result unless another writer has changed the files that the changes
+// may affect.
 func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, error) {
 	c.settle()
 	a := &attempt{Changes: c, table: table}
@@ -74,7 +77,8 @@ func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, e
 	return c.prepared, nil
 }
 
-// settle completes the history, once all records are added.
+// settle updates the history from the run's records, and derives the truncations and alterations to apply. Call it
+// after the last Add; repeated calls do nothing.
 func (c *Changes) settle() {
 	if !c.settled {
 		c.settled = true
@@ -134,7 +138,7 @@ func (a *attempt) writeFiles(ctx context.Context) (err error) {
 		return err
 	}
 	a.candidates.Close()
-	if len(a.pending) == 0 { // finishing early frees the writer's buffers for the files that lose rows
+	if len(a.pending) == 0 { // no altered rows will follow, so finish now to free the writer's buffers for removeRows
 		if a.Result.Add, err = a.writer.Finish(ctx); err != nil {
 			return err
 		}
@@ -175,7 +179,8 @@ func (a *attempt) removeRows(ctx context.Context) error {
 	return replaced.Err()
 }
 
-// removeFrom gives a file one delete file for its old and new deletions, or rewrites it, or removes it altogether.
+// removeFrom deletes rows from a data file. It drops the file if no rows remain. Otherwise it rewrites the file if
+// RewriteFiles is set, or writes one delete file with both the old and the new deletions.
 func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.Positions) error {
 	convert := a.RewriteFiles && len(file.deletes) > 0
 	if rows.Len() == 0 && !a.revisesRows() && !convert {
@@ -211,7 +216,7 @@ func (a *attempt) removeFrom(ctx context.Context, file *oldFile, rows *rewrite.P
 	}
 	a.Result.Add = append(a.Result.Add, added...)
 	for _, d := range file.deletes {
-		if d.ReferencedDataFile != "" { // otherwise it may apply to other data files too
+		if d.ReferencedDataFile != "" { // a delete file without this reference may apply to other data files too
 			a.Remove = append(a.Remove, d)
 		}
 	}

@@ -8,21 +8,23 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// maxNames keeps History.Names below about 2 MiB. Further names count as separate tables.
+// maxNames limits History.Names to about 2 MiB. Renames are not detected for source table names beyond the limit.
 const maxNames = 10_000
 
-// sourceName records when a source table's name (connect.Event.Source) was in use, to detect renames. No event
-// announces a rename: a new name appears without a snapshot, and an earlier name has no more events. Creating a table
-// while another is idle looks the same.
+// sourceName records when a source table's name (connect.Event.Source) was in use, to detect renames. Debezium sends no
+// event for a rename. One is suspected when a new name appears without snapshot events and an earlier name gets no more
+// events, although creating a table while another is idle looks the same.
 type sourceName struct {
-	Appeared *place `json:"appeared,omitempty"` // its first event, if it may have had another name
-	Seen     *place `json:"seen,omitempty"`     // its last event, or any after the newest Appeared
+	// The first event with this name; nil if it cannot be the result of a rename.
+	Appeared *place `json:"appeared,omitempty"`
+	// The last event with this name; not updated once it is past every name's Appeared.
+	Seen *place `json:"seen,omitempty"`
 }
 
-// nameSpan covers the events of a name in a run.
+// nameSpan holds the first and last event of one source table name in a run.
 type nameSpan struct {
 	first, last place
-	snapshot    bool // the first event is from a snapshot
+	snapshot    bool // true if the first event is from a Debezium snapshot
 }
 
 func (c *Changes) seeName(event *connect.Event, at place) {
@@ -39,7 +41,8 @@ func (c *Changes) seeName(event *connect.Event, at place) {
 	}
 }
 
-// settleNames adds the run's names to the history. The history stays unchanged in most runs, which saves a write.
+// settleNames adds the source table names seen in this run to History.Names. It updates Seen only where that matters
+// for detecting a rename, so that most runs need not rewrite the history.
 func (c *Changes) settleNames() {
 	names := c.history.Names
 	for _, source := range slices.SortedFunc(maps.Keys(c.spans), func(a, b string) int {
@@ -65,7 +68,7 @@ func (c *Changes) settleNames() {
 	}
 }
 
-// precedes orders events, with nil before all.
+// precedes reports whether event a comes before event b. nil comes before every event.
 func precedes(a, b *place) bool { return b != nil && (a == nil || a.compareEvents(*b) < 0) }
 
 func (h *History) mayBeRenamed(from, to string) bool {

@@ -12,12 +12,13 @@ import (
 
 // layout encodes the cells of one row for sorting. Only this process reads them, so the encoding may change freely.
 //
-// A leaf is a sequence of cells. A cell is its definition level, shifted by a bit that says whether another cell
-// follows; its number or bytes; and then that cell's repetition level.
+// A row is the cells of each leaf column in turn. A cell starts with a byte that holds its definition level shifted
+// left by one, with the low bit set if the leaf has another cell. Next come a varint or length-prefixed bytes, and then
+// the repetition level of the following cell, if any.
 type layout struct {
-	isBytes []bool           // by leaf
-	fields  map[string][]int // the leaves of top-level fields, which may have several columns
-	// Leaf indexes. A raw table has no "other".
+	isBytes []bool           // whether each leaf holds bytes rather than a number
+	fields  map[string][]int // the leaf indexes of each top-level record field, across all its columns
+	// The leaf indexes of the fixed columns. A table with the raw schema has no column "other".
 	key, partition, offset, timestamp, headers, other int
 }
 
@@ -117,7 +118,8 @@ func (l *layout) split(row encoded) [][]byte {
 	return leaves
 }
 
-// combine returns the newer row with some fields of the older one. A field may be in its column, in "other", or both.
+// combine returns the encoded row newer with the given fields taken from older. It copies each field from both its own
+// columns and the column "other".
 func (l *layout) combine(newer, older []byte, fields []string) []byte {
 	leaves, old := l.split(newer), l.split(older)
 	for _, field := range fields {
@@ -140,13 +142,15 @@ func (l *layout) agree(a, b []byte, field string) bool {
 		bytes.Equal(appendMembers(nil, left[l.other], fields, true), appendMembers(nil, right[l.other], fields, true))
 }
 
-// appendMembers appends those members of an encoded "other" that are listed, or those that are not, each after a comma.
+// appendMembers appends JSON members from an encoded "other" cell to dst, each preceded by a comma. It selects the
+// members named in fields if listed is true, and the remaining members otherwise.
 func appendMembers(dst []byte, leaf encoded, fields []string, listed bool) []byte {
 	leaf.byte()
 	if object := leaf.bytes(); jsonscan.ByteAt(object, 0) == '{' {
 		jsonscan.Members(object, func(name, value []byte) {
 			var field string
-			if _ = json.Unmarshal(name, &field); slices.Contains(fields, field) == listed { // the name is valid
+			// Cannot fail: name is a valid JSON string.
+			if _ = json.Unmarshal(name, &field); slices.Contains(fields, field) == listed {
 				dst = append(append(append(append(dst, ','), name...), ':'), value...)
 			}
 		})
@@ -158,7 +162,7 @@ func appendBytes[T []byte | string](dst []byte, data T) []byte {
 	return append(binary.AppendVarint(dst, int64(len(data))), data...)
 }
 
-// encoded is the part of an entry that is not read yet.
+// encoded is the unread remainder of an encoded row or version.
 type encoded []byte
 
 func (e *encoded) byte() (b byte) {

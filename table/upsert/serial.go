@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// seeZeros notes which fields that may be serial are 0 in the only row of c.rows. A sequence starts at 1, so a 0
-// proves that the field is not serial.
+// seeZeros records which of the possible PostgreSQL serial columns in o.serials are 0 in the row in c.rows. A sequence
+// starts at 1, so a 0 shows that the column is not a serial.
 func (c *Changes) seeZeros(o *origin, at place) {
 	for i := range o.serials {
 		if s := &o.serials[i]; s.zero == nil && slices.ContainsFunc(c.layout.fields[s.field], c.isZero) {

@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// maxHistoryFields keeps a History within a few MiB. Beyond that many fields, it forgets the tables that changed
-// longest ago.
+// maxHistoryFields limits the total fields in History.Tables, to keep it within a few MiB. Beyond that, the source
+// tables that changed least recently are dropped.
 const maxHistoryFields = 100_000
 
-// sourceTable is a table of the database, as the schemas of its events have shown it.
+// sourceTable describes a table in the source database, as inferred from the schemas of its Debezium events.
 type sourceTable struct {
 	Fields    map[string]*sourceField `json:"fields,omitempty"`
-	Key       string                  `json:"key,omitempty"` // see keyForm
+	Key       string                  `json:"key,omitempty"` // the primary key's signature; see origin.keyForm
 	Changed   place                   `json:"changed"`       // the first event with these fields and this key
 	Rekeyed   *place                  `json:"rekeyed,omitempty"`
 	Truncated *place                  `json:"truncated,omitempty"`
@@ -25,13 +25,14 @@ type sourceTable struct {
 // sourceField is a column of a sourceTable.
 type sourceField struct {
 	Type  columns.Type `json:"type"`
-	Added *place       `json:"added,omitempty"` // its first event, unless the table started with it
-	// Initial is the value in earlier rows, unless that is null or Unknown. Declared is its type.
+	Added *place       `json:"added,omitempty"` // the first event with this column; nil if the table had it from the start
+	// Initial is the column's value in rows that existed before it was added, and Declared is that value's type. Both are
+	// nil if the value is null or Unknown is set.
 	Initial  json.RawMessage `json:"initial,omitempty"`
 	Declared *columns.Column `json:"declared,omitempty"`
 	Unknown  bool            `json:"unknown,omitempty"`
 	Dropped  bool            `json:"dropped,omitempty"`
-	Reused   bool            `json:"reused,omitempty"` // a dropped column had the same name
+	Reused   bool            `json:"reused,omitempty"` // true if a dropped column had the same name
 	// Serial is true if the column may be a PostgreSQL serial, whose earlier rows have sequence values instead of Initial.
 	// Zero is an event in which the column is 0, which rules that out.
 	Serial bool   `json:"serial,omitempty"`
@@ -57,13 +58,14 @@ func (h *History) trimTables() {
 	}
 }
 
-// hasSeen reports whether an event is not after the last change. An offset alone does not tell: a log that has lost
-// records uses their offsets again.
+// hasSeen reports whether the event is at or before t.Changed, so that t already reflects its schema. It compares times
+// as well as offsets, because a log that has lost records reuses their offsets.
 func (t *sourceTable) hasSeen(at place) bool {
 	return t.Fields != nil && at.compareEvents(t.Changed) <= 0 && at.compareProcessing(t.Changed) <= 0
 }
 
-// follow applies the schemas of an event. For a table's first event, isNew reports whether existing rows lack a field.
+// follow updates t to the row and key schemas of an event, recording added and dropped columns and key changes. For a
+// table's first event, isNew reports whether existing rows lack a field.
 func (t *sourceTable) follow(o *origin, at place, isNew func(field string) bool) {
 	first := t.Fields == nil
 	if first {
@@ -89,7 +91,8 @@ func (t *sourceTable) follow(o *origin, at place, isNew func(field string) bool)
 		}
 		f := &sourceField{Type: described.Column.Type, Reused: before != nil}
 		initial, known := described.Initial()
-		// Events do not distinguish a renamed column from one that is dropped and another that is added.
+		// A rename looks like a drop plus an add, so the initial value is unknown if a column of the same type was just
+		// dropped.
 		if f.Unknown = !known || dropped[f.Type]; !f.Unknown && initial != nil {
 			f.Initial, f.Declared = initial, &described.Column
 		}

@@ -18,7 +18,8 @@ func (c *Changes) addTruncation(t truncation) {
 	}), t)
 }
 
-// settleTruncations gives each origin the truncations of its table, including the last one of earlier runs.
+// settleTruncations sets each origin's truncations to the TRUNCATEs of its source table, including the last one from
+// earlier runs, and records this run's in the history.
 func (c *Changes) settleTruncations() {
 	for i := range c.origins.list {
 		o := &c.origins.list[i]
@@ -40,7 +41,7 @@ func (c *Changes) settleTruncations() {
 	}
 }
 
-// isTruncated reports whether a truncation follows a record of the run.
+// isTruncated reports whether any of truncations comes after the record at p.
 func isTruncated(truncations []place, p place) bool {
 	return slices.ContainsFunc(truncations, func(t place) bool { return t.compareEvents(p) > 0 })
 }

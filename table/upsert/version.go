@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// version is the state of a key after a record.
+// version is the state of a key after one record: an encoded row, or a deletion.
 type version struct {
 	place
-	origin  int   // its index in Changes.origins, or witness
-	holeEnd int64 // the offset after the last missing record before it, or 0
-	move    int   // the number of the key change that created the row, or 0
+	origin  int   // the index of its source table and schemas in Changes.origins.list, or the constant witness
+	holeEnd int64 // the end offset of the last compaction gap before the record, or 0
+	move    int   // the number of the primary key change that created the row (see moves), or 0
 	absent  []absent
 	row     []byte // empty if the key is deleted
 }
@@ -19,19 +19,19 @@ type version struct {
 // record.
 const witness = -1
 
-// absent is a field whose value the record does not have.
+// absent tracks a field whose value was missing from a Debezium event, or is in doubt.
 type absent struct {
 	field  string
 	state  state
 	source place // the position of the record that the value was taken from
 }
 
-// state is what a row has for an absent field.
+// state describes what a row currently holds for a field whose value was missing from its event.
 type state uint8
 
 const (
 	sought      state = iota // Debezium's placeholder, but an earlier record may have the value
-	found                    // the real value
+	found                    // the real value has been filled in
 	uncertain                // a value or null, which may differ from the database's
 	placeholder              // the placeholder, and no earlier record has the value
 )
@@ -49,7 +49,7 @@ func (v *version) append(dst []byte) []byte {
 	return append(dst, v.row...)
 }
 
-// decode copies an entry into the version's own memory.
+// decode sets v from an entry encoded by append. v does not alias e afterwards.
 func (v *version) decode(e encoded) {
 	v.place = place{int32(e.number()), e.number(), e.number(), e.number()}
 	v.origin, v.holeEnd, v.move, v.absent = int(e.number()), e.number(), int(e.number()), v.absent[:0]
@@ -62,7 +62,7 @@ func (v *version) decode(e encoded) {
 // remove makes the version a deletion.
 func (v *version) remove() { v.row, v.absent, v.move = v.row[:0], v.absent[:0], 0 }
 
-// isIncomplete reports whether a field still needs an earlier value.
+// isIncomplete reports whether any field's value must still be taken from an earlier version of the row.
 func (v *version) isIncomplete() bool {
 	return slices.ContainsFunc(v.absent, func(a absent) bool { return a.state == sought })
 }
@@ -71,7 +71,7 @@ func (v *version) indexOf(field string) int {
 	return slices.IndexFunc(v.absent, func(a absent) bool { return a.field == field })
 }
 
-// doubt makes a field uncertain, and reports whether that is a change.
+// doubt marks a field as uncertain. It returns false if the field is already in the state uncertain or placeholder.
 func (v *version) doubt(field string) bool {
 	at := v.indexOf(field)
 	switch {
@@ -96,20 +96,21 @@ func (v *version) offer(field string) absent {
 	return absent{field, found, v.place}
 }
 
-// followsHole reports whether compaction may have removed a record of the key between an earlier one and this.
+// followsHole reports whether compaction may have removed a record of the key between the record at earlier and v.
 func (v *version) followsHole(earlier place) bool {
 	return v.holeEnd > 0 && (earlier.Partition != v.Partition || earlier.Offset < v.holeEnd)
 }
 
-// inherit takes the absent fields from an earlier version. If rival is set, that version is from another partition,
-// and also replaces values that were taken from older records than its own.
+// inherit fills in v's missing fields from an earlier version. rival means that earlier is from another partition; its
+// values then also replace any that v has inherited from older records.
 func (v *version) inherit(l *layout, earlier *version, rival bool) {
 	v.take(l, earlier, v.followsHole(earlier.place), func(own, theirs absent) bool {
 		return own.state == sought || rival && theirs.source.compareTime(own.source) > 0
 	})
 }
 
-// take copies the absent fields that another version has and that a function accepts.
+// take fills in each field in v.absent from the version from, if accept allows it and from is not still seeking that
+// value itself. If doubtful is true, the copied values are marked as uncertain.
 func (v *version) take(l *layout, from *version, doubtful bool, accept func(own, theirs absent) bool) {
 	var fields []string
 	for i, own := range v.absent {

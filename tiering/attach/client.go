@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Request says what to attach.
+// Request names a source cluster and the topics of it that this cluster is to serve as a read replica.
 type Request struct {
 	URL     string // the URL of the source's object store
 	Cluster string // the source's cluster id; may be empty if the store has only one other cluster
@@ -17,7 +17,8 @@ type Request struct {
 	Prefix  string // prepended to the topics' names in this cluster
 }
 
-// Status describes an attachment as the controller sees it. Times are Unix milliseconds, and 0 is never.
+// Status describes an attached source cluster as the controller sees it. Times are Unix milliseconds, and 0 means
+// never.
 type Status struct {
 	Cluster             string // hexadecimal id of the source when it was attached
 	Current             string // id of the followed cluster; differs from Cluster after the source is restored
@@ -30,7 +31,7 @@ type Status struct {
 	PolledAt     int64  // when this controller last found the attachment up to date
 	Error        string // why the last poll failed, or empty
 	FailingSince int64
-	NewerFormat  bool // the error is that the source writes a format that this release does not read
+	NewerFormat  bool // true if the last poll failed because the source's checkpoint format is too new for this release
 	Skipped      []Skipped
 }
 
@@ -41,12 +42,12 @@ type Skipped struct {
 	Conflict bool // true: its name or id cannot be used here; false: it is not tiered at the source
 }
 
-// call is the request of rpc.Attachments. Without any field it returns the status of all attachments.
+// call is the request of rpc.Attachments. An empty call asks for the status of all attachments.
 type call struct {
 	Attach  *Request
 	Ensure  bool    // if true, Attach changes only the URL of an existing attachment
-	Detach  *string // a cluster id
-	Refresh *string // a cluster id
+	Detach  *string // the id of the cluster to detach
+	Refresh *string // the id of a cluster to poll now, after a read found one of its objects missing
 }
 
 const method = rpc.Method[call, []Status](rpc.Attachments)
@@ -63,8 +64,9 @@ type Client struct {
 	Controller Controller
 }
 
-// Attach attaches a cluster, and returns once its topics exist. For a cluster that is already attached, it sets the URL
-// and the pattern, and looks for segments that are newer than the checkpoint.
+// Attach attaches a cluster and polls it once to create its topics. If that poll fails, Attach still succeeds and the
+// controller retries; see Status.Error. For a cluster that is already attached, it updates the URL and the topic
+// pattern, and looks for segments that are newer than the checkpoint.
 func (c Client) Attach(ctx context.Context, request Request) (Status, error) {
 	all, err := c.call(ctx, call{Attach: &request})
 	if err != nil || len(all) == 0 {

@@ -14,10 +14,10 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// startTimeout limits the attempt that delays a node's start.
+// startTimeout limits Configured.Start, which blocks the node's startup.
 const startTimeout = 10 * time.Second
 
-// Configured attaches the stores that a node's configuration names.
+// Configured attaches the object stores listed in the node's firn.attach setting.
 type Configured struct {
 	logger   *slog.Logger
 	client   Client
@@ -42,7 +42,8 @@ func (c *Configured) Start(ctx context.Context, urls []string) error {
 	defer cancel()
 	var all []Status
 	for _, url := range urls {
-		if scheme, rest, _ := strings.Cut(url, ":"); scheme != "file" && hasUserInfo(rest) { // Pending shows URLs
+		// Pending would expose the credentials.
+		if scheme, rest, _ := strings.Cut(url, ":"); scheme != "file" && hasUserInfo(rest) {
 			return errors.New("a URL must not contain credentials: use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
 				"AWS_PROFILE, or the machine's role")
 		}

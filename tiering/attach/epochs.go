@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// workers is how many requests a pass sends at a time.
+	// workers limits the concurrent requests to a source's object store while a checkpoint is applied.
 	workers = objectstore.MaxRequests
 	// maxTailBytes bounds the total size of the segment tails that a pass reads concurrently to get their leader epochs. A
 	// larger tail is read alone.
 	maxTailBytes = 32 << 20
-	// maxTails limits how many segment tails a pass reads before it proposes its manifests. A pass that adds partitions
-	// uses the lower limit workers. Later passes read the rest.
+	// maxTails limits how many segment tails are read for their leader epochs each time a checkpoint is applied. If
+	// partitions are being added, the constant workers is the limit instead. Later polls read the rest.
 	maxTails = 1024
 	// maxEpochs bounds the leader epochs of a partition in the metadata. The oldest are dropped.
 	maxEpochs = 256
@@ -28,7 +28,8 @@ const (
 
 func lacksEpochs(m command.AttachedManifest) bool { return len(m.Epochs) == 0 && len(m.Items) > 0 }
 
-// readEpochs fills in leader epochs from the newest segment of each manifest. A partition can be served without them.
+// readEpochs fills in the leader epochs of manifests that lack them, from the tail of each one's newest segment. A
+// partition can be served without them, so a failure only sets p.tailErr and p.unfinished.
 func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 	left := maxTails
 	if p.added {
@@ -48,7 +49,7 @@ func (p *pass) readEpochs(ctx context.Context, all []command.AttachedManifest) {
 		group.Go(func() error {
 			err := p.readEpochsOf(ctx, trees, memory, &all[i])
 			if segment.IsCorrupt(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived) {
-				return nil // another attempt would fail too, and reads of the object report it
+				return nil // a retry would fail too, and fetches of the object report the damage
 			}
 			return err
 		})

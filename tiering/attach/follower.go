@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// claimPolls is the number of polls between checks of whether a restored cluster has taken over the source. An idle
-	// source then costs eight requests a minute.
+	// claimPolls is the number of polls between checks of whether a restored cluster has taken over the source. At the
+	// default poll interval, an idle source then costs eight requests a minute.
 	claimPolls = 3
 	// quietPolls is the number of polls without a new checkpoint (five minutes by default) after which the follower looks
 	// for newer segments, in case the source died after an upload.
@@ -35,7 +35,7 @@ const (
 	requested        // an operator asked for the poll
 )
 
-// follower keeps one attachment up to date.
+// follower polls the checkpoints of one attached source cluster, and applies them to this cluster's metadata.
 type follower struct {
 	options *Options
 	cluster kafka.UUID
@@ -43,16 +43,17 @@ type follower struct {
 	turn     chan struct{} // a lock, held during a poll; guards the fields up to mu
 	reader   checkpoint.Follower
 	read     *checkpoint.Checkpoint // the newest readable checkpoint
-	revision uint64                 // attachment revision at which read was fully applied, or 0
-	applied  *checkpoint.Checkpoint // what the last pass applied; nil after a read finds an object missing
-	complete []*checkpoint.Topic    // the fully applied topics; valid if revision is not 0
+	revision uint64                 // the attachment's revision after f.read was fully applied, or 0
+	// The checkpoint that was applied last; reset to nil when a read finds an object missing.
+	applied  *checkpoint.Checkpoint
+	complete []*checkpoint.Topic // the fully applied topics; valid if revision is not 0
 	polls    int
 	quiet    int   // polls since the last new checkpoint
 	rolled   bool  // true once segments newer than the checkpoint have been searched for
-	rollErr  error // why rolling forward failed; a new checkpoint clears it
+	rollErr  error // why the search for newer segments failed; a new checkpoint clears it
 
 	mu     sync.Mutex // guards status
-	status Status     // the fields that the metadata does not have
+	status Status     // only the fields that do not come from the cluster metadata
 }
 
 func (f *follower) run(ctx context.Context) {
@@ -67,7 +68,8 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// poll brings the attachment up to date. The error is also in the status.
+// poll brings the attachment up to date. It records the outcome in f.status, except for cancellation, errNoBroker and
+// command.ErrTierMoved.
 func (f *follower) poll(ctx context.Context, why reason) error {
 	select {
 	case f.turn <- struct{}{}:
@@ -123,7 +125,7 @@ func (f *follower) update(ctx context.Context, a *image.Attachment, claims bool)
 	p.repeated, p.complete = f.rolled && f.applied == read, complete
 	if !f.rolled {
 		if f.rollErr = p.rollForward(ctx); f.rollErr != nil {
-			f.quiet = 0 // listing all partitions costs too much to repeat at every poll
+			f.quiet = 0 // retry after quietPolls, because listing all partitions costs too much to repeat at every poll
 		}
 	}
 	if err := p.apply(ctx); err != nil {
@@ -160,7 +162,8 @@ func (f *follower) newest(ctx context.Context, bucket objectstore.Bucket, a *ima
 			a.Checkpoint)
 	case !isUnreadable(err):
 		return read, cmp.Or(err, claimErr)
-	case a.Checkpoint == "": // nothing is served yet, and the source may never write another checkpoint
+	case a.Checkpoint == "":
+		// Fall back to an older checkpoint: nothing is served yet, and the source may never write another.
 		read, _ = checkpoint.Read(ctx, bucket, a.Current)
 	case f.read != nil && f.read.Root.Key() == a.Checkpoint:
 		read = f.read
@@ -173,13 +176,14 @@ func isUnreadable(err error) bool {
 	return corrupt
 }
 
-// ofSuccessor returns the checkpoint of the last cluster that was restored from the current one, or nil.
+// ofSuccessor returns the newest checkpoint of the cluster that has most recently taken over the source in a restore.
+// It returns nil if there is no such cluster, or if it is already being followed.
 func (f *follower) ofSuccessor(ctx context.Context, bucket objectstore.Bucket, a *image.Attachment) (
 	*checkpoint.Checkpoint, error,
 ) {
 	from := a.Current
 	if !f.rolled {
-		from = a.Cluster // `firn restore --take-over` replaces a claim
+		from = a.Cluster // start from the original cluster, because `firn restore --take-over` may have replaced a claim
 	}
 	claims, err := checkpoint.Claims(ctx, bucket, from)
 	if err != nil {

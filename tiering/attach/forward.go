@@ -17,7 +17,8 @@ import (
 // than parallel listings of its partitions.
 const fewSegments = 8
 
-// rollForward finds the segments that were uploaded after the checkpoint. It keeps what it has found despite an error.
+// rollForward stores in p.forward the segments that the source uploaded after the checkpoint, unless another cluster
+// has taken over the source. If reading one partition's segments fails, it keeps those found for the others.
 func (p *pass) rollForward(ctx context.Context) error {
 	edges := make([][]checkpoint.Edge, len(p.wanted))
 	err := inParallel(ctx, len(p.wanted), func(ctx context.Context, i int) (err error) {
@@ -36,7 +37,8 @@ func (p *pass) rollForward(ctx context.Context) error {
 		}
 		return err
 	})
-	// A successor may assign different records to the offsets that the old cluster is still uploading.
+	// Discard the results if a restored cluster has taken over: it may assign different records to the offsets that the
+	// old cluster is still uploading.
 	if claims, claimErr := checkpoint.Claims(ctx, p.bucket, p.read.Root.ClusterID); claimErr != nil || len(claims) > 0 {
 		return claimErr
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// changedManifests returns the manifests that differ from the metadata's.
+// changedManifests returns the source's manifests that differ from those in this cluster's metadata.
 func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]command.AttachedManifest, error) {
 	keepEnd, err := p.validEnds(ctx, img)
 	if err != nil {
@@ -56,8 +56,8 @@ func (p *pass) changedManifests(ctx context.Context, img *image.Image) ([]comman
 	for i := range all {
 		if served, found := img.PartitionByID(all[i].Partition); found && served.Tier != nil &&
 			epochs.FollowsRestore(served.SourceEpochs.Latest(), all[i].Epochs.Latest()) {
-			// Consumers validate their positions only in a new epoch, and a restored read replica's epoch equals the
-			// source's.
+			// The source was restored, so raise the leader epoch to make consumers validate their positions. The source's new
+			// epoch may not suffice: a read replica that was itself restored can already have it.
 			all[i].LeaderEpoch = max(all[i].LeaderEpoch, served.Epoch+1)
 		}
 	}
@@ -106,8 +106,8 @@ func (p *pass) validEnds(ctx context.Context, img *image.Image) (map[kafka.Topic
 	return ends, nil
 }
 
-// hasEnd reports whether the newest segment of a manifest is still valid although the checkpoint lacks it. It is not
-// if the source has deleted it, or was restored without it.
+// hasEnd reports whether the newest segment of m, which is beyond the checkpoint's end, is still valid. It returns
+// false if the source has deleted the segment or was restored without it.
 func (p *pass) hasEnd(ctx context.Context, topic image.TopicInfo, m command.AttachedManifest) bool {
 	cluster := p.read.Root.ClusterID
 	if len(m.Items) == 0 || topic.OriginID(kafka.UUID{}, newest(m.Items).Origin()) != cluster {
@@ -142,7 +142,8 @@ func nextManifest(before command.AttachedManifest, from *checkpoint.Partition, f
 		Partition: before.Partition, End: max(from.End, newest(items).EndOffset),
 		LeaderEpoch: max(before.LeaderEpoch, from.LeaderEpoch, newest(items).LeaderEpoch),
 	}
-	if before.End <= from.Undo.VisibleStart(from.Start) { // the manifest may have no items left
+	// All served records were deleted; keep End from moving back even if no segments are left.
+	if before.End <= from.Undo.VisibleStart(from.Start) {
 		next.End = max(next.End, before.End)
 	}
 	next.Start = min(from.Undo.VisibleStart(from.Start), next.End)
@@ -172,8 +173,9 @@ func newest(items []command.Item) command.Summary {
 	return items[len(items)-1].Summary()
 }
 
-// extend appends to items the part of longer that reaches beyond them. Different leaders may cut the same records into
-// different segments, so the lists are joined at their last common boundary. Without one, it returns longer.
+// extend appends to items the entries of longer that reach beyond its end offset. Different leaders may split the same
+// records into different segments, so the lists are joined at their last common boundary. If there is none, it returns
+// longer.
 func extend(items, longer []command.Item) []command.Item {
 	if newest(longer).EndOffset <= newest(items).EndOffset {
 		return items

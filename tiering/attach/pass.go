@@ -26,13 +26,13 @@ type pass struct {
 	read       *checkpoint.Checkpoint
 	wanted     []*checkpoint.Topic
 	forward    map[kafka.TopicIDPartition][]command.SegmentEntry // segments uploaded after the checkpoint
-	repeated   bool                                              // an earlier pass has applied the checkpoint
+	repeated   bool                                              // true if an earlier pass has applied the same checkpoint
 	complete   []*checkpoint.Topic                               // topics fully applied by the last pass; nil if outdated
 
 	revision   uint64 // the attachment's current revision
 	skipped    []Skipped
-	added      bool  // partitions were added
-	unfinished bool  // another pass with the same checkpoint may achieve more
+	added      bool  // true if the pass adds partitions that were not served before
+	unfinished bool  // true if topics or leader epochs were skipped, so that the checkpoint must be applied again
 	tailErr    error // why leader epochs could not be read
 }
 
@@ -90,7 +90,8 @@ func (p *pass) apply(ctx context.Context) error {
 			return err
 		}
 	}
-	p.skipConflicts(p.options.Metadata.Image()) // a client may have created a topic meanwhile
+	// Check again, because a client may have created a conflicting topic meanwhile.
+	p.skipConflicts(p.options.Metadata.Image())
 	return nil
 }
 
@@ -104,10 +105,11 @@ func (p *pass) propose(ctx context.Context, cmd command.FollowSource) error {
 	return err
 }
 
-// maxCommandBytes is the approximate size at which a command is full.
+// maxCommandBytes is the approximate size at which split starts another FollowSource command.
 const maxCommandBytes = 512 << 10
 
-// split packs changes into commands. Commits come first, so that no consumer sees a topic without its offsets.
+// split packs changes into commands of about maxCommandBytes. Committed offsets come first, so that no consumer sees a
+// topic without them.
 func split(commits []command.SourceCommits, topics []command.AttachedTopic, manifests []command.AttachedManifest) (
 	commands []command.FollowSource,
 ) {

@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// maxAttachments bounds the checkpoints that the controller keeps in memory.
+	// maxAttachments limits the number of attached clusters, because the controller keeps a checkpoint of each in memory.
 	maxAttachments = 64
-	// maxURLBytes is far above any real URL, and bounds what a request stores in the metadata.
+	// maxURLBytes limits the length of a source's URL, which is stored in the metadata. It is far above any real URL.
 	maxURLBytes = 4096
-	// findTimeout ends the search for the source in a store that does not respond.
+	// findTimeout limits the search for the source cluster in an object store, which may not respond.
 	findTimeout = 20 * time.Second
 )
 
-// codedError carries a Kafka code without its description, which would be about disks or malformed requests.
+// codedError attaches a Kafka error code to an error without adding the code's standard message, which would
+// misleadingly mention disks or malformed requests.
 type codedError struct {
 	error
 	code kafka.Errno
@@ -102,7 +103,7 @@ func (s *Service) attach(ctx context.Context, request Request, ensure bool) ([]S
 	}
 	cmd := command.Attach{Cluster: cluster, URL: request.URL, Topics: request.Topics, Prefix: request.Prefix}
 	before, known := img.Attachment(cluster)
-	reason := regular // a new follower rolls forward anyway
+	reason := regular // a new follower looks for segments newer than the checkpoint anyway
 	switch {
 	case known && ensure:
 		cmd.Topics, cmd.Prefix = before.Topics, before.Prefix
@@ -134,7 +135,7 @@ func (s *Service) find(ctx context.Context, img *image.Image, url string, cluste
 	if err != nil {
 		return cluster, err
 	}
-	defer func() { _ = closeBucket() }() // it was only read
+	defer func() { _ = closeBucket() }() // nothing was written, so a close error does not matter
 	cluster, owner, err := chooseSource(ctx, bucket, img.ClusterID, cluster)
 	if err != nil {
 		return cluster, err
@@ -147,8 +148,8 @@ func (s *Service) find(ctx context.Context, img *image.Image, url string, cluste
 	return cluster, nil
 }
 
-// chooseSource picks the cluster to attach among those with a checkpoint in the bucket, and also returns its owner (see
-// checkpoint.Owner). Clusters with the same owner count as one source.
+// chooseSource picks the cluster to attach among those with a checkpoint in the bucket. owner is the cluster that now
+// owns its objects after any restores (see checkpoint.Owner). Clusters with the same owner count as one source.
 func chooseSource(ctx context.Context, bucket objectstore.Bucket, own, wanted kafka.UUID) (
 	cluster, owner kafka.UUID, err error,
 ) {

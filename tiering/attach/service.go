@@ -28,14 +28,14 @@ type Options struct {
 	Logger   *slog.Logger
 	NodeID   kafka.BrokerID
 	Metadata Metadata
-	// AwaitItems returns once Metadata.Items knows all partitions of Metadata.Image.
+	// AwaitItems blocks until Metadata.Items can return the manifest of every partition in Metadata.Image.
 	AwaitItems func(context.Context) error
 	Stores     *Stores
 	Interval   time.Duration    // the time between two polls of a source
 	Now        func() time.Time // the wall clock
 }
 
-// Service follows the sources while its node is the controller.
+// Service keeps attached topics up to date with their source clusters while its node is the controller.
 type Service struct {
 	options Options
 	wake    chan struct{}    // capacity 1; signals a change of attachments, brokers or controller
@@ -116,7 +116,7 @@ func (s *Service) follower(cluster kafka.UUID) *follower {
 	return s.followers[cluster]
 }
 
-// maxMoves keeps a command that moves partitions at a few hundred KiB.
+// maxMoves is the maximum number of partition moves per command, which keeps the command at a few hundred KiB.
 const maxMoves = 4096
 
 // spread moves attached partitions to running brokers, and reports whether it succeeded. It rebalances only if the set

@@ -16,12 +16,13 @@ import (
 // Opener opens a source's object store for reading, and returns the function that closes it.
 type Opener func(ctx context.Context, url string) (objectstore.Bucket, func() error, error)
 
-// Stores reads each object from the store that has it: a source's, or the cluster's own. It has no method that writes.
+// Stores routes each object read to the right store: the source cluster's for an attached topic, and otherwise this
+// cluster's own. It is read-only.
 type Stores struct {
 	own     segment.Getter
 	client  Client
 	opener  Opener
-	refresh limit.Log // allows one refresh in an interval
+	refresh limit.Log // limits refresh requests to one per refreshInterval
 
 	mu     sync.Mutex // guards opened
 	opened map[string]*store
@@ -34,7 +35,8 @@ type store struct {
 	close  func() error
 }
 
-// refreshInterval bounds both how often a node asks for a refresh and how long a read waits for one.
+// refreshInterval limits how often a node asks the controller to poll a source after finding an object missing, and how
+// long the read waits for that poll.
 const refreshInterval = 5 * time.Second
 
 // NewStores returns the stores of a node. It opens none yet.
@@ -124,5 +126,5 @@ func (s *Stores) closeUnused(attachments []*image.Attachment) (err error) {
 	return err
 }
 
-// Close closes the sources' stores, once nothing reads any more.
+// Close closes the sources' stores. Call it only after all reads have finished.
 func (s *Stores) Close() error { return s.closeUnused(nil) }

@@ -11,11 +11,11 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// gone returns the command that removes the topics that should no longer be attached, or attached under another name. A
-// topic is only suspended if the source still has it or can undelete it, or if the source's successor has not restored
-// it yet.
+// gone returns the command that detaches the topics that are no longer wanted or whose local name has changed. A topic
+// is suspended rather than removed if the source still has it or can undelete it, or if the source's successor has not
+// restored it yet.
 func (p *pass) gone(img *image.Image) (cmd command.FollowSource) {
-	names := map[kafka.TopicID]string{} // empty if the topic is not wanted
+	names := map[kafka.TopicID]string{} // the local name of each of the source's topics; empty if the topic is not wanted
 	for i := range p.read.Topics {
 		names[p.read.Topics[i].ID] = ""
 	}

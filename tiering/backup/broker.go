@@ -27,32 +27,35 @@ const (
 	abandonAfter = maxPointWait
 )
 
-// broker carries out the controller's steps for the partitions that this node leads. One goroutine uses it.
+// broker executes the steps that the controller sends in each backup round, for the partitions that this node leads. It
+// is used by a single goroutine.
 type broker struct {
 	*Service
 	copier *copier
 	round  *brokerRound // nil between two rounds
-	// committed is the last committed round. settled holds the logs in its restore point, as they were sampled.
+	// committed is the last committed round. settled holds this broker's logs in that round's restore point, with their
+	// sampled offsets.
 	committed roundID
 	settled   []*ledLog
-	// The broker rejects pauses until restUntil, and skips all rounds until failedUntil.
+	// The broker asks not to pause its high watermarks again before restUntil, and after a failed upload skips rounds
+	// until failedUntil. Neither applies to a round with step.Last set.
 	restUntil, failedUntil time.Time
 	failure                string
-	checked                step // the last actionCheck
+	checked                step // the most recent step with actionCheck
 }
 
-// brokerRound is a broker's part of one round.
+// brokerRound is a broker's state during one backup round, which produces one restore point.
 type brokerRound struct {
 	id         roundID
 	last       bool
 	logs       []*ledLog
 	heardAt    time.Time
-	pause      *pause // nil before the pause
+	pause      *pause // nil until the round pauses the high watermarks
 	committing []Producer
 	problems   []problem
 }
 
-// ledLog is the state, during one round, of a partition that this broker leads.
+// ledLog is the state, during one backup round, of a partition that this broker leads.
 type ledLog struct {
 	task
 	name    kafka.TopicPartition
@@ -61,11 +64,12 @@ type ledLog struct {
 	sample  sample
 }
 
-// pause is a period in which the broker holds its high watermarks still. A timer ends it even if broker.run hangs.
+// pause is a period in which the broker keeps its high watermarks from advancing. A timer ends it even if broker.run
+// hangs.
 type pause struct {
 	begun  time.Time
 	timer  *time.Timer
-	end    func() // may be called repeatedly, by any goroutine
+	end    func() // ends the pause; may be called repeatedly, by any goroutine
 	length atomic.Int64
 }
 
@@ -87,7 +91,7 @@ func (b *broker) run(ctx context.Context) {
 		if err != nil {
 			b.options.Logger.Debug("failed to get the next step of the backup, retrying", "err", err)
 			_ = retry.Sleep(ctx, pollRetry)
-			continue // the result may not have arrived
+			continue // send last again, because the controller may not have received it
 		}
 		if last = (result{}); next.Action != 0 {
 			last = b.do(ctx, &next)
@@ -209,7 +213,8 @@ func (b *broker) prepare(ctx context.Context, tasks []task) result {
 	return done
 }
 
-// open finds the log of a task, and returns why it cannot be part of this round.
+// open sets l's replica and log, and flushes or rolls the log if the round requires it. It returns an error if the
+// partition cannot take part in this round.
 func (b *broker) open(l *ledLog) (err error) {
 	if l.replica, err = b.options.Replicas.Replica(l.Partition); err != nil {
 		return err
@@ -219,7 +224,8 @@ func (b *broker) open(l *ledLog) (err error) {
 	}
 	l.log, _ = l.replica.Log() // a leader always has a log
 	l.name = l.log.TopicPartition()
-	if b.round.last && l.log.HighWatermark() < l.log.EndOffset() { // a flush commits pending acks=1 records
+	// A flush lets the high watermark advance past pending acks=1 records.
+	if b.round.last && l.log.HighWatermark() < l.log.EndOffset() {
 		if err := l.log.Flush(); err != nil {
 			return err
 		}
@@ -280,7 +286,7 @@ func (b *broker) pause(limit time.Duration) {
 	b.options.Gate.sample(ends)
 }
 
-// endPause ends the pause, and reports whether it was still in effect.
+// endPause lets the high watermarks advance again, and reports whether they were still paused.
 func (b *broker) endPause() (lasted bool) {
 	p := b.round.pause
 	if p == nil {
@@ -288,14 +294,15 @@ func (b *broker) endPause() (lasted bool) {
 	}
 	lasted = p.timer.Stop()
 	p.end()
-	// A pause exceeds its limit only while the whole process is frozen.
+	// Cap the length used for the rest period: a pause exceeds maxPauseLimit only if the whole process was frozen.
 	length := time.Duration(p.length.Load())
 	b.restUntil = p.begun.Add(length + restFactor*min(length, maxPauseLimit))
 	return lasted
 }
 
-// resume ends the pause, and returns the sampled offsets that have not moved during it. The controller sends this step
-// after all brokers have sampled, so all samples were valid at the same instant.
+// resume lets the high watermarks advance again, and returns the sampled offsets of the logs whose high watermark and
+// leader did not change during the pause. The controller sends this step after all brokers have sampled, so all samples
+// were valid at the same instant.
 func (b *broker) resume() result {
 	r := b.round
 	r.keep(func(l *ledLog) error {

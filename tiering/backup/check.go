@@ -25,9 +25,9 @@ type verdict struct {
 	Needed []string // the reported damaged keys that the backup still needs
 }
 
-// Check compares the newest restore point with the bucket, on any broker, and returns the errors of its unreadable
-// objects by key. The controller has their records copied again. If pace is not nil, Check also reads each object,
-// after calling pace with its size.
+// Check verifies that the objects of the newest restore point are in the bucket, and returns an error for each missing
+// or damaged object, by key. It reports those objects to the controller, which backs up their records again. If pace is
+// not nil, Check also reads each object, after calling pace with its size. It may be called on any broker.
 func (s *Service) Check(ctx context.Context, pace func(context.Context, int64) error) (map[string]error, error) {
 	if s.interval.Load() == 0 {
 		return nil, nil
@@ -58,7 +58,8 @@ func (s *Service) askVerdict(ctx context.Context, damaged []string) (verdict, er
 	return response.Verdict, nil
 }
 
-// serveStep serves stepRPC.
+// serveStep handles stepRPC on the controller: either a broker's poll for its next backup step, or a request from
+// Check.
 func (s *Service) serveStep(ctx context.Context, request result) (step, error) {
 	if !request.Verifies {
 		return s.exchange.servePoll(ctx, request)
@@ -137,7 +138,8 @@ func (c *check) run(ctx context.Context, id PointID) error {
 	return ctx.Err()
 }
 
-// note records an error that would keep a restore from reading the object, and returns any other error.
+// note records err in c.damage and returns nil if the object is missing, archived or corrupt. It returns any other
+// error unchanged.
 func (c *check) note(key string, err error) error {
 	if damage, isDamaged := errors.AsType[*DamageError](err); isDamaged {
 		err = damage.Err
@@ -148,7 +150,8 @@ func (c *check) note(key string, err error) error {
 	return nil
 }
 
-// checkSizes returns the objects of a point that exist with the right size.
+// checkSizes returns the objects of a restore point that exist with the expected size, and records the rest in
+// c.damage.
 func (c *check) checkSizes(ctx context.Context, p *Point) (intact []keyed, err error) {
 	listing, err := c.list(ctx, "")
 	if err != nil {

@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// retryAfter is the wait after a round that has failed before its pause.
+	// retryAfter is the delay before retrying a round that failed before it paused the high watermarks.
 	retryAfter = 500 * time.Millisecond
 	// tolerantAfter is the time without a complete restore point after which incomplete ones are written. It is shorter
 	// than the wait at the Gate, so that uploads of the available partitions do not get ahead of the newest restore point.
 	tolerantAfter = 50 * time.Second
-	// lastTimeout is how long a single node that is stopping tries to take a last point.
+	// lastTimeout is how long a single-node cluster tries to take a final restore point at shutdown.
 	lastTimeout = 10 * time.Second
-	// quietFor is how long rounds may fail before that is logged: every election fails a few.
+	// quietFor is how long rounds may keep failing before a warning is logged. A few rounds fail in every election.
 	quietFor = 30 * time.Second
 )
 
@@ -59,19 +59,19 @@ type controller struct {
 	warnings   limit.Log
 
 	mu      sync.Mutex // guards the fields below
-	ledger  *ledger    // nil until the newest point is read
+	ledger  *ledger    // nil until the newest restore point has been read
 	newest  *Point     // the newest restore point in the bucket
 	highest PointID    // the highest id of any restore point in the bucket
 	round   uint64
 	running bool // a round is in progress
-	// An erasure has been waiting since erasedAt for all objects older than metadata log index erasedIndex to be
-	// deleted.
+	// An erasure requested, at time erasedAt, the deletion of all backup objects older than metadata log index
+	// erasedIndex.
 	erasedIndex uint64
 	erasedAt    time.Time
-	rewrite     bool          // an object is missing, so the next round writes a point
-	damaged     bool          // no point has been written since an object went missing
-	lateBefore  time.Duration // how long the previous controller had no complete point
-	completeAt  time.Time     // when the newest point was last complete and current, or the term began
+	rewrite     bool          // an object is missing or corrupt, so the next round must write a restore point
+	damaged     bool          // an object is missing or corrupt, and no new restore point has repaired the backup yet
+	lateBefore  time.Duration // how long the previous controller went without a complete restore point
+	completeAt  time.Time     // start of the last complete round, or of the term if there was none
 	completed   bool          // a round of this term was complete
 	problem     error         // why the last round failed, or nil
 }
@@ -118,7 +118,8 @@ func (s *Service) newController(term uint64) *controller {
 	return c
 }
 
-// sinceComplete returns the time without a complete point, including that of earlier terms. The caller must hold mu.
+// sinceComplete returns how long the cluster has been without a complete restore point, including time under earlier
+// controllers. The caller must hold mu.
 func (c *controller) sinceComplete() time.Duration {
 	if c.completed {
 		return time.Since(c.completeAt)
@@ -126,7 +127,7 @@ func (c *controller) sinceComplete() time.Duration {
 	return time.Since(c.completeAt) + c.lateBefore
 }
 
-// hasChanged reports whether a controller's term is over, or the backup is off.
+// hasChanged reports whether c's controller term has ended or the backup has been turned off.
 func (s *Service) hasChanged(c *controller) bool {
 	img := s.options.Metadata.Image()
 	return img.Controller != s.options.NodeID || img.ControllerTerm != c.term || s.interval.Load() == 0
@@ -134,7 +135,8 @@ func (s *Service) hasChanged(c *controller) bool {
 
 func isSingle(img *image.Image) bool { return len(img.Voters) <= 1 && len(img.Brokers) <= 1 }
 
-// takeLast runs rounds until one is complete, and otherwise logs what a restore would lack.
+// takeLast takes the final restore point at shutdown. It retries until a round is complete. If ctx ends first, it logs
+// the offsets that a restore would lose.
 func (c *controller) takeLast(ctx context.Context) {
 	_, err := c.runRound(ctx, true)
 	for err != nil && retry.Sleep(ctx, retryAfter) == nil {
@@ -148,7 +150,8 @@ func (c *controller) takeLast(ctx context.Context) {
 	}
 }
 
-// missing describes the offsets that neither the newest point nor remote segments have.
+// missing describes, for a log message, the offset ranges that are in neither the newest restore point nor remote
+// segments.
 func (c *controller) missing() string {
 	const maxNamed = 20
 	var ranges []string
@@ -203,7 +206,7 @@ func (c *controller) runRound(ctx context.Context, last bool) (paused bool, err 
 	return r.at != 0, err
 }
 
-// begin gives a round its number and its partitions.
+// begin assigns r its id and partitions, and updates the ledger from the current metadata.
 func (c *controller) begin(r *round) {
 	r.partitions = c.assign(c.options.Metadata.Image())
 	c.mu.Lock()
@@ -264,7 +267,8 @@ func (c *controller) confirmTerm() error {
 	return err
 }
 
-// load continues from the newest point in the bucket. Partitions whose objects are missing start at their remote ends.
+// load initializes the ledger from the newest restore point in the bucket, unless it is already loaded. Partitions
+// whose backup objects are missing are copied again from their remote ends.
 func (c *controller) load(ctx context.Context) error {
 	if c.ledger != nil {
 		return nil
@@ -304,7 +308,8 @@ func (c *controller) load(ctx context.Context) error {
 	return nil
 }
 
-// lose records the keys of objects that are missing or corrupt. The caller must hold mu.
+// lose restarts the backup of the partitions that depend on the given missing or corrupt objects. The caller must hold
+// mu.
 func (c *controller) lose(keys []string) {
 	if len(keys) == 0 {
 		return

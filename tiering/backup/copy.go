@@ -22,14 +22,15 @@ import (
 )
 
 const (
-	// An object is closed at maxObjectBytes. On a link that is too slow for that, the size shrinks to minObjectBytes.
+	// Bounds for the target size of a backup object. The target starts at maxObjectBytes, and shrinks toward
+	// minObjectBytes when uploads time out.
 	maxObjectBytes = 16 << 20
 	minObjectBytes = 256 << 10
-	// partBytes is the maximum size of a Part, unless a single batch is larger.
+	// partBytes limits the size of the batches in one Part. A single batch may exceed it.
 	partBytes = 1 << 20
-	// packBytes is the size from which a part is worth compressing.
+	// packBytes is the minimum size at which a Part is compressed.
 	packBytes = 1 << 10
-	// parallelObjects bounds the uploads of a broker, and their memory.
+	// parallelObjects limits a broker's concurrent uploads of backup objects, and thus their memory use.
 	parallelObjects = 4
 	// uploadTimeout limits the uploads of one step. The next round reuses the objects that were completed in time.
 	uploadTimeout = 30 * time.Second
@@ -39,12 +40,12 @@ const (
 type copier struct {
 	*Service
 	codec       *segment.Codec
-	buffers     sync.Pool // of *[]byte
+	buffers     sync.Pool // holds *[]byte buffers for drafts
 	objectBytes int
 	took        time.Duration // the duration of the last upload step
 }
 
-// draft is an object before its upload.
+// draft is a backup object that is being assembled in memory.
 type draft struct {
 	data  []byte
 	parts []draftPart
@@ -111,7 +112,7 @@ func (c *copier) upload(ctx context.Context, prefix string, o Object, fill func(
 	return nil
 }
 
-// grow returns room for a part at the end of a draft.
+// grow ensures that d.data has capacity for size more bytes, and returns that space. It does not change len(d.data).
 func (c *copier) grow(d *draft, size int) []byte {
 	if buffer, pooled := c.buffers.Get().(*[]byte); pooled && d.data == nil {
 		d.data = (*buffer)[:0]
@@ -124,7 +125,8 @@ func (c *copier) grow(d *draft, size int) []byte {
 	return d.data[len(d.data) : len(d.data)+size]
 }
 
-// put compresses a draft in place, and uploads it.
+// put compresses the draft's eligible parts in place, appends the list of parts, and uploads the object. It returns o
+// with the id and sizes filled in.
 func (c *copier) put(ctx context.Context, prefix string, o Object, d *draft) (Object, error) {
 	var frame []byte
 	object, rest := d.data[:0], d.data
@@ -314,7 +316,7 @@ func isBehind(segments []storage.SegmentInfo, remoteEnd, from, stable, nowMs int
 		if !s.Sealed || s.EndOffset <= remoteEnd || s.EndOffset > stable {
 			continue
 		}
-		// The previous segment was sealed before this one got its last batch.
+		// If this is not the first waiting segment, the previous one has been sealed since before s.LastAppendedAt.
 		if waiting++; nowMs-s.LastAppendedAt > maxPointWait.Milliseconds() && (waiting > 1 || s.EndOffset > from) {
 			return true
 		}
@@ -333,7 +335,7 @@ func (c *copier) read(d *draft, l *ledLog, from int64, packs bool) (int64, error
 	}
 	defer read.Region.Release()
 	data, to := c.grow(d, read.Size), min(read.NextOffset, l.sample.End)
-	if read.Size == 0 { // compaction has left no batch up to the sample
+	if read.Size == 0 { // compaction removed all batches up to the sampled high watermark
 		to = l.sample.End
 	}
 	for position := 0; position < len(data); {

@@ -64,8 +64,8 @@ func (f Location) firstRecords(ctx context.Context) (first listed, err error) {
 }
 
 // free asks the leaders to replace the backup objects older than a metadata log index with remote segments. It asks at
-// most once per grace period, because every active partition is rolled. It returns the name of a partition that still
-// depends on such an object, or "".
+// most once per grace period, because each request rolls every active partition. It returns the name of a partition
+// that still depends on such an object, or "".
 func (c *controller) free(index uint64) string {
 	if c == nil {
 		return ""

@@ -14,14 +14,14 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// All objects of the backup are immutable, and end in the trailer of segment objects. Fields use the encoding of
-// package command. docs/internals/format.md describes them.
+// formatVersion is the format version of backup objects and restore points. Both are immutable, end in a
+// segment.Trailer, and use the field encoding of package command. See docs/internals/format.md.
 
 const formatVersion = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// DamageError says that an object of the backup is missing or corrupt.
+// DamageError reports that a backup object or restore point is missing or corrupt.
 type DamageError struct {
 	Key string
 	Err error
@@ -43,7 +43,7 @@ func seal(object []byte, kind segment.Kind, tailAt int) []byte {
 	}.AppendTo(object)
 }
 
-// unseal checks a tail with its trailer, and returns the tail.
+// unseal verifies data, which is an object's tail followed by its trailer, and returns the tail.
 func unseal(data []byte, kind segment.Kind) ([]byte, error) {
 	trailer, err := segment.ParseTrailer(data)
 	switch {
@@ -83,7 +83,7 @@ func encodePoint(p *Point, groups []byte) []byte {
 	return seal(command.AppendString(p.appendContents(dst), string(groups)), segment.KindRestorePoint, 0)
 }
 
-// appendContents encodes the fields of a point that stay the same while the cluster is unchanged.
+// appendContents encodes all fields of p except ID, At and Index, which can change even when the cluster is idle.
 func (p *Point) appendContents(dst []byte) []byte {
 	dst = command.AppendList(dst, p.Entries, appendEntry)
 	dst = command.AppendList(dst, p.Committing, func(dst []byte, producer Producer) []byte {
@@ -162,7 +162,8 @@ func readObject(c *command.Cursor) Object {
 	return o
 }
 
-// Part is the batches of one partition's offsets [From, To) in a backup object, or its snapshot at To.
+// Part describes a section of a backup object. The section contains either one partition's batches for the offsets
+// [From, To), or a group coordinator snapshot taken at offset To.
 type Part struct {
 	Partition kafka.TopicIDPartition
 	From, To  int64

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// maxPointWait is how long uploads and removals wait for a restore point.
+// maxPointWait is the longest time that segment uploads and record removals wait at the Gate for a restore point.
 const maxPointWait = time.Minute
 
 // shortPointWait replaces maxPointWait for the schemas topic, and for a partition whose replica runs out of space.
@@ -27,24 +27,25 @@ type Gate struct {
 	mu        sync.Mutex // guards the fields below; a leaf lock
 	wake      func(kafka.TopicPartition)
 	held      map[kafka.TopicIDPartition]held
-	sampled   map[kafka.TopicIDPartition]int64 // the high watermarks of the running round
+	sampled   map[kafka.TopicIDPartition]int64 // high watermarks sampled by the running round
 	compacted map[kafka.TopicIDPartition]int64 // the highest offset that MayCompact has allowed
 	waiting   map[kafka.TopicPartition]struct{}
 	timer     *time.Timer // fires when the earliest wait expires; nil if no partition waits
 	timerAt   time.Time
 }
 
-// held is a partition's state in the newest point that includes it. Its sample is zero while no point includes the
-// partition in this leader epoch.
+// held is the Gate's state for one partition. sample holds the partition's offsets in the newest restore point that
+// includes it, and is zero if there is no such restore point in this leader epoch.
 type held struct {
 	sample
 	epoch kafka.LeaderEpoch
-	// trueAt is when the log was last known to equal the sample, and since is when the wait for the next point began.
+	// trueAt is when the log's offsets were last known to match sample. since is when the wait for the next restore point
+	// began.
 	trueAt, since time.Time
 	hurried       bool
 }
 
-// NewGate returns a gate that is open until a Service uses it.
+// NewGate returns a Gate that allows everything until a Service turns the backup on.
 func NewGate(current func() *image.Image, layers func(*image.Image) settings.BrokerLayers) *Gate {
 	return &Gate{
 		image: current, layers: layers, held: map[kafka.TopicIDPartition]held{},
@@ -105,7 +106,8 @@ func (g *Gate) stopTimer() {
 	}
 }
 
-// stop disables further wake-ups. The gate stays closed, because uploads end after the backup does.
+// stop disables further wake-ups. The gate keeps enforcing its limits, because segment uploads shut down after the
+// backup.
 func (g *Gate) stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -151,8 +153,9 @@ func (g *Gate) Compacted(id kafka.TopicIDPartition, cleaned int64) int64 {
 	return max(g.compacted[id], cleaned)
 }
 
-// Protected returns the end of a led log in the newest restore point, and when the log was last known to end there.
-// It returns false if no point has the log in its current leader epoch.
+// Protected returns the partition's end offset in the newest restore point, and the time when the log was last known to
+// end there. found is false if no restore point includes the partition in the given leader epoch, or the backup is
+// damaged.
 func (g *Gate) Protected(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (end int64, at time.Time, found bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -182,7 +185,8 @@ func (g *Gate) sample(ends map[kafka.TopicIDPartition]int64) {
 	g.sampled = ends
 }
 
-// advance records the samples of the logs in the newest point, and the time at which they were current.
+// advance records the logs' sampled offsets in the newest restore point, which were current at trueAt, and wakes the
+// waiting partitions.
 func (g *Gate) advance(logs []*ledLog, trueAt time.Time) {
 	now := time.Now()
 	g.mu.Lock()
@@ -193,7 +197,8 @@ func (g *Gate) advance(logs []*ledLog, trueAt time.Time) {
 	g.release()
 }
 
-// giveWay stops making a log wait for a restore point, because the backup skips it until its segments are uploaded.
+// giveWay lets a log pass the gate without waiting for a restore point. It is called when the backup skips the log
+// until its segments are uploaded.
 func (g *Gate) giveWay(l *ledLog) {
 	g.mu.Lock()
 	h := g.held[l.Partition]
@@ -206,7 +211,8 @@ func (g *Gate) giveWay(l *ledLog) {
 	g.release()
 }
 
-// Hurry shortens the wait of a partition for the next point. The caller wakes its uploads.
+// Hurry shortens a partition's wait for the next restore point to shortPointWait. The caller must wake the partition's
+// upload task.
 func (g *Gate) Hurry(id kafka.TopicIDPartition) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -216,7 +222,7 @@ func (g *Gate) Hurry(id kafka.TopicIDPartition) {
 	}
 }
 
-// unprotect makes Protected return false until the next point.
+// unprotect makes Protected return false for every partition until the next restore point includes it.
 func (g *Gate) unprotect() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// IsObjectName reports whether a key, or the path of a copy, ends in the name of an object of a backup.
+// IsObjectName reports whether name, a bucket key or a local file path, names a backup object, a restore point or a
+// Restored record.
 func IsObjectName(name string) bool {
 	prefix, base := path.Split(name)
 	if base == restoredName {
@@ -22,12 +23,12 @@ func IsObjectName(name string) bool {
 
 // Contents is a decoded backup object or restore point.
 type Contents struct {
-	Point *Point // nil unless it is a restore point, or the record of a restore
+	Point *Point // set only for a restore point or a Restored record
 	Parts []Part
 	Data  [][]byte // the decompressed data of each part
 }
 
-// Inspect verifies and unpacks an object of a backup, without the point that lists it.
+// Inspect verifies and decodes a backup object, restore point or Restored record, using only the object's own bytes.
 func Inspect(ctx context.Context, object []byte) (*Contents, error) {
 	trailer, err := segment.ParseTrailer(object)
 	switch {

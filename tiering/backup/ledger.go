@@ -12,12 +12,14 @@ import (
 
 // Thresholds at which a leader must roll or snapshot a partition, so that its backup objects can be deleted.
 const (
-	// freeAfter bounds the age of backup objects, regardless of firn.tier.roll.ms.
+	// freeAfter is the age of a partition's oldest Span at which the partition is rolled, regardless of firn.tier.roll.ms.
 	freeAfter = time.Hour
-	// A partition with largeBytes in the backup is rolled after largeAfter, which bounds the work of a restore.
+	// A partition whose oldest Span holds at least largeBytes is rolled after largeAfter, which bounds the work of a
+	// restore.
 	largeBytes = 64 << 20
 	largeAfter = 5 * time.Minute
-	// snapshotAfter bounds the part of __consumer_offsets that a restore replays.
+	// snapshotAfter is the age at which backed-up batches of __consumer_offsets are replaced by a snapshot. It bounds how
+	// much a restore must replay.
 	snapshotAfter = 10 * time.Minute
 	// stalledAfter is how long a partition's segment uploads may stall before the backup stops copying it. Otherwise the
 	// partition would prevent the deletion of every new backup object.
@@ -50,9 +52,9 @@ func (e *Entry) restart(offset int64) {
 	e.From, e.End, e.EndEpoch, e.Spans, e.Snapshot = offset, offset, kafka.NoLeaderEpoch, nil, Object{}
 }
 
-// follow gives the ledger exactly one entry per given partition, and drops the spans whose records are now in remote
-// segments or deleted. It need not wait for a checkpoint, because a restore finds those segments by listing the bucket.
-// It reports whether anything changed.
+// follow updates the ledger to contain exactly the given partitions, and drops the spans whose records are now in
+// remote segments or deleted. It need not wait for a metadata checkpoint, because a restore finds those segments by
+// listing the bucket. It reports whether it added or dropped anything.
 func (l *ledger) follow(partitions []assigned) (changed bool) {
 	for _, p := range partitions {
 		e := l.entries[p.ID]
@@ -79,7 +81,7 @@ func (l *ledger) follow(partitions []assigned) (changed bool) {
 }
 
 // closeGaps restarts the backup of partitions whose backup starts above the remote end, which happens when remote
-// segments are discarded. The metadata must be at least as new as the brokers' was in the last round.
+// segments are discarded. partitions must come from metadata at least as new as the brokers used in the last round.
 func (l *ledger) closeGaps(partitions []assigned) (changed bool) {
 	for _, p := range partitions {
 		if e := l.entries[p.ID]; p.Kind == Records && e.From > p.RemoteEnd {
@@ -102,7 +104,7 @@ func (l *ledger) add(round uint64, elapsedMs int64, objects []Object, copies []p
 			e.restart(c.From)
 			e.Snapshot = c.Snapshot
 		}
-		if e.End != c.From { // its objects were found missing in the meantime
+		if e.End != c.From { // the entry was restarted during the round because objects were missing
 			continue
 		}
 		e.End, e.EndEpoch = c.End, c.EndEpoch
@@ -163,7 +165,7 @@ func (e *Entry) isStalled(elapsedMs int64) bool {
 	return e.Kind == Records && len(e.Spans) > 0 && elapsedMs-e.Spans[0].SinceMs >= stalledAfter.Milliseconds()
 }
 
-// point returns a copy of the ledger as the contents of a point.
+// point drops unused objects from the ledger, and returns a Point with copies of the ledger's entries and objects.
 func (l *ledger) point() *Point {
 	l.objects = usedBy(l.objects, maps.Values(l.entries))
 	p := &Point{Objects: slices.Clone(l.objects), Entries: make([]Entry, 0, len(l.entries))}

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Location is the backup of one cluster in a bucket.
+// Location identifies the backup of one cluster in a bucket.
 type Location struct {
 	Bucket  objectstore.Bucket
 	Cluster kafka.UUID
@@ -62,7 +62,7 @@ func (f Location) objectsOf(p *Point) (all []keyed) {
 	return slices.Compact(all)
 }
 
-// Keys returns the sorted keys of all objects that a point needs.
+// Keys returns the sorted keys of all backup objects that the restore point refers to.
 func (f Location) Keys(p *Point) (keys []string) {
 	for _, o := range f.objectsOf(p) {
 		keys = append(keys, o.key)
@@ -107,7 +107,8 @@ func (f Location) parse(info objectstore.ObjectInfo) (listed, bool) {
 	return l, true
 }
 
-// list returns the objects under one prefix of the backup, or under all, in key order.
+// list returns, in key order, the backup's objects under the prefix part, such as pointsPrefix. An empty part lists all
+// restore points and backup objects.
 func (f Location) list(ctx context.Context, part string) (all []listed, err error) {
 	err = f.Bucket.List(ctx, f.prefix(part), "", func(info objectstore.ObjectInfo) error {
 		if l, ours := f.parse(info); ours {
@@ -159,18 +160,19 @@ func (f Location) readPoint(ctx context.Context, info objectstore.ObjectInfo) (p
 
 // Choice is the restore point that a restore uses.
 type Choice struct {
-	Point *Point // nil if there is none that can be read
+	Point *Point // nil if no restore point is readable
 	// Passed is the number of newer restore points that were skipped because objects are missing, as happens in a lagging
 	// copy of the bucket.
 	Passed int
-	// Damaged describes the newer restore points that are corrupt. If every restore point has missing objects, it also
-	// lists those missing from Point.
+	// Damaged describes the corrupt restore points that are newer than Point. If every readable restore point has missing
+	// objects, it also lists Point's missing objects.
 	Damaged []string
 }
 
 // Choose returns the newest restore point whose objects all exist, or else the newest readable restore point.
 func (f Location) Choose(ctx context.Context) (choice Choice, err error) {
-	points, err := f.list(ctx, pointsPrefix) // first, so that the next listing includes their objects
+	// list the restore points first, so that the second listing includes their objects.
+	points, err := f.list(ctx, pointsPrefix)
 	if err != nil || len(points) == 0 {
 		return choice, err
 	}
@@ -271,7 +273,7 @@ func (f Location) ReadRestored(ctx context.Context) (*Restored, error) {
 	return &Restored{Point: p, Groups: groups}, nil
 }
 
-// DeleteRestored deletes the record of a restore that is undone.
+// DeleteRestored deletes the Restored record. It is used when a restore is undone.
 func (f Location) DeleteRestored(ctx context.Context) error {
 	if err := f.Bucket.Delete(ctx, f.prefix(restoredName)); err != nil {
 		return fmt.Errorf("delete the record of the restore: %w", err)

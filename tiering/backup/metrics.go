@@ -78,7 +78,8 @@ func (c collector) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(completeDesc, prometheus.GaugeValue, sinceComplete)
 }
 
-// leaderless counts, on the controller, the partitions whose risk no broker reports.
+// leaderless counts the partitions whose Risk no broker reports because they have no leader. It returns 0 unless this
+// node is the controller.
 func (c collector) leaderless(backupOn bool) (count int) {
 	img := c.options.Metadata.Image()
 	if img.Controller != c.options.NodeID || img.Counts().Leaderless == 0 {

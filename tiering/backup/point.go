@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Point is a restore point: where every covered partition ended at one instant, and the objects that have its records.
+// Point is a restore point. It records the end offset of every backed-up partition at one instant, and lists the backup
+// objects that contain the records.
 type Point struct {
 	ID PointID
 	// At is the controller's time just before it paused the high watermarks, in Unix milliseconds.
@@ -37,7 +38,7 @@ func (id PointID) compare(other PointID) int {
 		cmp.Compare(id.Round, other.Round))
 }
 
-// Kind says what the backup does with a partition.
+// Kind determines how a partition is backed up.
 type Kind uint8
 
 // The kinds of partitions.
@@ -55,11 +56,13 @@ type Entry struct {
 	Partition   kafka.TopicIDPartition
 	Kind        Kind
 	LeaderEpoch kafka.LeaderEpoch
-	// The objects of Spans have the offsets [From, End). End is the high watermark, unless there is a Problem.
+	// [From, End) is the offset range stored in backup objects. End is the sampled high watermark, unless Problem is set
+	// or Kind is Transactions.
 	From, End int64
 	EndEpoch  kafka.LeaderEpoch // the leader epoch of the record before End
 	Spans     []Span
-	// Snapshot is the object with the coordinator's view at From. It is zero if the partition has none.
+	// Snapshot is the object that contains the group coordinator's state at offset From. It is zero if the partition has
+	// no snapshot.
 	Snapshot Object
 	Stable   int64 // the last stable offset, or the remote end if that is higher
 	Start    int64 // the log start offset that clients saw
@@ -78,7 +81,8 @@ type Span struct {
 	SinceMs     int64 // the cluster's elapsed time in the first round
 }
 
-// Producer is a producer whose commit is decided, with the epoch of its markers.
+// Producer identifies a producer whose transaction commit is decided but unfinished. Epoch is the producer epoch of its
+// commit markers.
 type Producer struct {
 	ID    int64
 	Epoch int16
@@ -123,7 +127,7 @@ func (e *Entry) BytesFrom(offset int64) (total int64) {
 	return total
 }
 
-// uses reports whether the entry may have a range in the objects of a round.
+// uses reports whether the backup objects written in the given round may contain batches that the entry needs.
 func (e *Entry) uses(round uint64) bool {
 	return slices.ContainsFunc(e.Spans, func(s Span) bool { return s.First <= round && round <= s.Last })
 }

@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	// readAheadBytes bounds the plain size of the objects that are read at a time.
+	// readAheadBytes limits the total uncompressed size of the backup objects that are read concurrently.
 	readAheadBytes = 128 << 20
 	// skipBytes is the smallest gap between two wanted parts at which they are read with separate requests. An object up
 	// to this size is read whole, with one request.
 	skipBytes = 1 << 20
 )
 
-// Reader receives the parts that Read has found.
+// Reader holds the callbacks for Location.Read and Location.ReadSnapshots.
 type Reader struct {
-	// Part gets the parts of each partition in order. The callee owns data.
+	// Part is called for each part, in offset order within a partition. It may retain data.
 	Part func(part Part, data []byte) error
 	// Damage is called for a missing or corrupt object, after its intact parts were delivered. If it returns nil, Read
 	// continues.
 	Damage func(*DamageError) error
 }
 
-// found is what was read of one object.
+// found holds the intact parts read from one backup object, and any damage detected.
 type found struct {
 	parts  []Part
 	data   [][]byte
@@ -40,8 +40,8 @@ type found struct {
 // reading is the objectstore.WithFlow key of Read.
 type reading struct{}
 
-// Read reads the batches of the given partitions of a point. from has, for each of them, the first offset that is
-// wanted. The part that ends there is read too, so that the caller can compare its last batch.
+// Read passes the backed-up batches of a restore point to reader. from maps each partition to read to its first wanted
+// offset. A Part that ends exactly at that offset is also delivered, so that the caller can compare its last batch.
 func (f Location) Read(ctx context.Context, p *Point, from map[kafka.TopicIDPartition]int64, reader Reader) error {
 	var entries []*Entry
 	for id := range from {
@@ -54,7 +54,7 @@ func (f Location) Read(ctx context.Context, p *Point, from map[kafka.TopicIDPart
 		})
 }
 
-// ReadSnapshots reads the snapshots of a point.
+// ReadSnapshots passes the __consumer_offsets snapshots of a restore point to reader.
 func (f Location) ReadSnapshots(ctx context.Context, p *Point, reader Reader) error {
 	var objects []Object
 	for i := range p.Entries {
@@ -103,7 +103,7 @@ type objectReader struct {
 	codec  *segment.Codec
 	key    string
 	object Object
-	whole  []byte // nil unless the object is small
+	whole  []byte // the entire object, cached if it is at most skipBytes long
 	found  found
 }
 

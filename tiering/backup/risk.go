@@ -28,13 +28,14 @@ type protection struct {
 	Age       time.Duration // time since the log was last known to end at End
 }
 
-// Unchecked is the age of a Risk that is not known.
+// Unchecked is the value of Risk.Age when the age is unknown.
 const Unchecked time.Duration = -1
 
 // Risk describes the records of one partition that a restore would lose.
 type Risk struct {
 	Partition kafka.TopicIDPartition
-	// Age is at least that of the oldest record that a restore would lack. It is 0 if there is none, or Unchecked.
+	// Age is an upper bound on the age of the oldest record that a restore would lose. It is 0 if no record is at risk,
+	// and Unchecked if the age is unknown.
 	Age     time.Duration
 	End     int64 // the bucket has the records below this offset
 	Covered bool  // whether the backup covers the partition
@@ -65,15 +66,16 @@ func ageOf(segments []storage.SegmentInfo, remoteEnd, end int64, covered bool, p
 	return max(age, time.Millisecond)
 }
 
-// exposed is a led log whose Risk is being computed.
+// exposed holds the inputs for computing the Risk of a partition that this broker leads.
 type exposed struct {
 	Risk
-	log            *storage.Log // nil if it is offline
+	log            *storage.Log // nil if the replica is offline or is not the leader
 	remoteEnd, end int64
 	protection     protection
 }
 
-// Risks returns the risks of the partitions that this broker leads, of one topic or, if its id is zero, of all.
+// Risks returns the Risk of each partition that this broker leads and for whose topic HasRisk is true. A nonzero only
+// restricts the result to that topic.
 func (s *Service) Risks(ctx context.Context, only kafka.TopicID) []Risk {
 	img, on := s.options.Metadata.Image(), s.interval.Load() > 0
 	leads := func(p *image.Partition) bool { return p.Leader == s.options.NodeID }
@@ -115,7 +117,7 @@ func (s *Service) expose(id kafka.TopicIDPartition, p *image.Partition, covered 
 	}
 	l.log, _ = replica.Log() // a leader always has a log
 	if l.end = l.log.HighWatermark(); replica.CheckSettled(p.Epoch) != nil {
-		l.end = l.log.EndOffset() // the previous leader may have committed all of it
+		l.end = l.log.EndOffset() // the previous leader may have committed the whole log
 	}
 	if end, at, found := s.options.Gate.Protected(id, p.Epoch); found && covered {
 		l.protection = protection{Found: true, End: end, Age: time.Since(at)}
@@ -164,7 +166,7 @@ func (s *Service) protections(_ context.Context, ids []kafka.TopicIDPartition) (
 			continue
 		}
 		age := s.options.Now().Sub(time.UnixMilli(at))
-		if completed { // an idle cluster confirms its point without writing another
+		if completed { // in an idle cluster, rounds confirm the restore point without writing a new one
 			age = min(age, sinceComplete)
 		}
 		found[i] = protection{Found: true, From: e.From, End: e.End, EndEpoch: e.EndEpoch, Age: age}
@@ -189,14 +191,15 @@ func (s *Service) newestPoint() (newest *Point, sinceComplete time.Duration, com
 
 // Summary describes a restore point.
 type Summary struct {
-	At       int64 // as in Point; 0 if there is no point
+	At       int64 // Point.At, or 0 if there is no restore point
 	Complete bool
-	// ReplayObjects and ReplayBytes estimate what a restore reads for the committed offsets.
+	// ReplayObjects and ReplayBytes estimate how much a restore must read to rebuild the committed offsets.
 	ReplayObjects int
 	ReplayBytes   int64
 }
 
-// Newest describes the newest restore point, if this node takes the points.
+// Newest describes the newest restore point. It returns the zero Summary if there is none, if it is damaged, or if this
+// node is not the controller.
 func (s *Service) Newest() (summary Summary) {
 	p, _, _ := s.newestPoint()
 	if p == nil {

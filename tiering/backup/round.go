@@ -17,16 +17,18 @@ import (
 const (
 	// checkTimeout is how long the controller waits for a step that needs neither the disk nor the bucket.
 	checkTimeout = 2 * time.Second
-	// The bounds of the time after which a broker ends a pause by itself. That time doubles after each failed pause.
+	// Bounds for the pause limit, the time after which a broker resumes its high watermarks without waiting for the
+	// controller. The limit doubles after each failed pause.
 	minPauseLimit = 50 * time.Millisecond
 	maxPauseLimit = 500 * time.Millisecond
-	// commitTimeout ends the wait for a checkpoint and for the write of a point.
+	// commitTimeout limits the wait for a metadata checkpoint plus the write of a restore point. It is also the timeout of
+	// load and validate.
 	commitTimeout = time.Minute
 )
 
 var errResting = errors.New("a broker has paused a moment ago")
 
-// round is one attempt at a restore point, on the controller.
+// round is the controller's state for one attempt to take a restore point.
 type round struct {
 	*controller
 	id   roundID
@@ -118,8 +120,8 @@ func (r *round) drop(broker kafka.BrokerID, reason string) {
 	}
 }
 
-// check polls the brokers before any of them pauses, so that a dead broker causes no pause. It reports whether the
-// newest point is still current.
+// check polls the brokers before any of them pauses its high watermarks, so that a dead broker does not cause a useless
+// pause. It reports whether the newest restore point is still current.
 func (r *round) check(ctx context.Context) (unchanged bool, err error) {
 	r.mu.Lock()
 	s := step{Action: actionCheck, Committed: r.committed, Damaged: r.damaged, Late: r.sinceComplete()}
@@ -134,7 +136,8 @@ func (r *round) check(ctx context.Context) (unchanged bool, err error) {
 	for _, broker := range slices.Clone(r.brokers) {
 		switch {
 		case unchanged || !results[broker].Resting:
-		case r.tolerant && r.slow[broker]: // its long rests between pauses would delay the other brokers' points
+		case r.tolerant && r.slow[broker]:
+			// A slow broker rests long between pauses, which would delay restore points for all brokers.
 			r.drop(broker, "it is too slow for the pause")
 		default:
 			return false, errResting
@@ -162,7 +165,8 @@ func (r *round) prepare(ctx context.Context) error { return r.upload(ctx, action
 
 func (r *round) copy(ctx context.Context) error { return r.upload(ctx, actionCopy) }
 
-// upload runs a step that writes objects, and records those that are complete, even if the step has failed.
+// upload runs a step in which the brokers upload backup objects. It adds the completed objects to the ledger, even if
+// the step fails.
 func (r *round) upload(ctx context.Context, a action) error {
 	results := r.call(ctx, step{Action: a}, uploadTimeout+checkTimeout)
 	r.mu.Lock()
@@ -229,14 +233,16 @@ func (r *round) validate(ctx context.Context) error {
 		case failed:
 		case !found || epoch != p.Epoch:
 			r.problems[p.ID] = "it has got a new leader during the round"
-		case p.Kind == Records && !p.Tiered && r.samples[p.ID].End > 0: // a restore would not look for its segments
+		case p.Kind == Records && !p.Tiered && r.samples[p.ID].End > 0:
+			// Without a tier state, a restore would not look for the partition's segments.
 			r.problems[p.ID] = "its tiered storage is being set up"
 		}
 	}
 	return nil
 }
 
-// commit writes the point, unless the newest one has the same contents, and notifies the brokers.
+// commit writes the round's restore point, unless the newest one has the same contents, and notifies the brokers. An
+// incomplete restore point is reported as an error even if it was written.
 func (r *round) commit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
@@ -260,14 +266,15 @@ func (r *round) commit(ctx context.Context) error {
 	r.mu.Unlock()
 	incomplete := r.firstProblem()
 	r.committed, r.settled = r.id, incomplete == nil
-	r.call(ctx, step{Action: actionCommit}, checkTimeout) // a broker that misses it reports a change at the next check
+	// A broker that misses this step reports a change at the next check.
+	r.call(ctx, step{Action: actionCommit}, checkTimeout)
 	if incomplete != nil {
 		return fmt.Errorf("the restore point is incomplete: %w", incomplete)
 	}
 	return nil
 }
 
-// point adds the samples and the problems to the ledger, and returns the result.
+// point records the round's sampled offsets and problems in the ledger, and builds a restore point from the ledger.
 func (r *round) point() *Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -295,7 +302,7 @@ func (r *round) write(ctx context.Context, p *Point) error {
 	}
 	bucket, err := r.options.Metadata.BucketRecord()
 	if err == nil {
-		err = r.confirmTerm() // last, so that the generation just read cannot be a successor's
+		err = r.confirmTerm() // checked after the read, so that the generation cannot belong to a newer controller
 	}
 	if err != nil {
 		return err

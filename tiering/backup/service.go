@@ -36,19 +36,19 @@ type Controller interface {
 	Ask(ctx context.Context, kind byte, request []byte) ([]byte, error)
 	// Reign confirms that this node is the controller, and returns its term.
 	Reign() (term uint64, err error)
-	// WaitReady returns once Image has every command that was committed before the call.
+	// WaitReady blocks until the metadata image reflects every command committed before the call.
 	WaitReady(ctx context.Context) error
 }
 
 // Replicas are the partitions of this broker.
 type Replicas interface {
 	Replica(id kafka.TopicIDPartition) (Replica, error)
-	// Pause stops the high watermarks of all led partitions until Resume.
+	// Pause freezes the high watermarks of all partitions that this broker leads, until Resume is called.
 	Pause()
 	Resume()
 }
 
-// Replica is one partition. replica.Partition implements it.
+// Replica is this broker's replica of a partition. replica.Partition implements it.
 type Replica interface {
 	Log() (*storage.Log, error)
 	CheckLeader(epoch kafka.LeaderEpoch) error
@@ -60,10 +60,11 @@ type Replica interface {
 // loaded the partition in the leader epoch.
 type Coordinators interface {
 	CheckLoaded(tp kafka.TopicPartition, epoch kafka.LeaderEpoch) error
-	// Snapshot returns the view of a partition of __consumer_offsets, its end, and the leader epoch of its last record.
+	// Snapshot returns the serialized group coordinator state of a __consumer_offsets partition, the offset up to which
+	// that state reflects the log, and the leader epoch of the last record included.
 	Snapshot(partition int32, epoch kafka.LeaderEpoch) (data []byte, end int64, endEpoch kafka.LeaderEpoch, err error)
-	// Committing returns the producers whose commit is decided below the high watermark of a partition of
-	// __transaction_state, and not complete.
+	// Committing returns the producers whose commit is decided but not complete, according to the records below
+	// highWatermark in a __transaction_state partition.
 	Committing(partition int32, epoch kafka.LeaderEpoch, highWatermark int64) ([]Producer, error)
 }
 
@@ -82,11 +83,12 @@ type Options struct {
 	Layers       func(*image.Image) settings.BrokerLayers
 	// Interval returns firn.backup.interval.ms as of an image, or 0 if the nodes share no bucket.
 	Interval func(*image.Image) time.Duration
-	// Checkpointed returns once a checkpoint has the creation, deletion and settings of every topic.
+	// Checkpointed blocks until a metadata checkpoint in the bucket reflects all topic creations, deletions and setting
+	// changes so far.
 	Checkpointed func(context.Context) error
-	// Owns asks the bucket whether the cluster may change it.
+	// Owns reads the bucket to verify that this cluster owns it, and returns an error otherwise.
 	Owns func(context.Context) error
-	// MayWrite is Owns, but accepts a recent result.
+	// MayWrite is like Owns, but may reuse a recent result.
 	MayWrite func(context.Context) error
 	// Wake makes a partition's upload task and retention check the Gate again.
 	Wake  func(kafka.TopicPartition)
@@ -107,11 +109,12 @@ type Service struct {
 	controller   atomic.Pointer[controller] // nil unless this node runs the rounds
 	purgeFailure atomic.Pointer[error]
 
-	// These signal channels have capacity 1. sweepWake says that there may be something to delete later.
+	// Wake-up channels, each with capacity 1. sweepWake schedules a sweep after a delay, and sweepNow starts one
+	// immediately.
 	brokerWake, controlWake, sweepWake, sweepNow chan struct{}
 }
 
-// New returns a service that does nothing before Run. It follows the metadata with Apply.
+// New returns a Service that is idle until Run is called. The caller must pass metadata changes to Apply.
 func New(options Options) *Service {
 	s := &Service{
 		options: options, location: Location{options.Bucket, options.Metadata.Image().ClusterID},
@@ -151,7 +154,7 @@ func (s *Service) Apply(img *image.Image, delta image.Delta) {
 		s.announce(img, interval)
 		retry.Wake(s.brokerWake)
 	}
-	if (before > 0) != (interval > 0) { // a backup that is on does not wait for firstSweepAfter
+	if (before > 0) != (interval > 0) { // the backup was turned on or off: sweep now instead of after firstSweepAfter
 		retry.Wake(s.sweepNow)
 	}
 	if before != interval || delta.ControllerChanged || delta.Reset {
@@ -185,10 +188,11 @@ func (s *Service) announce(img *image.Image, interval time.Duration) {
 		"puts_per_month", puts, "s3_dollars_per_month", math.Round(float64(puts)*dollarsPerPut*100)/100)
 }
 
-// Verify asks the controller to check soon for backup objects missing from the bucket. Check also finds corrupt ones.
+// Verify triggers a background check for backup objects that are missing from the bucket, if this node is the
+// controller. Unlike Check, it does not detect corrupt objects.
 func (s *Service) Verify() { retry.Wake(s.sweepNow) }
 
-// Run takes part in the backup until ctx ends. A single node then takes a last restore point.
+// Run runs the backup until ctx ends. A single-node cluster takes a final restore point before Run returns.
 func (s *Service) Run(ctx context.Context) error {
 	rounds, end := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
@@ -217,7 +221,8 @@ type Status struct {
 	Interval time.Duration // 0 while the backup is off
 	// Controls is true if this node takes the restore points. Only then are the fields below set.
 	Controls bool
-	// SinceComplete is the time since the newest point was last complete and current, as far as running nodes know.
+	// SinceComplete is the time since a round last wrote or confirmed a complete restore point. It includes time under the
+	// previous controller if a running broker remembers it.
 	SinceComplete time.Duration
 	Problem       error // why the last round was not complete, or nil
 	Objects       int   // number of backup objects with records in the newest restore point

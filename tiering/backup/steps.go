@@ -10,23 +10,23 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 )
 
-// stepRPC is a broker's long poll: it reports the result of its last step, and gets the next one. The controller cannot
-// call brokers, because it may have no listener for that.
+// stepRPC is the long poll with which a broker reports the result of its last step and receives the next step. Brokers
+// must poll because the controller may have no listener through which to call them.
 const stepRPC = rpc.Method[result, step](rpc.Backup)
 
 // pollTimeout is how long the controller holds a poll for which it has no step.
 const pollTimeout = 45 * time.Second
 
-// action is what a step asks of a broker. A round has them in this order.
+// action is the operation that a step asks a broker to perform. A round runs the actions in the order declared.
 type action uint8
 
 const (
-	actionCheck   action = iota + 1 // say whether a log has changed since the last commit
-	actionPrepare                   // find the logs, roll them and take snapshots
-	actionPause                     // stop the high watermarks, and sample them
-	actionResume                    // confirm and return the samples
-	actionCopy                      // upload the batches up to the samples
-	actionCommit                    // let uploads and removals continue up to the samples
+	actionCheck   action = iota + 1 // report whether a log has changed since the last committed round
+	actionPrepare                   // look up the logs, and roll or snapshot them if due
+	actionPause                     // freeze the high watermarks and sample the offsets
+	actionResume                    // end the pause, then confirm and return the sampled offsets
+	actionCopy                      // upload the batches up to the sampled high watermarks
+	actionCommit                    // let segment uploads and removals proceed up to the sampled offsets
 )
 
 // roundID identifies a round among those of all controllers.
@@ -36,13 +36,13 @@ type roundID struct{ Term, Round uint64 }
 type step struct {
 	Round  roundID
 	Action action
-	// Last marks the rounds of a single node that is stopping.
+	// Last is true in the final rounds that a single-node cluster runs at shutdown.
 	Last      bool
 	Committed roundID       // for actionCheck: the last round that was committed
-	Damaged   bool          // for actionCheck: the newest point lacks an object
-	Late      time.Duration // for actionCheck: the time without a complete point
+	Damaged   bool          // for actionCheck: an object of the newest restore point is missing or corrupt
+	Late      time.Duration // for actionCheck: the time without a complete restore point
 	Tasks     []task        // for actionPrepare
-	Limit     time.Duration // for actionPause: when the broker resumes by itself
+	Limit     time.Duration // for actionPause: how long until the broker resumes by itself
 	Verdict   verdict       // the response to a request with result.Verifies set
 }
 
@@ -64,9 +64,9 @@ type result struct {
 	Broker kafka.BrokerID
 	Round  roundID
 	Action action
-	// Failure says why the broker is out of the round.
+	// Failure is the reason why the broker dropped out of the round, or "".
 	Failure    string
-	Changed    bool          // for actionCheck
+	Changed    bool          // for actionCheck: a log may have changed since the last committed round
 	Resting    bool          // for actionCheck: it is too early for another pause
 	Late       time.Duration // for actionCheck: the last step.Late of the previous controller
 	Problems   []problem
@@ -79,7 +79,7 @@ type result struct {
 	Damaged  []string
 }
 
-// problem says why a partition is out of the round.
+// problem records why a partition was excluded from a round.
 type problem struct {
 	Partition kafka.TopicIDPartition
 	Reason    string
@@ -91,7 +91,7 @@ type sample struct {
 	End, Stable, Start int64
 }
 
-// progress says that a broker has uploaded the offsets [From, End) of a partition.
+// progress reports that a broker has backed up the offsets [From, End) of a partition.
 type progress struct {
 	Partition kafka.TopicIDPartition
 	// Restarts is true if the partition's earlier backup objects are obsolete. For __consumer_offsets, Snapshot replaces
@@ -104,14 +104,14 @@ type progress struct {
 	ActiveBase int64 // the base offset of the active segment
 }
 
-// exchange connects the controller's rounds with the polls of the brokers.
+// exchange passes the controller's steps to the brokers' long polls, and passes their results back.
 type exchange struct {
 	mu      sync.Mutex // guards the fields below
 	boxes   map[kafka.BrokerID]*mailbox
 	stopped bool
 }
 
-// mailbox has the current step of one broker.
+// mailbox holds the current step for one broker.
 type mailbox struct {
 	step    step
 	sent    bool
@@ -196,7 +196,8 @@ func (x *exchange) servePoll(ctx context.Context, last result) (step, error) {
 	return next, nil
 }
 
-// deliver passes on the result of the current step. A broker that polls without it has restarted or missed the step.
+// deliver sends r to the controller if it is waiting for the result of the current step. If r belongs to another step,
+// the broker has restarted or missed the step, and a failure is sent instead.
 func (b *mailbox) deliver(r result) {
 	if !b.sent || b.results == nil {
 		return
@@ -208,7 +209,7 @@ func (b *mailbox) deliver(r result) {
 	b.results = nil
 }
 
-// fail ends the wait for a broker.
+// fail completes the broker's pending step, if any, with a failure, so that the controller stops waiting for it.
 func (x *exchange) fail(broker kafka.BrokerID, reason string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

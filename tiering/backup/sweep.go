@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// The backup's prefix is listed three times in a grace period, within these bounds.
+	// Bounds for the interval between sweeps, which is otherwise a third of Options.Grace.
 	minSweepInterval = time.Second
 	maxSweepInterval = 5 * time.Minute
 	// firstSweepAfter is the delay before a cluster whose backup is off sweeps once for leftovers of an earlier backup.
@@ -23,22 +23,24 @@ const (
 	sweepTimeout = 5 * time.Minute
 )
 
-// sweeper deletes, on the controller, the objects that the newest point does not need: superseded points, objects that
-// segments have replaced, those of failed rounds, and the backups of restored predecessors. One goroutine uses it.
+// sweeper runs on the controller and deletes obsolete objects: superseded restore points, backup objects that remote
+// segments have replaced or failed rounds have left unused, and the backups of the clusters that this one was restored
+// from. It is not safe for concurrent use.
 type sweeper struct {
 	*Service
 	// unused holds, by key, when each unneeded object was first seen. The object is deleted a grace period later.
 	unused map[string]time.Time
 	// cleared holds the predecessor clusters whose backups have been fully deleted.
 	cleared map[kafka.UUID]bool
-	// unpurged are the clusters whose deleted objects may have left versions.
+	// unpurged holds the clusters whose deleted objects may still have old versions in a versioned bucket.
 	unpurged map[kafka.UUID]bool
 }
 
 // sweeping is the objectstore.WithFlow key of the sweeper.
 type sweeping struct{}
 
-// run sweeps as long as something is left to delete or to watch, and then waits for a change.
+// run sweeps periodically while objects await deletion or backup objects are in use, and otherwise sleeps until woken.
+// It returns when ctx ends.
 func (s *sweeper) run(ctx context.Context) {
 	interval := min(max(s.options.Grace/3, minSweepInterval), maxSweepInterval)
 	for wait := firstSweepAfter; retry.SleepUntil(ctx, wait, s.sweepNow) == nil; {
@@ -63,7 +65,8 @@ func (s *sweeper) run(ctx context.Context) {
 	}
 }
 
-// sweep makes one pass, and reports whether another is needed even if nothing changes.
+// sweep lists the backup, detects missing objects and deletes obsolete ones. It reports whether another sweep is needed
+// even if nothing changes.
 func (s *sweeper) sweep(ctx context.Context) (busy bool, err error) {
 	ctx, cancel := watchdog.WithTimeout(objectstore.WithFlow(ctx, sweeping{}), sweepTimeout)
 	defer cancel()
@@ -75,7 +78,7 @@ func (s *sweeper) sweep(ctx context.Context) (busy bool, err error) {
 	var before []string
 	if on {
 		if before = c.needed(); before == nil {
-			return false, nil // reading the newest point wakes the sweeper
+			return false, nil // controller.load wakes the sweeper once it has read the newest restore point
 		}
 	}
 	objects, err := s.location.list(ctx, "")
@@ -112,9 +115,9 @@ func (s *sweeper) addPredecessors(ctx context.Context, unused map[kafka.UUID][]l
 	return err
 }
 
-// delete deletes the objects whose grace period is over. Restore points are deleted first, so that none outlasts its
-// objects. If the backup is off, they get no grace period, because a restore would read stale committed offsets from
-// them.
+// delete deletes the unused objects whose grace period is over. Restore points are deleted first, so that none outlasts
+// its objects. If the backup is off, this cluster's restore points get no grace period, because a restore would read
+// stale committed offsets from them.
 func (s *sweeper) delete(ctx context.Context, unused map[kafka.UUID][]listed, on bool) error {
 	var points, others []string
 	seen, now := map[string]time.Time{}, time.Now()
@@ -157,7 +160,8 @@ func (s *sweeper) delete(ctx context.Context, unused map[kafka.UUID][]listed, on
 	return nil
 }
 
-// purge deletes the versions of deleted objects. A bucket may forbid that, which Status reports.
+// purge removes the old versions of deleted objects from a versioned bucket. A failure, such as a missing permission,
+// is reported in Status.PurgeFailure.
 func (s *sweeper) purge(ctx context.Context) {
 	var failure error
 	for cluster := range s.unpurged {

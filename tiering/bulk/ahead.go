@@ -31,7 +31,7 @@ func (r *Reader) withTails(ctx context.Context, ranges []Range) iter.Seq2[object
 	})
 }
 
-// objects is objectsOf for several ranges. It reads the leaves of their manifests in parallel.
+// objects is like objectsOf, but takes several ranges and reads the leaves of their manifests in parallel.
 func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, error] {
 	list := func(ctx context.Context, part Range) (objects []object, _ error) {
 		for o, err := range r.objectsOf(ctx, part) {
@@ -55,8 +55,8 @@ func (r *Reader) objects(ctx context.Context, ranges []Range) iter.Seq2[object, 
 	}
 }
 
-// parts cuts ranges so that each part needs at most one leaf of a manifest. It does not cut where a manifest cannot be
-// read: listing that part reports the error.
+// parts divides ranges into subranges that each need at most one manifest leaf. Where a manifest cannot be read, the
+// range is left undivided, and the error surfaces when its objects are listed.
 func (r *Reader) parts(ctx context.Context, ranges []Range) iter.Seq2[Range, error] {
 	return func(yield func(Range, error) bool) {
 		for _, rest := range ranges {

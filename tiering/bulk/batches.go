@@ -7,13 +7,14 @@ import (
 	"github.com/firnlog/firn/broker/record"
 )
 
-// Extent is the part of an object that falls within a range.
+// Extent is the portion of a remote segment that falls within a requested offset range.
 type Extent struct {
 	Range
 	Bytes int64 // size of the batches; estimated from the offsets if the range covers only part of the object
 }
 
-// Extents yields the objects of a range, in order. It reads manifests only. An error ends it.
+// Extents yields an Extent for each remote segment in the range, in offset order. It reads only manifests, and stops
+// after the first error.
 func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, error] {
 	return func(yield func(Extent, error) bool) {
 		for o, err := range r.objects(ctx, []Range{wanted}) {
@@ -30,7 +31,8 @@ func (r *Reader) Extents(ctx context.Context, wanted Range) iter.Seq2[Extent, er
 	}
 }
 
-// Batches is like Read, but for callers that decode sequentially. A batch is valid until visit returns.
+// Batches calls visit for each batch in the range, in order. It reads ahead like Read, but has no concurrent decode
+// step. A batch is valid only until visit returns.
 func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
 	room := newRoom(r.memoryBytes, 0)
 	for p, err := range r.verified(ctx, []Range{wanted}, room) {
@@ -47,7 +49,7 @@ func (r *Reader) Batches(ctx context.Context, wanted Range, visit func(record.Ba
 	return ctx.Err()
 }
 
-// FirstBatches is Batches without reading ahead, for callers that are likely to stop early.
+// FirstBatches is like Batches but does not read ahead. It suits callers that are likely to stop early.
 func (r *Reader) FirstBatches(ctx context.Context, wanted Range, visit func(record.Batch) error) error {
 	for split, err := range r.Splits(ctx, []Range{wanted}) {
 		if err != nil {

@@ -15,12 +15,14 @@ type Chunk struct {
 	Batches []record.Batch
 	// Next is the offset at which the log continues after the split.
 	Next int64
-	// Decoded may be set by the decoder: the memory that its result takes in addition to the chunk.
+	// Decoded is the memory, in bytes, that the decoded value uses in addition to the chunk. Read's decode callback may
+	// set it.
 	Decoded int64
 
 	data []byte // the split's raw bytes
-	// head and edge are partial checksums for the object chunks that the split covers only in part: head of the bytes
-	// before the split, edge of the bytes at its end. See readSplit.
+	// head is the checksum of the bytes from the preceding checksum chunk boundary to the start of the split. edge is the
+	// checksum of the bytes from the last such boundary to the end of the split. A split's edge must equal the next
+	// split's head; see readSplit.
 	head, edge uint32
 }
 
@@ -40,7 +42,8 @@ func (c *Chunk) Joined() []byte {
 	return c.data[:size]
 }
 
-// parse finds the batches in the data of a split.
+// parse divides the data of a split into batches, and returns a Chunk with the batches that overlap the split's offset
+// range and pass the reader's filters.
 func (r *Reader) parse(split Split, tail *segment.Tail, data []byte) (*Chunk, error) {
 	chunk := &Chunk{Split: split, data: data}
 	var aborted map[int64][]segment.AbortedTransaction

@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// GoneError reports that an object of the snapshot has been deleted, because it was not pinned or the pin expired.
-// Exactly the partition's records before Next were delivered. The caller may take a new snapshot and resume at Next,
-// since compaction replaces the objects that it deletes.
+// GoneError reports that an object of the snapshot has been deleted, because it was not pinned or the pin expired. The
+// partition's records were delivered up to, but not including, Next. The caller may take a new snapshot and resume at
+// Next, since compaction replaces the objects that it deletes.
 type GoneError struct {
 	Partition int32
 	Next      int64 // first undelivered offset
@@ -29,7 +29,7 @@ func (e *GoneError) Error() string {
 // Unwrap returns the object store's error.
 func (e *GoneError) Unwrap() error { return e.Err }
 
-// DamagedError reports a corrupt object. Exactly the partition's records before Next were delivered.
+// DamagedError reports a corrupt object. The partition's records were delivered up to, but not including, Next.
 type DamagedError struct {
 	Partition int32
 	Next      int64 // first undelivered offset
@@ -37,7 +37,7 @@ type DamagedError struct {
 	Err       error // includes the position in the object
 }
 
-// Error names the object, the place and the reason.
+// Error names the partition, the offset, the object and the cause.
 func (e *DamagedError) Error() string {
 	return fmt.Sprintf("partition %d from offset %d: object %s is corrupt: %s", e.Partition, e.Next, e.Key, e.Err)
 }
@@ -45,7 +45,7 @@ func (e *DamagedError) Error() string {
 // Unwrap returns the cause.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// place is where a read has failed.
+// place locates a read failure: the partition, the first undelivered offset and the object key.
 type place struct {
 	partition int32
 	next      int64

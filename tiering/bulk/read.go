@@ -18,7 +18,8 @@ const (
 	// decoders is the number of splits that are decoded concurrently. The sequential visit callback cannot keep up with
 	// more.
 	decoders = 4
-	// splitsPerRequest, times the concurrency, is how many splits a read may run ahead of a slow request.
+	// splitsPerRequest multiplied by the concurrency is the maximum number of splits that are read ahead while one request
+	// is slow.
 	splitsPerRequest = 4
 )
 
@@ -65,15 +66,16 @@ type piece struct {
 	memory buffer
 	chunk  *Chunk
 	err    error // the error from planning or reading the split
-	at     place // where the partition continues if the piece is not delivered
+	at     place // where to resume the partition if the piece is not delivered
 }
 
-// verified yields the pieces of the given ranges in order, each once all its bytes are verified. An error ends it.
+// verified reads the splits of the given ranges and yields them in order, each after all its bytes are verified. It
+// stops after the first error.
 func (r *Reader) verified(ctx context.Context, ranges []Range, room *room) iter.Seq2[*piece, error] {
 	return func(yield func(*piece, error) bool) {
 		ctx := r.inFlow(ctx)
 		next := map[int32]int64{} // the next offset of each partition
-		var held *piece           // a chained piece, held back until the next split arrives
+		var held *piece           // a piece whose last bytes cannot be verified until the next split arrives
 		pass := func(p *piece, err error) bool {
 			partition := p.split.Partition
 			p.at = place{partition, max(p.split.From, next[partition]), p.split.Key}

@@ -21,8 +21,8 @@ type Options struct {
 	// SplitBytes is the target size of a split, 2 MiB by default. A split is larger if a batch is, or if the object's
 	// index has no entry to cut at.
 	SplitBytes int64
-	// MemoryBytes bounds what one read holds in memory, roughly: splits and the values that wait for their visit.
-	// Default 128 MiB. It decides how many splits are read at a time, unless they are small.
+	// MemoryBytes roughly limits the memory that one read uses for splits and for decoded values that await delivery.
+	// Unless splits are small, it also determines how many are read concurrently. The default is 128 MiB.
 	MemoryBytes int64
 	// ReadCommitted omits the records of aborted transactions.
 	ReadCommitted bool
@@ -31,15 +31,15 @@ type Options struct {
 }
 
 const (
-	// defaultSplitBytes is the size at which a request's transfer time about equals its latency. Larger splits use
-	// the memory less well, and smaller ones need more requests than the scheduler allows.
+	// defaultSplitBytes is the size at which a request's transfer time roughly equals its latency. Larger splits use
+	// memory less efficiently, and smaller ones need more concurrent requests than the scheduler allows.
 	defaultSplitBytes  = 2 << 20
 	defaultMemoryBytes = objectstore.MaxRequests * defaultSplitBytes
 	// manifestBytes is the cache size for sealed parts of manifests. Each is read once, and needed until its last
 	// object is planned.
 	manifestBytes = 16 << 20
-	// maxAttempts limits reads of data that fails its checksum. One retry fixes corruption in transit, and none fixes
-	// corruption in the bucket.
+	// maxAttempts limits the attempts to read data that fails its checksum. One retry handles corruption in transit, and
+	// more would not help if the stored object is corrupt.
 	maxAttempts = 2
 )
 
@@ -113,7 +113,7 @@ type buffer struct{ data []byte }
 
 func (b *buffer) of(size int64) []byte {
 	if int64(cap(b.data)) < size {
-		b.data = make([]byte, size, size+size/32) // the next split may be a batch longer
+		b.data = make([]byte, size, size+size/32) // leave spare capacity, as the next split may be slightly larger
 	}
 	return b.data[:size]
 }
@@ -173,7 +173,8 @@ func (r *Reader) readRange(ctx context.Context, key string, tail *segment.Tail, 
 
 func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
 
-// readWhole reads a small object with its tail.
+// readWhole reads and parses a split that covers an entire small object, fetching the data and the segment.Tail
+// together.
 func (r *Reader) readWhole(ctx context.Context, split Split, into *buffer) (*Chunk, error) {
 	memory := into.of(split.Entry.UnpackedBytes())
 	for attempt := 1; ; attempt++ {
@@ -188,7 +189,7 @@ func (r *Reader) readWhole(ctx context.Context, split Split, into *buffer) (*Chu
 	}
 }
 
-// readTail reads the tail of an object.
+// readTail reads the segment.Tail of a remote segment, retrying once if it is corrupt.
 func (r *Reader) readTail(ctx context.Context, key string, entry command.SegmentEntry) (*segment.Tail, error) {
 	for attempt := 1; ; attempt++ {
 		tail, err := segment.ReadTail(ctx, r.bucket, key, entry.ObjectBytes, entry.TailBytes)

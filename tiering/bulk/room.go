@@ -11,13 +11,13 @@ const (
 	firstSplits = 8
 )
 
-// room divides the memory of one read between the splits that are being read and those that are being decoded. Earlier
-// splits predict the decoded size. Only the goroutine that called the read uses it.
+// room is the memory budget of one read, shared by the splits being downloaded and the splits being decoded. It
+// predicts decoded sizes from earlier splits. Only the goroutine that started the read may use it.
 type room struct {
 	limit     int64
 	decoders  int
 	visited   int64    // number of splits delivered
-	raw, made int64    // bytes that were read, and their decoded size
+	raw, made int64    // total raw and decoded bytes of the delivered splits
 	free      []buffer // reusable buffers of delivered splits
 }
 
@@ -34,12 +34,12 @@ func (r *room) reading(splits int) limit.Window[*piece] {
 	}}
 }
 
-// decoding returns the window of the splits that are being decoded or wait for their visit.
+// decoding returns the limits for the splits that are being decoded or are awaiting delivery.
 func (r *room) decoding() limit.Window[*piece] {
 	return limit.Window[*piece]{Items: r.decoders, Bytes: r.limit / 2, Size: r.decodedBytes}
 }
 
-// decodedBytes predicts the memory of a piece with its decoded value.
+// decodedBytes estimates the memory that a piece uses once decoded: its raw data plus the decoded value.
 func (r *room) decodedBytes(p *piece) int64 {
 	return p.bytes() + int64(float64(p.split.Size)*float64(r.made)/float64(r.raw))
 }

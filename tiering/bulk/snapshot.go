@@ -34,15 +34,15 @@ type Snapshot struct {
 // Partition describes a partition's remote offsets, [Start, End).
 type Partition struct {
 	Partition int32
-	Start     int64 // the log start offset, or where a pin begins
-	End       int64 // the remote end, or where a pin ends. Below it every transaction is decided
-	// Items are the top level of the manifest, by offset. They may reach beyond Start and End.
+	Start     int64 // the log start offset, or the start of the pinned range
+	End       int64 // the remote end, or the end of the pinned range; every transaction below it is decided
+	// Items is the top level of the manifest, sorted by offset. The items may extend outside [Start, End).
 	Items []command.Item
 	// Epochs are the leader epochs of the records below End. Only FromBucket sets them.
 	Epochs epochs.History
 }
 
-// Range is the range [From, To) of a partition.
+// Range is the offset range [From, To) of a partition.
 type Range struct {
 	Partition int32
 	From, To  int64

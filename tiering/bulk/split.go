@@ -11,28 +11,30 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Split is a part of an object that one request reads: whole batches. Splits of a partition follow each other without a
-// gap, and no batch is in two of them.
+// Split is a sequence of whole batches in a remote segment that is read with one request. The splits of a partition are
+// contiguous, and no batch belongs to two of them.
 type Split struct {
 	Partition int32
 	Entry     command.SegmentEntry
 	Key       string // the object's key
-	// Position and Size are the place of the batches in the object.
+	// Position and Size are the byte range of the batches in the object's data.
 	Position, Size int64
 	// [From, To) are the offsets to read. Records outside them are not part of the log, or were not requested. The
 	// ranges of adjacent splits may overlap, because objects are cut using a sparse index.
 	From, To int64
 
 	tail *segment.Tail // the object's indexes; nil if they have not been read yet
-	// chained means that the next split is read too, and that the checksums of their overlap are compared.
+	// chained is true if the next split is also read. The checksum chunk that the two share is then verified through the
+	// next split; see Reader.readSplit.
 	chained bool
 	last    bool // the last split to read from this object
 }
 
-// whole reports whether the split is a small object, which is read together with its tail.
+// whole reports whether the split covers an entire small object, whose data and segment.Tail are read together.
 func (s *Split) whole() bool { return s.Position == 0 && s.Size == s.Entry.DataBytes && s.tail == nil }
 
-// span returns the range of the object's data that is read for a split, and the end of the part that is verified.
+// span returns the byte range [begin, end) to download for the split. The object's chunk checksums can verify the bytes
+// in [begin, verified).
 func (s *Split) span(tail *segment.Tail) (begin, verified, end int64) {
 	begin, end = s.Position/tail.ChunkBytes*tail.ChunkBytes, s.Position+s.Size
 	if s.chained && !tail.IsPacked() {
@@ -42,7 +44,7 @@ func (s *Split) span(tail *segment.Tail) (begin, verified, end int64) {
 	return begin, end, end
 }
 
-// memoryBytes returns the memory for reading a split that cut has made.
+// memoryBytes returns the buffer size needed to read a split returned by Reader.cut.
 func (s *Split) memoryBytes() int64 {
 	if s.tail == nil {
 		return s.Entry.UnpackedBytes()
@@ -122,7 +124,7 @@ func gap(tree *manifest.Tree, from, to int64) error {
 	return fmt.Errorf("the manifest covers [%d, %d) but has no object for [%d, %d)", tree.Start, tree.End, from, to)
 }
 
-// small reports whether an object is read with one request, tail and all.
+// small reports whether an object is small enough to be read with one request, including its segment.Tail.
 func (r *Reader) small(o object) bool { return o.entry.UnpackedBytes() <= r.splitBytes }
 
 // cut divides an object into splits. o.tail may be nil for a small object.

@@ -52,7 +52,8 @@ func (x TimeIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.
 	return offset, skips, err
 }
 
-// Timestamps visits the records of [from, to), without transaction markers, until visit returns an error.
+// Timestamps calls visit with the timestamp of each record in the offset range [from, to), skipping transaction
+// markers. It stops at the first error.
 func (x TimeIndex) Timestamps(ctx context.Context, from, to int64, visit func(int64) error) error {
 	var records record.Iterator
 	return x.reader.FirstBatches(ctx, Range{x.partition, from, to}, func(batch record.Batch) error {

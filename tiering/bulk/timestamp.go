@@ -44,10 +44,11 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, partition int32, timest
 	return tree.End, nil
 }
 
-// errNotThere says that a segment has no such record.
+// errNotThere means that a segment has no record at or after the requested timestamp.
 var errNotThere = errors.New("no record at or after the timestamp")
 
-// timestampIn looks in one segment, a chunk at a time.
+// timestampIn returns the first offset in wanted whose record is at or after timestamp, or errNotThere. It reads the
+// given segment one chunk at a time.
 func (r *Reader) timestampIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, wanted Range,
 	timestamp int64,
 ) (int64, error) {

@@ -42,7 +42,8 @@ type Options struct {
 	Store      Store
 	SyncStore  func() error // makes earlier writes to Store durable
 	Bytes      int64        // total size limit; 0 disables and empties the cache
-	// LeaveBytes is the disk space to keep free. The cache shrinks to nothing as free space falls to it.
+	// LeaveBytes is the disk space to keep free. The cache shrinks as free space approaches this value, if necessary until
+	// it is empty.
 	LeaveBytes int64
 	Heavy      *heavy.Budget // paces checksums; it may be nil
 }
@@ -52,14 +53,14 @@ const (
 	minCharge = 64 << 10
 	// maxFills bounds concurrent file writes and their buffers. Chunks beyond the limit are not cached.
 	maxFills = 4
-	// offFor is how long nothing is written after a failure.
+	// offFor is how long cache writes stay disabled after a failure.
 	offFor = time.Minute
 	// diskCheckInterval is the interval at which free disk space is polled.
 	diskCheckInterval = time.Second
 )
 
-// Cache is a bounded set of files. Its methods may be called concurrently; it is empty before Run has read the list.
-// A nil Cache keeps nothing.
+// Cache is a size-limited disk cache that stores each chunk of a remote segment in its own file. It is safe for
+// concurrent use, and is empty until Run has loaded the list of cached files. A nil Cache caches nothing.
 type Cache struct {
 	options Options
 	metrics metrics
@@ -68,12 +69,12 @@ type Cache struct {
 	mu       sync.Mutex // guards the fields below, and those of entries
 	ready    bool       // true once the list of cached files is loaded
 	known    map[ID]*entry
-	unlisted map[*entry]bool // files that are being written, or wait for their deletion
-	used     *list.List      // of *entry, the least recently used first
+	unlisted map[*entry]bool // files that are being written or are awaiting deletion
+	used     *list.List      // LRU list of *entry, least recently used first
 	bytes    int64           // total size of the files, including those being written or removed
 	filling  map[ID]bool     // the chunks being written
 	asked    history
-	clock    int64     // logical clock; counts hits and downloads
+	clock    int64     // logical clock; counts hits, downloads and fills
 	offUntil time.Time // writes are disabled until then
 }
 
@@ -81,13 +82,13 @@ type Cache struct {
 type entry struct {
 	id       ID
 	origin   Origin
-	number   uint32 // names the file
+	number   uint32 // the file is named <number>.chunk
 	size     int64
 	sum      uint32
-	place    *list.Element // nil once it has been dropped
-	lastUse  int64         // value of Cache.clock
+	place    *list.Element // element in Cache.used; nil if the entry is not in the list
+	lastUse  int64         // value of Cache.clock at the last use
 	refs     int
-	verified time.Time // when this process last wrote or checked it
+	verified time.Time // when this process last wrote the file or verified its checksum
 	dropped  bool      // the file is deleted when the last reference is released
 }
 
@@ -144,7 +145,7 @@ func (c *Cache) file(number uint32) string {
 
 const fileSuffix = ".chunk"
 
-// Handle is a reference to a file, which stays until Release.
+// Handle is a reference to a cached file. The file is not deleted until Release is called.
 type Handle struct {
 	cache *Cache
 	entry *entry
@@ -181,7 +182,7 @@ func (c *Cache) Has(id ID) bool {
 	return c.known[id] != nil
 }
 
-// Missed counts a read that has to download a chunk, after Has has not found it.
+// Missed counts a cache miss in the metrics. Call it when a read downloads a chunk because Has returned false.
 func (c *Cache) Missed() {
 	if c != nil && c.options.Bytes > 0 {
 		c.metrics.misses.Inc()
@@ -191,7 +192,7 @@ func (c *Cache) Missed() {
 // Release releases the reference. Call it exactly once.
 func (h *Handle) Release() {
 	if h.file != nil {
-		_ = h.file.Close() // it was only read
+		_ = h.file.Close() // the file was only read, so no data can be lost
 	}
 	c := h.cache
 	c.mu.Lock()
@@ -215,7 +216,8 @@ func (c *Cache) drop(e *entry) {
 	c.forget(e)
 }
 
-// forget takes a file out of the list. The caller must hold mu. Its bytes count until remove has been called.
+// forget removes e from the lookup map and the LRU list. Its size counts toward the limit until remove deletes the
+// file. The caller must hold mu.
 func (c *Cache) forget(e *entry) {
 	delete(c.known, e.id)
 	c.unlisted[e] = true

@@ -30,7 +30,8 @@ func (c *Cache) Reserve(id ID, size int64) *Reservation {
 	return c.reserve(id, size, before)
 }
 
-// ReserveNeeded is Reserve for a chunk that leaves memory before its consumer has read it. It may displace any file.
+// ReserveNeeded is like Reserve, for a chunk that is evicted from memory before its consumer has read it. It needs no
+// previous download, and may evict any file that is not in use.
 func (c *Cache) ReserveNeeded(id ID, size int64) *Reservation {
 	if !c.IsOn() {
 		return nil
@@ -73,13 +74,14 @@ func (c *Cache) note(id ID) (before int64, again bool) {
 	return before, again && c.ready && !c.isOff()
 }
 
-// capacity returns how many bytes the cache may have now, and how many it has. It takes at most half of the space
-// above LeaveBytes that other files do not use. The other half lets them grow until relieve runs.
+// capacity returns the cache's current size limit and its current size. The limit is at most Options.Bytes, and at most
+// half of the disk space that remains after LeaveBytes and other files. The other half lets those files grow until
+// evictExcess runs.
 func (c *Cache) capacity() (capacity, used int64) {
 	space, err := c.options.FS.Space(c.options.Dir)
 	if err != nil {
 		c.failed("get the free space", err)
-		return 0, 0 // nothing is added or removed
+		return 0, 0 // with this result, callers neither add nor evict files
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,7 +215,8 @@ func (c *Cache) evictExcess() {
 	}
 }
 
-// oldest unlists and returns the least recently used files until their sizes total bytes. It skips files in use.
+// oldest removes the least recently used entries from the cache until their sizes total at least bytes, and returns
+// them. It skips files in use. The caller must delete the files with remove.
 func (c *Cache) oldest(bytes int64) (taken []*entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

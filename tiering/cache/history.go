@@ -6,7 +6,7 @@ import "container/list"
 type history struct {
 	limit int
 	known map[ID]*list.Element
-	order *list.List // of *asking, oldest first
+	order *list.List // list of *asking, least recently downloaded first
 }
 
 type asking struct {

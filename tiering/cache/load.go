@@ -16,9 +16,9 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Keys in the Store: one byte, followed by the ID for an entry.
+// Keys in the Store. entryKey is a prefix that is followed by the chunk's ID.
 const (
-	ownerKey = "o" // identifies the directory that the list describes
+	ownerKey = "o" // the id of the cache directory that the stored entries describe
 	markKey  = "m" // the lowest file number that was never allocated
 	entryKey = "e"
 )
@@ -55,7 +55,8 @@ func decode(key, value []byte) (*entry, error) {
 	return e, nil
 }
 
-// load reads the list of cached files. If the list and the directory do not belong together, it empties both.
+// load reads the list of cached files from the Store. It first empties the list and the directory if their owner ids do
+// not match, or if the cache is disabled.
 func (c *Cache) load() error {
 	owned, err := c.owned()
 	if err != nil {
@@ -104,7 +105,7 @@ func (c *Cache) fits(e *entry) bool {
 	return err == nil && info.Size() == e.size
 }
 
-// owned reports whether the directory belongs to the stored list.
+// owned reports whether the stored list of cached files describes this directory, by comparing their owner ids.
 func (c *Cache) owned() (bool, error) {
 	listed, err := c.options.Store.Get([]byte(ownerKey))
 	if err != nil {
@@ -182,17 +183,18 @@ func (c *Cache) entries() (found []*entry, err error) {
 type numbers struct {
 	cache *Cache
 
-	growing sync.Mutex // held while more numbers are made
+	growing sync.Mutex // serializes grow
 
 	mu   sync.Mutex // guards the fields below
 	free []uint32
-	mark uint32 // durable: numbers from here on have never been used
+	mark uint32 // the lowest number never allocated; persisted under markKey
 }
 
 // numbersAtOnce is how many file numbers are allocated with one sync of the store.
 const numbersAtOnce = 256
 
-// load finds the unused numbers, and removes any files that have them.
+// load rebuilds the free list from the allocated numbers that no entry in found uses, and deletes any leftover files
+// with those numbers.
 func (n *numbers) load(found []*entry) error {
 	c := n.cache
 	value, err := c.options.Store.Get([]byte(markKey))
@@ -253,7 +255,8 @@ func (n *numbers) pop() (uint32, bool) {
 	return number, true
 }
 
-// grow allocates more file numbers. It persists the new mark before any of them is used.
+// grow adds numbersAtOnce new file numbers to an empty free list. It persists the new upper bound before any of them is
+// used.
 func (n *numbers) grow() error {
 	n.growing.Lock()
 	defer n.growing.Unlock()

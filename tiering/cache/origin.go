@@ -9,14 +9,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Origin locates an object in a manifest.
+// Origin identifies a cached object's partition and end offset, with which the object can be looked up in the manifest.
 type Origin struct {
 	Partition kafka.TopicIDPartition
 	EndOffset int64
 }
 
-// originKey is the key prefix of Origin records. They are separate from the entries, whose format earlier releases
-// read.
+// originKey is the key prefix of Origin records. They are stored apart from the entries so that earlier releases can
+// still decode the entries.
 const originKey = "p"
 
 const originBytes = 16 + 4 + 8
@@ -29,8 +29,8 @@ func (o Origin) encode() []byte {
 	return binary.BigEndian.AppendUint64(value, uint64(o.EndOffset))
 }
 
-// loadOrigins gives the entries their origins, and deletes origins without an entry. An entry that an earlier release
-// has written keeps the zero origin, which is in no manifest.
+// loadOrigins reads each entry's Origin from the Store, and deletes Origin records that have no entry. An entry written
+// by an earlier release keeps the zero Origin, which matches no manifest.
 func (c *Cache) loadOrigins(entries []*entry) error {
 	byKey := make(map[string]*entry, len(entries))
 	for _, e := range entries {
@@ -54,13 +54,13 @@ func (c *Cache) loadOrigins(entries []*entry) error {
 	return err
 }
 
-// Object is an object of which the cache has chunks.
+// Object identifies a remote segment with chunks in the cache.
 type Object struct {
 	Upload kafka.UUID
 	Origin
 }
 
-// Objects returns the objects of which the cache has chunks.
+// Objects returns the remote segments with chunks in the cache.
 func (c *Cache) Objects() map[Object]struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -67,9 +67,9 @@ func (r *Root) hasAccess() bool {
 	return slices.ContainsFunc(r.shards, func(ref shardRef) bool { return ref.kind == shardOfAccess })
 }
 
-// unguarded counts the oldest checkpoints that predate the cluster's ACLs, credentials or quotas, if it has any. They
-// are deleted as soon as enough newer ones exist. Otherwise a release that cannot read the newer ones would restore
-// from them, without access control.
+// unguarded returns how many of the oldest checkpoints predate the cluster's ACLs, credentials and quotas, or 0 if the
+// newest checkpoint contains none. These old checkpoints are deleted as soon as enough newer ones exist. Otherwise a
+// release that cannot read the newer checkpoints would restore an old one, without access control.
 func (w *Writer) unguarded() int {
 	if !w.newest().hasAccess() {
 		return 0
@@ -81,7 +81,8 @@ func (w *Writer) unguarded() int {
 	return count
 }
 
-// needsUnguarded reports whether the checkpoints counted by unguarded have to stay until another one is written.
+// needsUnguarded reports whether checkpoints that predate access control (see unguarded) must be kept because too few
+// newer checkpoints exist.
 func (w *Writer) needsUnguarded() bool {
 	count := w.unguarded()
 	return count > 0 && len(w.roots)-count < needed

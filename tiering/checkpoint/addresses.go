@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Address is a listener of a broker, at which a restore asks whether the cluster is still running.
+// Address is the address of a broker's listener. A restore connects to it to check whether the cluster is still
+// running.
 type Address struct {
 	Broker   kafka.BrokerID
 	Listener string

@@ -20,7 +20,7 @@ type Checkpoint struct {
 	Attachments []Attachment
 	Links       Links
 	Erasures    []*image.Erasure
-	// Damaged are the newer checkpoints that were passed over because they cannot be read, with the reason.
+	// Damaged lists the newer checkpoints that were skipped as unreadable, each with the reason.
 	Damaged []string
 	// LostShards names the shards that Salvage could not read, and the consequences. LostWatermarks is true if some high
 	// watermarks are outdated or missing as a result.
@@ -56,20 +56,21 @@ func (c *Checkpoint) Items(tp kafka.TopicIDPartition) (*image.TierState, []comma
 	return nil, nil, fmt.Errorf("partition %s is not in the checkpoint: %w", tp, kafka.UnknownTopicID)
 }
 
-// Root is the object of a checkpoint that lists its shards.
+// Root is the top-level object of a checkpoint. It holds cluster-wide state and lists the shards, the objects that
+// store the rest.
 type Root struct {
 	ClusterID      kafka.UUID
 	Index          uint64     // the checkpoint includes the metadata log up to at least this index
 	ID             kafka.UUID // the checkpoint's id; later checkpoints have higher ids
 	WrittenAt      int64
 	NextProducerID int64
-	BrokerConfigs  map[string]string // dynamic settings of all brokers
+	BrokerConfigs  map[string]string // cluster-wide dynamic broker defaults
 	// SingleBrokerConfigs holds the per-broker dynamic settings, by broker id.
 	SingleBrokerConfigs map[string]map[string]string
 	// FeatureLevel is the cluster's level of command.Feature, which determines the stored formats.
 	FeatureLevel int16
-	// StaticConfigs are the effective static values of the broker settings that delete data, by their broker names. It
-	// is nil if the checkpoint does not have them, as below feature level 9.
+	// StaticConfigs holds the effective static values of the broker settings that control data deletion, keyed by broker
+	// setting name. It is nil if the checkpoint does not record them, for example below feature level 9.
 	StaticConfigs map[string]string
 	// Addresses lists the listeners of the registered brokers. It is empty below feature level 10, and in a checkpoint
 	// written by a restore.
@@ -130,21 +131,21 @@ type Partition struct {
 	Version     int64
 	Segments    int64          // live segments; the manifest may list more, below Start
 	Bytes       int64          // total size of the live segments' objects
-	Items       []command.Item // the manifest, by offset
+	Items       []command.Item // the manifest, sorted by offset
 	Undo        image.Undo     // its deadlines are relative to when the shard was written
 	Ceiling     int64          // as in image.TierState
 	Watermark   Watermark
-	Rebuilt     string // what the operator must know if Salvage has rebuilt the manifest
+	Rebuilt     string // a note for the operator, set if Salvage rebuilt the manifest
 }
 
 // Watermark is the last reported high watermark of a tiered partition. It needs feature level 9.
 type Watermark struct {
 	Known      bool
 	Offset     int64 // the high watermark
-	Margin     int64 // how many further offsets the log may use before a later checkpoint has a new report
+	Margin     int64 // how far the log may grow past Offset before a checkpoint records a new high watermark
 	ReportedAt int64 // Unix ms at which the high watermark was still Offset
-	// GapStart is the first skipped offset, if the log has skipped ahead to its ceiling and the records after the gap are
-	// not uploaded yet. Otherwise it is 0.
+	// GapStart is the first skipped offset if, after a data loss, the log skipped ahead to avoid reusing offsets and the
+	// records after the gap are not uploaded yet. Otherwise it is 0.
 	GapStart int64
 }
 
@@ -154,8 +155,8 @@ const (
 	MaxMargin = 1 << 30
 )
 
-// maxLead limits how far a committed offset can raise a ceiling, to prevent overflow. A group can commit any number,
-// but no log grows this much between two reports.
+// maxLead limits how far a committed offset can raise the result of Watermark.Ceiling, to prevent overflow. A group can
+// commit any number, but no log grows this much between two high watermark reports.
 const maxLead = 1 << 52
 
 // Ceiling returns the first offset that no client can have seen. reached is an offset that the log is known to have
@@ -167,12 +168,12 @@ func (w Watermark) Ceiling(reached, claimed int64) int64 {
 
 func (w Watermark) margin() int64 { return min(max(w.Margin, MinMargin), MaxMargin) }
 
-// Group is a consumer group with what it has committed.
+// Group holds a group's settings, committed offsets and share group state.
 type Group struct {
 	Name    string
 	Configs map[string]string // the group's own settings
-	Offsets []Offset          // by topic and partition
-	// Shares are the states of a share group, by topic id and partition. Some may belong to deleted topics.
+	Offsets []Offset          // sorted by topic and partition
+	// Shares holds a share group's per-partition state, sorted by topic id and partition. It may include deleted topics.
 	Shares []sharestate.Partition
 }
 

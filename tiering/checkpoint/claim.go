@@ -20,11 +20,11 @@ type claimObject struct {
 	Cluster   string `json:"cluster"`
 	Successor string `json:"successor"`
 	WrittenAt int64  `json:"written_at"`
-	Revocable bool   `json:"revocable,omitempty"` // from feature level 10
+	Revocable bool   `json:"revocable,omitempty"` // see TakeRevocably; requires feature level 10
 }
 
 const (
-	// maxClaimBytes is far above the size of a valid claim.
+	// maxClaimBytes limits the read of a claim object. A valid claim is much smaller.
 	maxClaimBytes = 4096
 	// maxSuccessions bounds a chain of claims, in case manual edits have created a cycle.
 	maxSuccessions = 64
@@ -34,7 +34,7 @@ const (
 // delete objects there.
 var ErrSuperseded = errors.New("another cluster has taken over this cluster's prefix in the bucket")
 
-// ErrNotOwner says that the ownership check has failed, whatever the cause.
+// ErrNotOwner means that the bucket ownership check failed, for any reason.
 var ErrNotOwner = errors.New("this cluster does not own the bucket")
 
 // TakenError reports which successor has taken over a cluster.
@@ -53,7 +53,7 @@ func (e *TakenError) Error() string {
 // Is matches ErrSuperseded.
 func (e *TakenError) Is(target error) bool { return target == ErrSuperseded }
 
-// successor reads a cluster's claim. It returns nil if there is none.
+// successor reads a cluster's claim object and returns the takeover that it records, or nil if there is no claim.
 func successor(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*TakenError, error) {
 	key := claimKey(cluster)
 	data := make([]byte, maxClaimBytes)
@@ -91,8 +91,8 @@ func Owner(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
 	return cluster, err
 }
 
-// Take makes by the owner of cluster's prefix. Among competing successors one wins, and the others get a *TakenError.
-// It is idempotent for the winner.
+// Take writes a claim that transfers cluster's prefix in the bucket to the successor cluster by. Among competing
+// successors one wins, and the others get a *TakenError. It is idempotent for the winner.
 func Take(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID, now time.Time) error {
 	return take(ctx, bucket, cluster, by, encodeClaim(cluster, by, now, false))
 }
@@ -131,7 +131,8 @@ func Replace(ctx context.Context, bucket objectstore.Bucket, cluster, from, by k
 	return confirm(ctx, bucket, cluster, by)
 }
 
-// confirm reads the claim back, because the store may ignore conditional PUTs, and a response may have been lost.
+// confirm reads the claim back and checks that it names by as the successor. The PUT's result is not sufficient: the
+// store may ignore conditional PUTs, and a response may have been lost.
 func confirm(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID) error {
 	taken, err := successor(ctx, bucket, cluster)
 	switch {

@@ -24,7 +24,7 @@ func (w *Writer) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.roots, w.orphans, w.force = nil, nil, true // the metadata may not have recorded the newest root
+	w.roots, w.orphans, w.force = nil, nil, true // force a checkpoint: the metadata may not have recorded the newest root
 	w.strays, w.sweptAt, w.checkAt, w.access = nil, time.Time{}, time.Time{}, nil
 	w.tracker.dirtyAll() // the newest readable checkpoint may be older than the last one written
 	if w.lost {
@@ -66,7 +66,7 @@ func (w *Writer) recordedOrOlder(roots []objectstore.ObjectInfo) ([]objectstore.
 	}), err
 }
 
-// dropMissing removes the shards from a draft that the bucket lacks, so that they are written again.
+// dropMissing removes from d the shards that are missing from the bucket, so that they are written again.
 func (w *Writer) dropMissing(ctx context.Context, d *draft) error {
 	present := map[string]bool{}
 	err := w.options.Bucket.List(ctx, shardPrefix(w.options.ClusterID), "", func(object objectstore.ObjectInfo) error {
@@ -85,9 +85,11 @@ func (w *Writer) dropMissing(ctx context.Context, d *draft) error {
 }
 
 const (
-	// sweepTimeout keeps a listing that passes over millions of delete markers from holding up the checkpoints.
+	// sweepTimeout limits the listing of shards, so that millions of delete markers in a versioned bucket cannot delay
+	// checkpoints.
 	sweepTimeout = 30 * time.Second
-	// sweepOverlap exceeds both the clock skew and the time to write a shard.
+	// sweepOverlap is how far before the previous sweep a listing of time-ordered shard ids starts. It must exceed both
+	// the clock skew and the time to write a shard.
 	sweepOverlap = time.Hour
 )
 
@@ -97,7 +99,8 @@ func timedID(id kafka.UUID, at time.Time) kafka.UUID {
 	return id
 }
 
-// newShardID returns ids that sort by time from feature level 10, so that a sweep can start where the last one ended.
+// newShardID returns an id for a new shard. From feature level 10, ids sort by time, so that a sweep can skip the
+// shards that it has already listed.
 func (w *Writer) newShardID() kafka.UUID {
 	if w.level() < feature.TimedShardIDs {
 		return w.options.NewID()
@@ -105,8 +108,9 @@ func (w *Writer) newShardID() kafka.UUID {
 	return timedID(w.options.NewID(), w.options.Now())
 }
 
-// sweep looks for shards that no checkpoint names. At feature level 0 they are left over from a checkpoint that was
-// never finished. From level 1 on, a coordinator may still report such a shard, so it is deleted only after a day.
+// sweep finds shards that no checkpoint references, and queues them for deletion. At feature level 0 they are left over
+// from an unfinished checkpoint. From level 1 on, a group coordinator may still report such a shard, so it is queued
+// only if it is still unreferenced after strayFor.
 func (w *Writer) sweep(ctx context.Context) error {
 	shared := w.level() > 0
 	if !w.sweptAt.IsZero() && (!shared || time.Since(w.sweptAt) < strayFor) {
@@ -174,7 +178,7 @@ func (w *Writer) clean(ctx context.Context) error {
 	staying, surplus := w.thin()
 	used := named(staying)
 	for _, root := range surplus {
-		keys = append(keys, root.Key()) // the root goes first, so that it never outlives its shards
+		keys = append(keys, root.Key()) // delete the root first, so that it never outlives its shards
 		for _, ref := range root.shards {
 			if !used[ref.id] {
 				used[ref.id] = true

@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// A deleted topic that can still be undeleted is stored in the topic shards like a live topic, and a DeletedTopic entry
-// (a mark) in a shard of kind 6 identifies it as deleted. After an undo, a mark with no Uploads holds the saved offsets
-// that the group coordinators have not committed again yet.
+// A deleted topic that can still be undeleted is stored in the topic shards like a live topic. A DeletedTopic entry in
+// a shardOfDeleted shard identifies it as deleted. After an undo, an entry without Uploads holds the saved offsets that
+// the group coordinators have not yet committed again.
 
 // deletedShards is the number of shards of kind shardOfDeleted.
 const deletedShards = 16
@@ -25,19 +25,19 @@ type DeletedTopic struct {
 	DeletedAt int64 // Unix milliseconds
 	WaitMs    int64 // length of the undo period; 0 if Kept is set
 	Kept      bool
-	Uploads   []image.LastUpload // by partition
+	Uploads   []image.LastUpload // state of each partition's final upload, indexed by partition
 	Groups    []command.SavedGroup
 }
 
-// Alone returns a checkpoint that has only this topic, for a reader of its manifests.
+// Alone returns a Checkpoint that contains only this topic, so that its manifests can be read.
 func (d *DeletedTopic) Alone(root Root) *Checkpoint {
 	c := &Checkpoint{Root: root, Topics: []Topic{d.Topic}}
 	c.index()
 	return c
 }
 
-// WithDeleted returns a checkpoint that has both the topics and the deleted ones, for a reader of their manifests.
-// Deleted topics are named by their ids, because a name can be used again.
+// WithDeleted returns a Checkpoint whose Topics include the deleted topics, so that their manifests can be read.
+// Deleted topics are named "deleted:<id>", because topic names can be reused.
 func (c *Checkpoint) WithDeleted() *Checkpoint {
 	all := &Checkpoint{Root: c.Root, Topics: slices.Clone(c.Topics)}
 	for i := range c.Deleted {
@@ -61,7 +61,8 @@ func (t *tracker) deletedChanged(id kafka.TopicID, images ...*image.Image) {
 		if !found {
 			continue
 		}
-		if len(deleted.Uploads) > 4*topicShards { // avoids visiting all partitions after each partition's upload
+		// Mark all shards of a large topic at once, instead of visiting every partition after each partition's upload.
+		if len(deleted.Uploads) > 4*topicShards {
 			t.dirty[everyShard] = struct{}{}
 		} else {
 			t.dirtyTopic(id, len(deleted.Uploads))
@@ -134,7 +135,7 @@ func (c *Checkpoint) joinDeleted(shards []*shard, byID map[kafka.TopicID]*Topic)
 		for _, deleted := range s.deleted {
 			topic := byID[deleted.Topic.ID]
 			if topic != nil && len(deleted.Uploads) == 0 {
-				continue // see joinReturned
+				continue // an undeleted topic, which joinReturned handles
 			}
 			if topic == nil || len(topic.Partitions) != len(deleted.Uploads) {
 				return fmt.Errorf("the deleted topic %s does not match any topic", deleted.Topic.ID)

@@ -5,7 +5,7 @@ type draft struct {
 	puts    *shardPuts
 	refs    map[shardID]shardRef
 	changed bool  // whether refs differs from the last checkpoint
-	level   int16 // the feature level at which it is written
+	level   int16 // the feature level at which the checkpoint is written
 }
 
 func newDraft(last *Root, level int16) *draft {
@@ -39,7 +39,8 @@ func (d *draft) list() []shardRef {
 	return refs
 }
 
-// putShard starts to write a shard, unless it is unchanged since the last checkpoint.
+// putShard starts uploading s and adds it to the draft, unless it is unchanged since the last checkpoint. If s.omitted
+// is true, it removes the shard from the draft instead.
 func (w *Writer) putShard(d *draft, s *shard) error {
 	if s.omitted() {
 		d.drop(s.shardID)

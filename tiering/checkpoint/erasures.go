@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// erasureShards is the number of shards of kind 8, which list erasures as command.AppendErasure writes them.
+// erasureShards is the number of shards of kind shardOfErasures.
 const erasureShards = 8
 
 func shardOfErasure(id kafka.UUID) shardID {

@@ -19,8 +19,9 @@ import (
 //	list of (leader epoch of a journal, its shard as in a root)
 const requestVersion = 1
 
-// follow learns which checkpoints the controller has written. If an upload of this broker waits for one that has its
-// topic, it asks the controller not to wait for the next interval.
+// follow does the Writer's work on a node that is not the controller. It looks up the newest checkpoint, and reports
+// this broker's committed offsets. If an upload is waiting for a checkpoint that includes its topic, follow asks the
+// controller to write one without waiting for the interval.
 func (w *Writer) follow(ctx context.Context) error {
 	checkpoints, err := w.options.Quorum.Checkpoints()
 	if err != nil {
@@ -48,7 +49,8 @@ func encodeRequest(index uint64, reports []report) []byte {
 	return question
 }
 
-// ask requests a checkpoint that covers index from the controller, or reports shards for the next checkpoint.
+// ask sends an rpc.Checkpoint request to the controller. A nonzero index requests a checkpoint that covers that
+// metadata log index. reports lists shards of committed offsets to include in the next checkpoint.
 func (w *Writer) ask(ctx context.Context, index uint64, reports []report) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -77,8 +79,8 @@ func (w *Writer) found(ctx context.Context, newest command.CheckpointID) error {
 	return nil
 }
 
-// HandleRequest handles a request from another broker's Writer, on the controller. It does not wait for the checkpoint,
-// because brokers learn of that through the metadata.
+// HandleRequest serves an rpc.Checkpoint request from a broker's Writer, on the controller. It does not wait for a
+// requested checkpoint, because brokers learn of new checkpoints through the metadata.
 func (w *Writer) HandleRequest(_ context.Context, from kafka.BrokerID, question []byte) ([]byte, error) {
 	c := command.NewCursor(question)
 	switch version := c.Uint8(); version {

@@ -40,7 +40,7 @@ import (
 //	  kind 7, attachments: list of (cluster id, URL, pattern, prefix, list of command.AttachedTopic)
 //	  kind 8, erasures: list of erasures, as command.AppendErasure writes them
 //	  kind 9, links: list of links, list of (topic id, its link state)
-//	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at)
+//	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at, gap start)
 //
 // Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
 // replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
@@ -80,8 +80,8 @@ const (
 	shardOfWatermarks   shardKind = 10
 )
 
-// How many shards there are of each kind. More shards make a checkpoint after a few changes smaller, and one after
-// many changes more expensive. Readers rely only on the root's list of shards.
+// The number of group shards and access shards. More shards mean fewer bytes to write after a few changes, but more
+// requests after many. Readers rely only on the root's list of shards.
 const (
 	groupShards  = 16
 	accessShards = 16
@@ -100,7 +100,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// shardID is a shard's place in a checkpoint.
+// shardID identifies a shard within a checkpoint.
 type shardID struct {
 	kind   shardKind
 	number uint32
@@ -135,7 +135,7 @@ func shardOfGroup(name string) shardID {
 	return shardID{shardOfGroups, hash([]byte(name)) % groupShards}
 }
 
-// versionAt is the version that is written at a feature level.
+// versionAt returns the format version that is written at a feature level.
 func versionAt(level int16) int {
 	switch {
 	case level == 0:
@@ -202,7 +202,7 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 	return contents, version, nil
 }
 
-// version is the version that the root is written in.
+// version returns the format version in which the root is written.
 func (r *Root) version() int {
 	if r.hasAccess() {
 		return max(formatVersion, versionAt(r.FeatureLevel))

@@ -42,7 +42,7 @@ func sortRefs(refs []shardRef) {
 	})
 }
 
-// isLeftOut reports whether the shards of topics omit a topic.
+// isLeftOut reports whether a topic is omitted from the topic shards because it is attached or internal.
 func (w *Writer) isLeftOut(topic *image.Topic) bool {
 	return topic.Attached() || w.options.Internal != nil && w.options.Internal(topic.Name)
 }
@@ -88,14 +88,15 @@ func (w *Writer) gatherTopics(img *image.Image, wanted map[shardID]struct{}) map
 	return shards
 }
 
-// fill adds the manifests to a shard, and sorts its contents.
+// fill adds tier states, manifests and the saved offsets of deleted topics to a shard, and sorts its topics and
+// partitions.
 func (w *Writer) fill(s *shard) error {
 	for i := range s.partitions {
 		record := &s.partitions[i]
 		if !record.partition.Tiered {
 			continue
 		}
-		// A topic that was just deleted also causes an error. The next attempt omits it.
+		// Items also fails if the topic was just deleted. The next attempt at a checkpoint then omits the topic.
 		tier, items, err := w.options.Metadata.Items(record.tp)
 		if err == nil && tier == nil {
 			err = kafka.UnknownTopicID

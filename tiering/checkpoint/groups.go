@@ -60,7 +60,7 @@ func (w *Writer) writeGroups(d *draft) error {
 	return nil
 }
 
-// groupConfigs is the shard with the settings of all groups.
+// groupConfigs builds the shard that holds the settings of all groups.
 func groupConfigs(img *image.Image) *shard {
 	s := &shard{shardID: shardID{kind: shardOfGroupConfigs}}
 	for _, name := range img.GroupConfigNames() {
@@ -70,14 +70,14 @@ func groupConfigs(img *image.Image) *shard {
 	return s
 }
 
-// EncodeGroups sorts groups, and returns them in the form of a shard of offsets.
+// EncodeGroups sorts groups in place, and serializes them with the encoding used in shards of committed offsets.
 func EncodeGroups(groups []Group) []byte {
 	sortGroups(groups)
 	s := &shard{groups: groups}
 	return s.appendShares(s.appendGroups(nil))
 }
 
-// ParseGroups reads what EncodeGroups has returned.
+// ParseGroups decodes the output of EncodeGroups.
 func ParseGroups(data []byte) ([]Group, error) {
 	c := command.NewCursor(data)
 	s := &shard{groups: readGroups(&c, versionOfLevel10)}

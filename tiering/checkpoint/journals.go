@@ -26,7 +26,8 @@ const (
 	strayFor = 24 * time.Hour
 )
 
-// report announces a journal's shard from its coordinator to the controller.
+// report is a group coordinator's notice to the controller that it has written the shard for a partition of
+// __consumer_offsets.
 type report struct {
 	ref       shardRef
 	epoch     kafka.LeaderEpoch // the coordinator's leader epoch
@@ -59,10 +60,11 @@ func shardOfJournal(journal Journal, journals int32) *shard {
 	}
 }
 
-// offsetsDue reports whether it is time to check this broker's journals for changed offsets.
+// offsetsDue reports whether it is time to check this broker's __consumer_offsets partitions for changed committed
+// offsets.
 func (w *Writer) offsetsDue() bool { return w.untilOffsets() <= 0 || w.tracker.isFlushing() }
 
-// untilOffsets returns the time until the journals are next checked for changed offsets.
+// untilOffsets returns the time until the next check for changed committed offsets.
 func (w *Writer) untilOffsets() time.Duration {
 	if w.offsetsAt.IsZero() {
 		return 0
@@ -70,8 +72,8 @@ func (w *Writer) untilOffsets() time.Duration {
 	return w.options.Interval - time.Since(w.offsetsAt)
 }
 
-// writeOffsets adds the group settings and the coordinators' reported shards to the draft. If own is set, it also
-// writes the journals that the controller itself coordinates.
+// writeOffsets adds the group settings and the coordinators' reported shards to the draft. If own is true, it also
+// writes shards for the __consumer_offsets partitions that the controller itself leads.
 func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 	img := w.options.Metadata.Image()
 	if err := w.putShard(d, groupConfigs(img)); err != nil {
@@ -94,7 +96,7 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 	}
 	for number := range uint32(journals) {
 		if _, written := d.refs[shardID{shardOfOffsets, number}]; !written {
-			return nil // keep the old group shards until every journal has its own
+			return nil // keep the old-format group shards until every __consumer_offsets partition has its own shard
 		}
 	}
 	for number := range uint32(groupShards) {
@@ -135,8 +137,9 @@ func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image) error {
 	return nil
 }
 
-// reportOffsets writes shards for this broker's journals that differ from the newest checkpoint, and reports them to
-// the controller. It checks the journals once per interval, but retries undelivered reports sooner.
+// reportOffsets writes a shard for each of this broker's __consumer_offsets partitions that differs from the newest
+// checkpoint, and reports the shards to the controller. It checks for changes once per interval, but retries
+// undelivered reports sooner.
 func (w *Writer) reportOffsets(ctx context.Context) error {
 	if w.journals == nil || w.level() == 0 {
 		return nil

@@ -25,7 +25,7 @@ func rootPrefix(cluster kafka.UUID) string  { return cluster.Hex() + rootPath }
 func shardPrefix(cluster kafka.UUID) string { return cluster.Hex() + shardPath }
 func claimKey(cluster kafka.UUID) string    { return cluster.Hex() + claimName }
 
-// Key is the root's key.
+// Key returns the root's object key in the bucket.
 func (r *Root) Key() string { return KeyOf(r.ClusterID, r.id()) }
 
 func (r *Root) id() command.CheckpointID { return command.CheckpointID{Index: r.Index, ID: r.ID} }

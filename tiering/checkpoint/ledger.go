@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// marginHalfLife is the time in which Watermark.Margin halves after traffic drops, so half of it remains for an hourly
-// burst.
+// marginHalfLife is the time in which Watermark.Margin halves after traffic drops. With hourly bursts, half of the
+// margin thus remains when the next burst starts.
 const marginHalfLife = time.Hour
 
 // ledger holds, on the controller, the last reported high watermark of each tiered partition.
@@ -27,7 +27,7 @@ type ledger struct {
 	saved *savedMarks // nil before this node's first checkpoint
 }
 
-// savedMarks are the watermarks in the newest checkpoint. They are never modified.
+// savedMarks holds the high watermarks stored in the newest checkpoint. It is immutable.
 type savedMarks struct {
 	term  uint64 // the term of the controller that wrote the checkpoint
 	marks map[kafka.TopicIDPartition]mark
@@ -40,7 +40,7 @@ type protection struct {
 	pendingCeiling int64
 }
 
-// limit returns the lowest ceiling that a restore could give the partition.
+// limit returns the lowest offset at which a restore from this checkpoint could resume appending to the partition.
 func (p protection) limit(remoteEnd int64) int64 {
 	return p.Ceiling(max(remoteEnd, p.pendingCeiling), 0)
 }
@@ -54,8 +54,8 @@ func uploadedEnd(tier image.TierState) int64 {
 	return tier.End
 }
 
-// runsLow reports whether a log is within half its margin of the ceiling that a restore would give it, so that a
-// checkpoint is needed at once. It is false for a linked topic, which gets no ceiling.
+// runsLow reports whether a checkpoint is needed at once, because m's high watermark is within half its margin of
+// p.limit, beyond which a restore could reuse offsets. It is false for a linked topic, which uses its source's offsets.
 func (p protection) runsLow(img *image.Image, m mark) bool {
 	if m.Offset+m.margin()/2 <= p.limit(uploadedEnd(tierOf(img, m.tp))) {
 		return false
@@ -95,11 +95,11 @@ func (l *ledger) save(saved *savedMarks) {
 	l.saved = saved
 }
 
-// following returns later, with its margin raised to at least the decayed margin of earlier, because a new leader has
-// not measured the produce rate yet. If the log has become shorter, the margin also covers the lost offsets that the
-// partition's ceiling does not cover.
+// following returns the watermark to store when later replaces earlier. It raises later's margin to at least earlier's
+// decayed margin, because a new leader has not measured the produce rate yet. If the log has become shorter, the margin
+// also covers the lost offsets above the partition's ceiling.
 func (l *ledger) following(img *image.Image, earlier, later mark) mark {
-	// Time without reports says nothing about the traffic.
+	// Decay by at most one interval: a gap in the reports does not mean that traffic dropped.
 	ageMs := min(max(later.ReportedAt-earlier.ReportedAt, 0), l.interval.Milliseconds())
 	kept := int64(float64(earlier.Margin) * math.Exp2(-float64(ageMs)/float64(marginHalfLife.Milliseconds())))
 	if earlier.Offset > later.Offset {

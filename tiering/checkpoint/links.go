@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Links are the cluster links, and the link states of live and deleted topics.
+// Links holds the cluster links, and the link states of live and deleted topics.
 type Links struct {
 	Links  []*image.Link
 	Topics []LinkedTopic

@@ -13,7 +13,7 @@ import (
 // Listed summarizes a checkpoint for List.
 type Listed struct {
 	Key       string // the key of the checkpoint's root
-	WrittenAt int64  // −1 if it is damaged
+	WrittenAt int64  // Unix milliseconds, or −1 if the checkpoint is damaged
 	Topics    int
 	Damage    string // why it cannot be read; empty if it can
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// ErrNewerFormat says that an intact object of a checkpoint cannot be read by this release.
+// ErrNewerFormat means that a checkpoint object is intact, but in a format that this release cannot read.
 var ErrNewerFormat = errors.New("a newer release has written it")
 
-// Follower reads a cluster's checkpoints one after the other, and downloads only the shards that have changed. It
-// leaves out the watermarks, which change every time. The zero value is ready. It is not safe for concurrent use.
+// Follower repeatedly reads a cluster's newest checkpoint, downloading only the shards that have changed. It skips the
+// watermark shards, which change in every checkpoint. The zero value is ready to use. It is not safe for concurrent
+// use.
 type Follower struct {
 	last   *Checkpoint
 	shards shardCache

@@ -10,11 +10,11 @@ import (
 
 // Object is a single decoded root or shard, for inspection tools.
 type Object struct {
-	Root  *Root  // nil: it is a shard
-	Shard *Shard // nil: it is a root
+	Root  *Root  // nil if the object is a shard
+	Shard *Shard // nil if the object is a root
 }
 
-// Shard is what one shard holds. The partitions of a topic are spread over several.
+// Shard is the decoded contents of one checkpoint shard. A topic's partitions may be spread over several shards.
 type Shard struct {
 	ClusterID  kafka.UUID
 	Contents   string // the shard's kind, such as topics, offsets or access
@@ -37,10 +37,10 @@ type ShardPartition struct {
 	Partition
 }
 
-// ShardName says where a shard of a checkpoint is.
+// ShardName identifies a checkpoint shard and its object in the bucket.
 type ShardName struct {
 	Key      string
-	Contents string // as in Shard
+	Contents string // the shard's kind; see Shard.Contents
 	Number   uint32
 	Bytes    int64 // the object's size
 }
@@ -83,7 +83,8 @@ func (r *Root) Shards() []ShardName {
 	return names
 }
 
-// ParseObject reads a whole object of a checkpoint and checks all that can be checked without the others.
+// ParseObject decodes a checkpoint root or shard, and validates it as far as possible without the checkpoint's other
+// objects.
 func ParseObject(data []byte) (*Object, error) {
 	trailer, err := segment.ParseTrailer(data)
 	if err != nil {

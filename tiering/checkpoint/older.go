@@ -11,14 +11,15 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Records reach the bucket up to an hour later than committed offsets do (firn.tier.roll.ms). A restore that rewinds
-// groups needs the offsets of that time, so some older checkpoints stay: the last one of each period.
+// In addition to the newest checkpoints, up to olderKept older ones are retained: the last of each olderPeriod. Records
+// reach the bucket up to firn.tier.roll.ms (an hour by default) later than committed offsets do, so a restore that
+// rewinds groups needs committed offsets of that age.
 const (
 	olderPeriod = 30 * time.Minute
 	olderKept   = 6
 )
 
-// thin splits the checkpoints into those that stay and those that are deleted, both oldest first.
+// thin divides the checkpoints into those to keep and those to delete, both oldest first.
 func (w *Writer) thin() (staying, surplus []*Root) {
 	first := 0
 	if !w.needsUnguarded() {
@@ -37,8 +38,8 @@ func (w *Writer) thin() (staying, surplus []*Root) {
 	return staying, surplus
 }
 
-// ReadBefore reads the newest readable checkpoint that was written before a time, in ms since 1970. It returns ErrNone
-// if there is none. The objects that its manifests name may have been deleted.
+// ReadBefore reads the newest readable checkpoint written before the given time, in Unix milliseconds. It returns
+// ErrNone if there is none. The objects that its manifests reference may have been deleted.
 func ReadBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, before int64) (*Checkpoint, error) {
 	keys, err := listRoots(ctx, bucket, cluster)
 	if err != nil {

@@ -50,8 +50,8 @@ type Journal struct {
 	Groups    []Group           // in any order, without their settings
 }
 
-// Journals visits each journal that this broker coordinates. It skips those that are still loading, for which
-// checkpoints keep the previous shard.
+// Journals calls visit for each __consumer_offsets partition that this broker coordinates. It skips partitions that are
+// still loading, for which checkpoints keep the previous shard.
 type Journals func(visit func(Journal) error) error
 
 // Options configure a Writer.
@@ -64,14 +64,14 @@ type Options struct {
 	Metadata   Metadata
 	Quorum     Quorum
 	Ownership  Ownership // nil skips ownership checks
-	// Uncollected returns the highest metadata log index of garbage that still waits for two checkpoints without it,
-	// or 0. It may be nil.
+	// Uncollected returns the highest metadata log index of garbage that cannot be deleted until two checkpoints no longer
+	// reference it, or 0 if there is none. The function may be nil.
 	Uncollected func() (uint64, error)
 	// SavedOffsets returns the committed offsets of a deleted topic. It may be nil.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Level returns the cluster's feature level, which selects the format version.
 	Level func(*image.Image) int16
-	// Static has the settings that this node was started with. It is nil on a node that is not a broker.
+	// Static looks up the settings that this node was started with. It is nil on a node that is not a broker.
 	Static settings.BrokerLookup
 	// Hosts returns the host names for a listener that a single node registered with an empty host. If Hosts is nil,
 	// checkpoints record no addresses.
@@ -86,13 +86,13 @@ type Options struct {
 	Shared   func(*image.Image) bool
 	Interval time.Duration // the time between two checkpoints, if anything changes
 	NewID    func() kafka.UUID
-	Now      func() time.Time // the wall clock; nil: time.Now
+	Now      func() time.Time // the wall clock; nil means time.Now
 	// MinShards overrides the minimum number of topic shards, for tests. It is a power of two, or 0 for the default.
 	MinShards uint32
 }
 
-// kept is the number of recent checkpoints to retain, the same as the metadata records. Two satisfy the garbage
-// collector's guarantee. The others help if several objects are damaged.
+// kept is the number of recent checkpoints to retain, which equals the number recorded in the metadata. The garbage
+// collector's guarantee needs only two; the rest are fallbacks in case several objects are damaged.
 const kept = command.KeptCheckpoints
 
 // needed is how many checkpoints must omit an object before it is deleted, so that a restore can fall back if the

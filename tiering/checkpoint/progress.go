@@ -20,8 +20,8 @@ const (
 	// sampleInterval is how often leaders sample their high watermarks, which bounds how late the controller learns of a
 	// burst. It is also the timeout for a report.
 	sampleInterval = 5 * time.Second
-	// A margin is marginWindows times the offsets that the log has used in about the last rateWindow. That lasts for
-	// twenty minutes at a steady rate, and for ten if the rate doubles.
+	// Watermark.Margin is about marginWindows times the number of offsets appended in the last rateWindow. Such a margin
+	// lasts twenty minutes at a steady produce rate, and ten if the rate doubles.
 	rateWindow    = time.Minute
 	marginWindows = 20
 	// outrunTimeout is how long a log may exceed its checkpointed margin before Outrun reports it. That leaves time for
@@ -29,37 +29,38 @@ const (
 	outrunTimeout = 30 * time.Second
 )
 
-// Logs returns the high watermark and the end offset of a log, if this broker leads it in a leader epoch. It must not
-// wait for a disk.
+// Logs returns a partition's high watermark and log end offset. leads is false unless this broker leads the partition
+// in the given leader epoch. It must not block on disk I/O.
 type Logs func(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (highWatermark, end int64, leads bool)
 
-// EpochStart returns where the leader epoch of an offset starts in a log of this broker, or 0.
+// EpochStart returns the start offset of the leader epoch that contains offset in this broker's log, or 0 if it is
+// unknown.
 type EpochStart func(tp kafka.TopicIDPartition, offset int64) int64
 
-// SetLogs has the writer report the watermarks of the partitions that this broker leads. Call it before Run.
+// SetLogs enables high watermark reports for the tiered partitions that this broker leads. Call it before Run.
 func (w *Writer) SetLogs(logs Logs, epochStart EpochStart) {
 	w.progress.logs, w.progress.epochStart = logs, epochStart
 }
 
-// progress follows the tiered logs that this broker leads.
+// progress tracks the offsets and produce rates of the tiered partitions that this broker leads.
 type progress struct {
 	logs       Logs
 	epochStart EpochStart
 
-	mu        sync.Mutex // guards the fields below; logs is called under it
+	mu        sync.Mutex // guards the fields below; held while calling logs and epochStart
 	led       map[kafka.TopicIDPartition]*ledLog
 	sampledAt time.Time
 	samples   int64
 }
 
-// ledLog is a log as of the last sample.
+// ledLog is the most recently sampled state of a tiered partition that this broker leads.
 type ledLog struct {
 	sample int64 // sequence number of the last sample
 	topic  string
 	linked bool // whether a link copies the topic; it then uses the source's offsets and gets no ceiling
 	epoch  kafka.LeaderEpoch
-	// firstEnd is the end offset at the first sample in the epoch. The previous leader may have shown a high watermark
-	// up to there, which this one has yet to reach.
+	// firstEnd is the log end offset at the first sample in this leader epoch. The previous leader may have exposed a high
+	// watermark up to firstEnd, even if this leader's is still lower.
 	firstEnd           int64
 	end                int64
 	remoteEnd, ceiling int64
@@ -80,7 +81,7 @@ func (l *ledLog) advance(tier *image.TierState, highWatermark, end int64, weight
 		switch {
 		case l.linked:
 			return 0
-		case end > ceiling: // the offsets of the gap were skipped
+		case end > ceiling: // offsets skipped to reach the ceiling do not count as used
 			offset = max(offset, ceiling)
 		}
 		return max(end-offset, 0)
@@ -92,7 +93,7 @@ func (l *ledLog) advance(tier *image.TierState, highWatermark, end int64, weight
 	return Watermark{Known: true, Offset: offset, Margin: int64(margin)}
 }
 
-// excess is how many offsets the log has used that a restore would use again.
+// excess returns how many of the log's offsets a restore from the newest checkpoint would reuse.
 func (l *ledLog) excess() int64 {
 	if l.linked {
 		return 0
@@ -109,8 +110,8 @@ func (l *ledLog) noteOutrun(now time.Time) {
 	}
 }
 
-// sampleLogs samples the tiered logs that this broker leads, and returns their watermarks: all of them, or those that
-// are not known to be in a checkpoint.
+// sampleLogs samples the tiered logs that this broker leads, and returns their watermarks. Unless all is true, it omits
+// the logs whose current end offset is known to be checkpointed.
 func (w *Writer) sampleLogs(all bool) (marks []mark) {
 	p := &w.progress
 	p.mu.Lock()
@@ -173,15 +174,15 @@ func (p *progress) gapStart(tp kafka.TopicIDPartition, l *ledLog) int64 {
 	return l.gapStart
 }
 
-// reportWatermarks reports each log to the controller until ctx ends: at each sample until a checkpoint has its end,
-// and otherwise once an interval. It never waits for the bucket.
+// reportWatermarks sends this broker's high watermarks to the controller until ctx ends. A log is reported at every
+// sample until its end offset is checkpointed, and then once per Options.Interval. It never waits for the bucket.
 func (w *Writer) reportWatermarks(ctx context.Context) {
 	var reportedAt time.Time
 	for retry.Sleep(ctx, min(sampleInterval, w.options.Interval)) == nil {
 		begun := time.Now()
 		all := begun.Sub(reportedAt) >= w.options.Interval
 		marks := w.sampleLogs(all)
-		if err := w.sendWatermarks(ctx, marks); err != nil { // Outrun reports any lasting effect
+		if err := w.sendWatermarks(ctx, marks); err != nil { // Outrun detects the effect of persistent failures
 			w.options.Logger.Debug("failed to report watermarks to the controller, retrying", "err", err)
 			continue
 		}
@@ -221,15 +222,17 @@ func (p *progress) learn(marks []mark, protections []protection) {
 	}
 }
 
-// Outrun is a log whose end has passed the ceiling that a restore would give it.
+// Outrun describes a log that has grown so far past its checkpointed high watermark that a restore would reuse some of
+// its offsets.
 type Outrun struct {
 	Topic   string
-	Offsets int64 // how far the log end offset is above that ceiling
+	Offsets int64 // the number of offsets that a restore would reuse
 	For     time.Duration
 }
 
-// Outrun returns, unordered, the logs led by this broker whose offsets a restore would reuse. Until the controller has
-// confirmed a log's checkpointed watermark, the broker assumes that there is none.
+// Outrun returns, unordered, the logs led by this broker whose offsets a restore would reuse, if that has been so for
+// at least outrunTimeout. Until the controller has confirmed a log's checkpointed watermark, the broker assumes that
+// there is none.
 func (w *Writer) Outrun() (outrun []Outrun) {
 	w.progress.mu.Lock()
 	defer w.progress.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// putBytes bounds the encoded shards that are being written. A larger shard is written alone.
+// putBytes limits the total size of the shards being uploaded concurrently. A larger shard is uploaded alone.
 const putBytes = 16 << 20
 
-// shardPuts writes shards in parallel. A failure ends the other requests.
+// shardPuts uploads shards in parallel. The first failure cancels the remaining uploads.
 type shardPuts struct {
 	writer *Writer
 	ctx    context.Context // the context for the PUT requests
@@ -23,7 +23,8 @@ type shardPuts struct {
 	room   *semaphore.Weighted
 }
 
-// withPuts calls write, and waits for the requests that it has started. Only if it succeeds do all shards exist.
+// withPuts calls write, and waits for the shard uploads that write starts. If it returns nil, all those shards are in
+// the bucket.
 func (w *Writer) withPuts(ctx context.Context, write func(*shardPuts) error) error {
 	p := &shardPuts{writer: w, room: semaphore.NewWeighted(putBytes)}
 	p.group, p.ctx = errgroup.WithContext(objectstore.WithFlow(ctx, w))

@@ -17,19 +17,21 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// ErrNone says that a cluster has no checkpoint that can be read.
+// ErrNone means that a cluster has no readable checkpoint.
 var ErrNone = errors.New("no readable checkpoint")
 
-// errRemoved says that a checkpoint was deleted after it was listed. The controller does that as it writes new ones.
+// errRemoved means that a checkpoint was deleted after it was listed. The controller deletes old checkpoints as it
+// writes new ones.
 var errRemoved = errors.New("the checkpoint was deleted meanwhile")
 
-// maxListings bounds how often Read starts again because the controller replaces checkpoints faster than it reads them.
+// maxListings limits Read's attempts when the controller keeps deleting the listed checkpoints before they can be read.
 const maxListings = 5
 
 // maxRootBytes bounds the allocation for a root. It is many times the size of a root with maxTopicShards.
 const maxRootBytes = 16 << 20
 
-// Clusters lists the clusters that have anything in the bucket. It takes a request for each.
+// Clusters returns the ids of the clusters that have objects in the bucket. It sends one listing request per top-level
+// prefix.
 func Clusters(ctx context.Context, bucket objectstore.Bucket) ([]kafka.UUID, error) {
 	var clusters []kafka.UUID
 	for after := ""; ; {
@@ -137,8 +139,8 @@ func ListIDsFrom(ctx context.Context, bucket objectstore.Bucket, cluster kafka.U
 	return ids, err
 }
 
-// NewestKey is the key of the newest checkpoint of a cluster, whether it can be read or not; "" if there is none. It
-// changes whenever a checkpoint is written.
+// NewestKey returns the key of a cluster's newest checkpoint, readable or not, or "" if there is none. The key changes
+// whenever a checkpoint is written.
 func NewestKey(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (string, error) {
 	roots, err := listRoots(ctx, bucket, cluster)
 	if err != nil || len(roots) == 0 {
@@ -230,7 +232,7 @@ func readRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID
 	return root, nil
 }
 
-// getShard reads the object of a shard, and compares its checksum.
+// getShard downloads a shard and verifies it against the checksum in ref.
 func getShard(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ref *shardRef) ([]byte, error) {
 	key := ref.key(cluster)
 	data, err := get(ctx, bucket, key, ref.bytes)

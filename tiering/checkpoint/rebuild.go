@@ -16,17 +16,17 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// remains holds the parts of a topic found in intact shards. The lost parts are inferred from these, not from the
-// number of shards.
+// remains holds the data about one topic that survives in the intact shards of a damaged checkpoint. Which partitions
+// are lost is inferred from this data, not from the number of shards.
 type remains struct {
-	record     *topicRecord // nil if it is lost
-	older      *topicRecord // from an older checkpoint, or nil
+	record     *topicRecord // nil if the record's shard is lost
+	older      *topicRecord // the topic's record in an older checkpoint, or nil
 	count      int          // a lower bound on the number of partitions
 	partitions map[int32]Partition
 	epochs     map[int32]kafka.LeaderEpoch // the leader epochs found in watermark shards
 }
 
-// takeRemains moves the topics and partitions out of the shards.
+// takeRemains removes the topic and partition records from the intact shards, and returns them grouped by topic.
 func (s *salvage) takeRemains() map[kafka.TopicID]*remains {
 	all := map[kafka.TopicID]*remains{}
 	of := func(id kafka.TopicID, count int) *remains {
@@ -54,7 +54,8 @@ func (s *salvage) takeRemains() map[kafka.TopicID]*remains {
 	return all
 }
 
-// rebuildTopics puts all topics and partitions into one shard, including those of the lost shards.
+// rebuildTopics reconstructs the topics and partitions of the lost shards where possible, and collects them with the
+// intact ones in a single new shard.
 func (s *salvage) rebuildTopics(ctx context.Context) error {
 	all, rebuilt := s.takeRemains(), &shard{}
 	if err := s.findOlder(ctx, all); err != nil {
@@ -107,7 +108,8 @@ func (s *salvage) findOlder(ctx context.Context, all map[kafka.TopicID]*remains)
 	return nil
 }
 
-// rebuildTopic completes the partitions of a topic, and returns it. Its name is empty if it cannot be recovered.
+// rebuildTopic reconstructs a topic's lost partitions from its remote segments, stores them in r, and returns the
+// topic. The topic's name is empty if it cannot be recovered.
 func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains) (topic Topic, err error) {
 	known := cmp.Or(r.record, r.older)
 	if known != nil {
@@ -124,7 +126,7 @@ func (s *salvage) rebuildTopic(ctx context.Context, id kafka.TopicID, r *remains
 	}
 	for i := int32(0); int(i) < r.count || r.record == nil; i++ {
 		p, intact := r.partitions[i]
-		// A manifest refers to the origins by index, so it is of no use if those are in doubt.
+		// A manifest refers to Topic.Origins by index, so it is unusable if that list had to be guessed.
 		usable := intact && (known != nil || len(origins) == 1 || len(p.Items) == 0)
 		if usable && topic.Name != "" {
 			continue

@@ -14,22 +14,24 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// An unchanged shard is part of every later checkpoint, so the controller reads the newest checkpoint back. It clears
-// the digest of a damaged shard. The shard's writer, which may be a coordinator on another broker, then treats it as
-// changed. Until it is replaced, roots still name it, so that a restore reports the loss.
+// Checkpoints share unchanged shards, so one damaged shard would affect every later checkpoint. The controller
+// therefore reads the newest checkpoint back, and clears the digest of each damaged shard. The shard's writer, which
+// may be a coordinator on another broker, then treats it as changed and writes it again. Until then, new roots still
+// reference the damaged shard, so that a restore reports the loss.
 
 const (
 	// checkInterval is how often the newest checkpoint is read back. It leaves time to repair damage within an hour,
 	// including a retry and a coordinator's report.
 	checkInterval = 50 * time.Minute
 	checkRetry    = 5 * time.Minute
-	// checkVersion identifies an rpc.Checkpoint request without fields, which makes the controller check at once.
+	// checkVersion is the only byte of an rpc.Checkpoint request that asks the controller to verify the newest checkpoint
+	// immediately.
 	checkVersion = 3
 )
 
 func isDamaged(ref shardRef) bool { return ref.digest == [digestSize]byte{} }
 
-// isUnreadable reports whether an error says that a restore could not read an object.
+// isUnreadable reports whether err means that a checkpoint object is corrupt, missing, archived or in a newer format.
 func isUnreadable(err error) bool {
 	_, corrupt := errors.AsType[*CorruptError](err)
 	return corrupt || errors.Is(err, errRemoved) || errors.Is(err, objectstore.ErrArchived)
@@ -99,7 +101,7 @@ func (w *Writer) checkNewest(ctx context.Context) {
 		return
 	}
 	for key, err := range damage {
-		if !w.lost { // otherwise the ownership check has reported it
+		if !w.lost { // if w.lost is set, the ownership check has already reported the damage
 			w.options.Logger.Warn("found a damaged object in the latest checkpoint, writing it again", "key", key, "err", err)
 		}
 	}
@@ -113,7 +115,8 @@ func (w *Writer) checkNewest(ctx context.Context) {
 	w.tracker.dirtyAll()
 }
 
-// countRepairs counts the damaged objects of the newest checkpoint that its successor has replaced.
+// countRepairs adds the damaged objects of the newest checkpoint that next replaces to the repairs metric, and logs
+// their number.
 func (w *Writer) countRepairs(next *Root) {
 	repaired := 0
 	if w.rootDamaged || w.lost {

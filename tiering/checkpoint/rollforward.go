@@ -16,7 +16,7 @@ import (
 
 // Edge marks the end of a partition's known remote segments.
 type Edge struct {
-	ClusterID   kafka.UUID // the cluster that wrote any later segments
+	ClusterID   kafka.UUID // the cluster whose prefix is searched for segments beyond End
 	Partition   kafka.TopicIDPartition
 	End         int64             // the remote end
 	LeaderEpoch kafka.LeaderEpoch // the last segment's leader epoch, or −1
@@ -53,7 +53,8 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 	if len(overlaps) == 0 || !slices.ContainsFunc(objects, func(o found) bool { return o.key.EndOffset > f.end() }) {
 		return f, nil
 	}
-	// The log start offset may have moved into an abandoned upload, and the next leader may cut its segments elsewhere.
+	// Try to get further by starting from an overlapping segment. The log start offset may have moved into the range of an
+	// abandoned upload, and the next leader may have different segment boundaries.
 	for _, at := range slices.Backward(overlaps) {
 		other := &Forward{Start: -1}
 		edge.LeaderEpoch = at.epoch
@@ -76,7 +77,8 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 
 func (f *Forward) end() int64 { return f.Last.EndOffset }
 
-// overlap is a place in the listing where objects begin inside a segment that was accepted.
+// overlap records listed segments whose base offset lies inside an already accepted segment. rest is the listing from
+// the first such segment on.
 type overlap struct {
 	rest  []found
 	epoch kafka.LeaderEpoch // the leader epoch of the accepted segment
@@ -112,11 +114,11 @@ func sameBase(objects []found) []found {
 	return objects[:n]
 }
 
-// found is a listed object with its parsed key.
+// found is a remote segment from a bucket listing, with its parsed key.
 type found struct {
 	key   segment.Key
 	bytes int64
-	ahead *tailRead // nil unless the tail was read ahead and is not used yet
+	ahead *tailRead // the prefetched tail; nil if it was not prefetched or is already consumed
 }
 
 type tailRead struct {
@@ -153,10 +155,11 @@ func (o *found) readTail(ctx context.Context, bucket objectstore.Bucket) (*segme
 	return segment.ReadTail(ctx, bucket, o.key.String(), o.bytes, 0)
 }
 
-// abandonedSuffix is appended to a segment's key to name its marker, which therefore follows it in a listing.
+// abandonedSuffix is appended to a segment's key to name the marker object that Abandon writes. The marker therefore
+// follows the segment in a listing.
 const abandonedSuffix = ".abandoned"
 
-// Abandon marks a segment, so that RollForward never continues a log with it.
+// Abandon writes a marker object that makes RollForward ignore the segment with the given key.
 func Abandon(ctx context.Context, bucket objectstore.Bucket, key segment.Key) error {
 	return putObject(ctx, bucket, key.String()+abandonedSuffix, []byte("`firn tier adopt` has given up this segment.\n"))
 }
@@ -171,8 +174,8 @@ func KeysBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]se
 	return keys, err
 }
 
-// listBeyond lists the segments that begin at the edge or later, by offset, with the preferred one first for each
-// offset.
+// listBeyond lists the segments that begin at or after edge.End and are not abandoned, sorted by base offset. Ties are
+// broken by highest leader epoch, then by highest end offset.
 func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]found, error) {
 	var objects []found
 	prefix := segment.Prefix(edge.ClusterID, edge.Partition)
@@ -196,7 +199,8 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 	return objects, nil
 }
 
-// accept takes the first of several objects with the same base offset that is intact and continues the log.
+// accept appends to f the first of objects that is intact and continues the log. All objects must have the same base
+// offset.
 func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Edge, objects []found) error {
 	for i := range objects {
 		object := &objects[i]
@@ -215,7 +219,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 			if tail.LogStartOffset < tail.BaseOffset {
 				continue // it would leave a gap
 			}
-			f.Entries = nil // the log began here when it was uploaded
+			f.Entries = nil // the log start offset had passed the earlier entries when this segment was uploaded
 		}
 		f.Entries = append(f.Entries, tail.Entry())
 		f.Start, f.Last = max(f.Start, tail.LogStartOffset), tail

@@ -42,7 +42,7 @@ func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID)
 	return s.join()
 }
 
-// salvage is a damaged checkpoint while it is read.
+// salvage holds the state for reading a damaged checkpoint.
 type salvage struct {
 	bucket  objectstore.Bucket
 	cluster kafka.UUID
@@ -81,7 +81,8 @@ func (s *salvage) readRoots(ctx context.Context) error {
 	return err
 }
 
-// readEach returns either the shard or its damage for each reference.
+// readEach reads the given shards in parallel. For each index, either shards holds the shard or damage holds the reason
+// why it is lost.
 func (s *salvage) readEach(ctx context.Context, refs []shardRef) (shards []*shard, damage []error, err error) {
 	shards, damage = make([]*shard, len(refs)), make([]error, len(refs))
 	group, ctx := errgroup.WithContext(ctx)
@@ -129,12 +130,13 @@ func (id shardID) describe() string {
 	return id.kind.String()
 }
 
-// replace takes an older version of a lost shard where that is safe, and describes the outcome.
+// replace substitutes a shard from an older checkpoint for a lost shard, if that is safe for its kind. It returns a
+// description of the outcome for the operator.
 func (s *salvage) replace(ctx context.Context, id shardID) (string, error) {
 	switch id.kind {
 	case shardOfTopics: // older manifests may name objects that have been replaced
 		return "which are rebuilt from their segments: create any topic again that this report lacks", nil
-	case shardOfDeleted: // a deletion may have been undone
+	case shardOfDeleted: // an older shard may list a deletion that has since been undone
 		return "which are restored as live topics: delete them again", nil
 	}
 	for _, root := range s.roots[1:] {

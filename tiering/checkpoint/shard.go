@@ -38,8 +38,8 @@ type shard struct {
 	marks       []mark
 }
 
-// omitted reports whether the shard is empty and need not be stored. An empty offsets shard is stored, because it
-// supersedes its groups' older offsets.
+// omitted reports whether the shard need not be stored because it is empty. Shards of committed offsets or group
+// settings are stored even if empty, because they supersede the old-format group shards.
 func (s *shard) omitted() bool {
 	if s.kind == shardOfAttachments {
 		return len(s.attachments) == 0

@@ -13,8 +13,8 @@ import (
 const (
 	// topicShards is the fixed number of topic shards below feature level 10, and the minimum from then on.
 	topicShards = 64
-	// maxTopicShards limits the root, which every checkpoint writes, to 700 KB. It also limits the requests needed to read
-	// a checkpoint.
+	// maxTopicShards caps the number of topic shards. That limits the root, which every checkpoint rewrites, to about 700
+	// KB, and bounds the requests needed to read a checkpoint.
 	maxTopicShards = 1 << 14
 	// shardsPerPartition is the minimum number of topic shards per partition with remote segments. Empty shards are not
 	// stored. At this ratio, a change rewrites at most 1.5 manifests on average, whose top levels have up to 41 KB each. A
@@ -22,7 +22,8 @@ const (
 	shardsPerPartition = 2
 )
 
-// everyShard stands for all shards of topics, deleted topics and erasures in a set of changed shards.
+// everyShard is a sentinel in a set of dirty shards. It marks all shards of topics, deleted topics and erasures as
+// dirty.
 var everyShard = shardID{}
 
 func shardOfTopic(id kafka.TopicID, count uint32) shardID {
@@ -99,8 +100,9 @@ func (w *Writer) remotePartitions(img *image.Image) (count int) {
 	return count
 }
 
-// changedShards maps the tracker's dirty set, which is numbered as if there were maxTopicShards topic shards, to count
-// shards. If dirty has everyShard, the result also has the draft's shards beyond count, which are now empty.
+// changedShards translates the tracker's dirty set, which is numbered as if there were maxTopicShards topic shards, to
+// the actual number of topic shards, count. If dirty contains everyShard, the result also includes the draft's topic
+// shards numbered count or higher, which are now empty.
 func changedShards(dirty map[shardID]struct{}, d *draft, count uint32) map[shardID]struct{} {
 	changed := map[shardID]struct{}{}
 	for id := range dirty {

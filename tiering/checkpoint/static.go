@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// staticConfigs returns Root.StaticConfigs for the next checkpoint. Only brokers count, since only they delete records.
-// If no broker's settings are known, it keeps those of the last checkpoint.
+// staticConfigs returns Root.StaticConfigs for the next checkpoint. It considers only brokers' settings, since only
+// brokers delete records. If no broker's settings are known, it returns the last checkpoint's values.
 func (w *Writer) staticConfigs(img *image.Image, level int16) map[string]string {
 	if level < feature.CheckpointedSettings {
 		return nil

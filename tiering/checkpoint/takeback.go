@@ -13,14 +13,14 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// The outcome of a restore is one object, <successor>/owner/outcome, which is created only if it is absent. So a first
-// start and a take-back exclude each other.
+// Contents of the object <successor>/owner/outcome, which records the outcome of a restore. The object is created only
+// if absent, so the restored cluster's first start and a TakeBack cannot both succeed.
 const (
 	outcomeStarted   = "started\n"
 	outcomeTakenBack = "taken back\n"
 )
 
-// ErrTakenBack says that a restored cluster must not start.
+// ErrTakenBack means that a restored cluster must not start, because its restore was undone.
 var ErrTakenBack = errors.New("the restore that created this cluster was undone with `firn tier adopt --take-back`: " +
 	"empty the node's directories")
 
@@ -41,8 +41,8 @@ func readOutcome(ctx context.Context, bucket objectstore.Bucket, cluster kafka.U
 	return outcomeStarted, nil
 }
 
-// decideOutcome records the outcome want, unless one is already recorded. If that one differs, it returns the error
-// lost.
+// decideOutcome records want as the outcome of a restore, unless an outcome is already recorded. If the recorded
+// outcome differs from want, it returns the error passed as lost.
 func decideOutcome(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, want string, lost error) error {
 	if _, err := bucket.PutIfAbsent(ctx, outcomeKey(cluster), []byte(want)); err != nil {
 		return fmt.Errorf("write %s: %w", outcomeKey(cluster), err)
@@ -75,7 +75,7 @@ type TakeBack struct {
 	// Clusters lists the clusters that regain ownership of their objects. It is empty if an interrupted TakeBack has
 	// already deleted the successor's claims on them.
 	Clusters []kafka.UUID
-	// Keys are the objects of the successor.
+	// Keys lists the successor's objects, which Execute deletes.
 	Keys []string
 	// Revert undoes what the restore has written under the prefix of one of Clusters. It may be nil.
 	Revert func(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) error
@@ -86,8 +86,8 @@ func startedError(cluster kafka.UUID) error {
 		"be undone", cluster.Hex())
 }
 
-// PlanTakeBack plans undoing the restore that created the cluster from, without changing anything. It fails unless the
-// bucket proves that this cluster has never started.
+// PlanTakeBack plans undoing a restore, without changing anything. from is the cluster that the restore created. It
+// fails unless the bucket proves that this cluster has never started.
 func PlanTakeBack(ctx context.Context, bucket objectstore.Bucket, from kafka.UUID) (*TakeBack, error) {
 	t := &TakeBack{Successor: from}
 	outcome, err := readOutcome(ctx, bucket, from)
@@ -100,7 +100,7 @@ func PlanTakeBack(ctx context.Context, bucket objectstore.Bucket, from kafka.UUI
 		return nil, err
 	case outcome == outcomeStarted:
 		return nil, startedError(from)
-	case outcome == outcomeTakenBack: // an earlier run was interrupted
+	case outcome == outcomeTakenBack: // an earlier TakeBack was interrupted
 	case len(t.Clusters) == 0:
 		return nil, fmt.Errorf("no claim in this store names cluster %s as its successor: `firn cluster health` on the "+
 			"old cluster names the successor", from.Hex())
@@ -109,7 +109,8 @@ func PlanTakeBack(ctx context.Context, bucket objectstore.Bucket, from kafka.UUI
 			"level 10 or higher, into new directories and not in place of another restore, can be undone", from.Hex())
 	}
 	err = bucket.List(ctx, from.Hex()+"/", "", func(object objectstore.ObjectInfo) error {
-		// A restore uploads no records under its own id.
+		// A restore uploads no records under the new cluster's id, so a segment or backup object there means that the cluster
+		// has started.
 		if _, err := segment.ParseKey(object.Key); err == nil || strings.HasPrefix(object.Key, from.Hex()+"/backup/") {
 			return startedError(from)
 		}
@@ -155,7 +156,7 @@ func (t *TakeBack) Execute(ctx context.Context, bucket objectstore.Bucket) error
 	}
 	for _, cluster := range t.Clusters {
 		claim, err := successor(ctx, bucket, cluster)
-		if claim != nil && claim.Successor != t.Successor { // another restore has replaced it meanwhile
+		if claim != nil && claim.Successor != t.Successor { // another restore has replaced the claim in the meantime
 			return claim
 		}
 		if err == nil && t.Revert != nil { // before deleting the claim, which a retry needs to find the cluster

@@ -17,7 +17,7 @@ type tracker struct {
 	started chan struct{} // closed once the first image has been applied
 
 	mu    sync.Mutex               // guards the fields below
-	image *image.Image             // as of the last change
+	image *image.Image             // the latest applied metadata image
 	dirty map[shardID]struct{}     // shards that may have changed; topic shards are numbered modulo maxTopicShards
 	needs map[kafka.TopicID]uint64 // per topic, the metadata log index that a checkpoint must reach before uploads
 	// needsAll is like needs, for all topics. It covers the unknown changes from before the node started.
@@ -25,13 +25,13 @@ type tracker struct {
 	others           uint64            // index of the last deletion of a topic, or change of settings or the feature level
 	covered          uint64            // index up to which all changes are checkpointed
 	awaited          uint64            // highest index that an upload of this broker has waited for
-	ordered          uint64            // highest index that another broker waits for
+	ordered          uint64            // highest metadata log index for which another broker has requested a checkpoint
 	urgent           uint64            // index of the last change that must not wait for the interval
-	flushesRequested int               // calls of flush
-	flushesDone      int               // calls of flush whose checkpoint is written
-	reported         map[uint32]report // the coordinator's latest report, by journal
-	stopped          error             // why there will be no further checkpoints
-	changed          chan struct{}     // closed and replaced when covered or stopped change
+	flushesRequested int               // number of flush calls
+	flushesDone      int               // number of flush calls whose checkpoint has been written
+	reported         map[uint32]report // each coordinator's latest shard report, by __consumer_offsets partition
+	stopped          error             // why checkpoints are suspended, or nil
+	changed          chan struct{}     // closed and replaced when covered, flushesDone or stopped changes
 }
 
 func newTracker() *tracker {
@@ -41,7 +41,7 @@ func newTracker() *tracker {
 	}
 }
 
-// apply records a change of the metadata, and reports whether it was an undo.
+// apply records a metadata change, and reports whether it undid the deletion of a topic or of records.
 func (t *tracker) apply(img *image.Image, delta image.Delta) (undone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +128,7 @@ func (t *tracker) topicChanged(topic *image.Topic, index uint64) {
 	t.dirtyTopic(topic.ID, len(topic.Partitions))
 }
 
-// dirtyTopic marks the shards of a topic and its partitions. The caller must hold mu.
+// dirtyTopic marks the shards of a topic and its partitions as dirty. The caller must hold mu.
 func (t *tracker) dirtyTopic(id kafka.TopicID, partitions int) {
 	t.dirty[shardOfTopic(id, maxTopicShards)] = struct{}{}
 	for i := range int32(partitions) {
@@ -136,7 +136,8 @@ func (t *tracker) dirtyTopic(id kafka.TopicID, partitions int) {
 	}
 }
 
-// take returns the latest image and the dirty shards, and resets the dirty set. If writing fails, put restores it.
+// take returns the latest image, the dirty shards and the number of flush calls so far, and resets the dirty set. If
+// the checkpoint fails, the caller must hand the dirty shards back with put.
 func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -144,7 +145,7 @@ func (t *tracker) take() (img *image.Image, dirty map[shardID]struct{}, asked in
 	return t.image, dirty, t.flushesRequested
 }
 
-// dirtyAll marks every shard as changed.
+// dirtyAll marks all shards of topics, deleted topics and erasures as dirty.
 func (t *tracker) dirtyAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -167,7 +168,7 @@ func (t *tracker) completeFlushes(asked int) {
 	t.notifyWaiters()
 }
 
-// isFlushing reports whether a call of flush waits.
+// isFlushing reports whether a flush has been requested but not completed.
 func (t *tracker) isFlushing() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -211,7 +212,8 @@ func (t *tracker) cover(index uint64) {
 	}
 }
 
-// missing is the index that an upload of this broker waits for; 0 if none does.
+// missing returns the highest metadata log index that is awaited on this broker but not yet checkpointed, or 0 if there
+// is none.
 func (t *tracker) missing() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -292,7 +294,8 @@ func (t *tracker) flush(ctx context.Context) error {
 	return t.until(ctx, func() bool { return t.flushesDone >= number })
 }
 
-// until wakes the writer and waits until holds, which is called under mu, returns true.
+// until wakes the writer and blocks until holds returns true. It fails if the tracker is stopped or ctx ends. holds is
+// called with mu held.
 func (t *tracker) until(ctx context.Context, holds func() bool) error {
 	for {
 		t.mu.Lock()

@@ -25,8 +25,8 @@ type UndoCeilings struct {
 	Logger *slog.Logger
 }
 
-// Of returns command.UndoDeletion.Ceilings. An undo must also work while the bucket is unavailable, so it takes the
-// largest margin if the newest checkpoint cannot be read.
+// Of computes command.UndoDeletion.Ceilings for a deleted topic from its checkpointed high watermarks. If the newest
+// checkpoint cannot be read, it uses MaxMargin, because an undo must also work while the bucket is unavailable.
 func (u UndoCeilings) Of(ctx context.Context, img *image.Image, deleted *image.DeletedTopic,
 	groups []command.SavedGroup,
 ) []int64 {

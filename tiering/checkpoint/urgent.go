@@ -18,8 +18,9 @@ const (
 	urgentInterval = 10 * time.Second
 )
 
-// isUrgent reports whether a change protects something that a restore from an earlier checkpoint would expose. Every
-// change of ACLs counts, because a new one can take rights away, too.
+// isUrgent reports whether a metadata change needs an immediate checkpoint, because a restore without it would lose a
+// safeguard. Such changes are: changed ACLs or credentials, a new hold on a topic, and a new offset ceiling. Adding an
+// ACL counts too, because a new ACL can take rights away.
 func isUrgent(before, after *image.Image, delta image.Delta) bool {
 	held := func(resource image.ConfigResource) bool {
 		old, _ := before.TopicInfo(resource.Name)
@@ -42,7 +43,7 @@ func (t *tracker) urges(delta image.Delta) bool {
 	return t.urgent > t.covered && (t.urgent == delta.Index || delta.ControllerChanged)
 }
 
-// paceUrgent wakes the writer for urgent changes until ctx ends.
+// paceUrgent wakes the writer for urgent changes, rate-limited by urgentBurst and urgentInterval, until ctx ends.
 func (w *Writer) paceUrgent(ctx context.Context) {
 	var restedAt time.Time // the time from which a full burst is allowed again
 	for {

@@ -22,7 +22,7 @@ import (
 // the last report of each partition (ledger.go), and writes all of them with every checkpoint. Its successor continues
 // from the newest checkpoint.
 
-// maxMarks is how many watermarks one shard or request holds. That is about 1.5 MiB.
+// maxMarks is the maximum number of watermarks in one shard or request, about 1.5 MiB when encoded.
 const maxMarks = 50_000
 
 // mark is a Watermark with its partition and leader epoch. Its margin may be below MinMargin.
@@ -65,8 +65,8 @@ func joinWatermarks(shards []*shard, byID map[kafka.TopicID]*Topic) {
 
 func holdsWatermarks(ref shardRef) bool { return ref.kind == shardOfWatermarks }
 
-// isTiered reports whether a restore would continue the log of a partition. It does while tiered storage is being
-// disabled, too.
+// isTiered reports whether a partition has tiered storage enabled or still has remote segments, as it does while tiered
+// storage is being disabled. A restore continues the log in both cases.
 func isTiered(configs map[string]string, p *image.Partition) bool {
 	return settings.IsTiered(configs) || p.Tier != nil && p.Tier.Segments > 0
 }
@@ -142,7 +142,7 @@ func (w *Writer) loadWatermarks(ctx context.Context) (err error) {
 		if _, corrupt := errors.AsType[*CorruptError](err); !corrupt {
 			return fmt.Errorf("read the watermarks of the latest checkpoint: %w", err)
 		}
-		if !w.lost { // otherwise the ownership check has reported it
+		if !w.lost { // if w.lost is set, the ownership check has already reported the damage
 			w.options.Logger.Error("failed to read a checkpoint in the bucket; using other checkpoints", "err", err)
 		}
 	}
@@ -151,8 +151,9 @@ func (w *Writer) loadWatermarks(ctx context.Context) (err error) {
 	return nil
 }
 
-// inherited returns the predecessor cluster's watermarks for restored partitions that have none in stored. Their
-// margins reflect the traffic that is about to resume, and a deleted topic never gets another watermark.
+// inherited returns the predecessor cluster's watermarks for restored partitions that have none in stored. They are
+// worth keeping because their margins reflect the traffic that is about to resume, and because no leader reports a new
+// watermark for a deleted topic.
 func (w *Writer) inherited(ctx context.Context, img *image.Image, stored []mark) (marks []mark) {
 	known := make(map[kafka.TopicIDPartition]bool, len(stored))
 	for _, m := range stored {

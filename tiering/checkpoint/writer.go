@@ -20,10 +20,12 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Writer writes the checkpoints of a cluster, while this broker is its controller: one per interval if anything has
-// changed, and one at once after an undo or another urgent change, when an upload on any broker waits for it, or when a
-// log is about to outrun its margin. On other brokers it writes the offsets of the groups that they coordinate, and has
-// the controller list them. On every broker it reports the watermarks.
+// Writer writes a cluster's checkpoints. On the controller, it writes one per interval if anything has changed. It
+// writes one immediately after an undo or an urgent change (see isUrgent), when an upload on any broker waits for one,
+// or when a log is about to outgrow its Watermark.Margin.
+//
+// On other brokers, it writes shards with the committed offsets of the groups that the broker coordinates, and reports
+// them to the controller. On every broker, it reports high watermarks.
 type Writer struct {
 	options Options
 	metrics metrics
@@ -42,20 +44,21 @@ type Writer struct {
 	loaded   bool    // roots has been read from the bucket
 	roots    []*Root // the checkpoint roots in the bucket, oldest first
 	orphans  []string
-	lost     bool   // the bucket lacks the last recorded checkpoint, or an operator has adopted it
-	force    bool   // the last checkpoint may not be recorded in the metadata
-	term     uint64 // the term in which this node is the controller
+	lost     bool // the bucket lacks the last recorded checkpoint, or an operator has adopted the bucket
+	// Write a checkpoint even without changes: the newest one may be damaged or not recorded in the metadata.
+	force bool
+	term  uint64 // the term in which this node is the controller
 	// followed is the newest checkpoint of another controller that was found in the bucket.
 	followed       command.CheckpointID
 	followedObject objectstore.ObjectInfo
 	followedRoot   *Root               // the last root read from another controller's checkpoints
-	offsetsAt      time.Time           // when this broker's journals were last checked
+	offsetsAt      time.Time           // when this broker's committed offsets were last checked for changes
 	reported       map[shardID]report  // offset shards written here that no checkpoint references yet
 	undelivered    []report            // reports not yet delivered to the controller
-	strays         map[kafka.UUID]bool // ids of shards that no checkpoint named a day ago
+	strays         map[kafka.UUID]bool // ids of the shards that were unreferenced at the last sweep
 	sweptAt        time.Time           // when the bucket was last searched for unreferenced shards
 
-	access     *image.AccessVersion // the version in the newest checkpoint; nil if unknown
+	access     *image.AccessVersion // version of the ACLs, credentials and quotas in the newest checkpoint; nil if unknown
 	shardCount uint32               // number of topic shards; a change marks everyShard as dirty
 
 	checkAt     time.Time // when the newest checkpoint is read back next
@@ -94,22 +97,25 @@ func (w *Writer) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// Await blocks until a checkpoint has the topic's current state. No segment of the topic may be committed before
-// then, because a restore would not know the topic. ErrNotOwner means that no checkpoint may be written.
+// Await blocks until a checkpoint includes the topic's latest definition: its creation, settings and partitions, and
+// any undo. No segment of the topic may be committed before then, because a restore would not find it. Await returns
+// ErrNotOwner if this cluster may not write checkpoints.
 func (w *Writer) Await(ctx context.Context, topic kafka.TopicID) error {
 	return w.tracker.await(ctx, topic)
 }
 
-// AwaitAll is Await for every topic, including those that were deleted, and for the settings and the feature level.
+// AwaitAll is like Await, but waits for all topics, including deletions, and for changes to settings and the feature
+// level.
 func (w *Writer) AwaitAll(ctx context.Context) error { return w.tracker.awaitAll(ctx) }
 
-// Flush returns once there is a checkpoint of everything as it was when Flush was called, or later.
+// Flush blocks until a checkpoint reflects the state at the time of the call, or a later state.
 func (w *Writer) Flush(ctx context.Context) error { return w.tracker.flush(ctx) }
 
 // Request asks for a new checkpoint without waiting for the interval, on any broker. It returns at once.
 func (w *Writer) Request() { w.tracker.request() }
 
-// HurryOffsets has this broker write the offsets of its groups without waiting for the interval. It returns at once.
+// HurryOffsets makes this broker write its groups' committed offsets without waiting for the interval. It does not
+// block.
 func (w *Writer) HurryOffsets() {
 	w.hurried.Store(true)
 	w.tracker.nudge()
@@ -118,13 +124,14 @@ func (w *Writer) HurryOffsets() {
 const (
 	// retryMin is the first wait after a failure; it doubles up to the interval.
 	retryMin = time.Second
-	// stoppedPause is the longest time until a cluster notices that it owns the bucket again.
+	// stoppedPause is the maximum delay between ownership checks while the cluster does not own the bucket.
 	stoppedPause = time.Minute
-	// proposeTimeout bounds a metastore request. Recording a checkpoint twice is harmless.
+	// proposeTimeout limits a request to the metadata quorum. Retrying after a timeout is safe, because recording a
+	// checkpoint twice is harmless.
 	proposeTimeout = 30 * time.Second
 )
 
-// Run writes checkpoints until ctx ends. If journals is nil there are no groups.
+// Run writes checkpoints until ctx ends. journals supplies the committed offsets; if it is nil, no groups are written.
 func (w *Writer) Run(ctx context.Context, journals Journals) {
 	w.journals = journals
 	select {
@@ -174,7 +181,8 @@ func (w *Writer) pause() time.Duration {
 	return wait
 }
 
-// stop ends the waits for a checkpoint. The next round checks again, since an operator may have removed the cause.
+// stop handles a failed ownership check: it logs err and fails all callers that wait for a checkpoint. The next round
+// checks ownership again, since an operator may have fixed the cause.
 func (w *Writer) stop(err error) {
 	w.metrics.notOwner.Set(1)
 	if errors.Is(err, ErrSuperseded) {
@@ -212,7 +220,7 @@ func (w *Writer) round(ctx context.Context) (err error) {
 	}
 	w.loaded = w.loaded && term == w.term // another controller may have written in between
 	w.term = term
-	w.undelivered = nil // the controller writes its own journals directly
+	w.undelivered = nil // the controller checkpoints its own groups' offsets without reports
 	clear(w.reported)
 	return w.write(command.InTerm(ctx, term))
 }
@@ -278,8 +286,8 @@ func (w *Writer) newest() *Root {
 	return w.roots[len(w.roots)-1]
 }
 
-// writeShards writes the changed shards, and returns the next root, which reuses the unchanged ones. offsets means
-// that the journals' shards are due too.
+// writeShards writes the changed shards, and returns the next root, which reuses the unchanged shards. If offsets is
+// true, it also writes the committed offsets of the groups that this node coordinates.
 func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[shardID]struct{}, offsets bool) (
 	next *Root, changed bool, err error,
 ) {
@@ -344,7 +352,7 @@ func (w *Writer) writeTopics(d *draft, img *image.Image, dirty map[shardID]struc
 	return nil
 }
 
-// level is the feature level of the cluster.
+// level returns the cluster's feature level.
 func (w *Writer) level() int16 { return w.options.Level(w.options.Metadata.Image()) }
 
 func putObject(ctx context.Context, bucket objectstore.Bucket, key string, object []byte) error {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// A pass converts at most passPartitions, and passBytes unless one partition has more. That bounds the open files,
-	// the memory and the scratch space.
+	// One pass converts at most passPartitions partitions and passBytes bytes; a larger partition gets its own pass. These
+	// limits bound the open files, memory and scratch disk space.
 	passPartitions = 500
 	passBytes      = 4 << 30
 	// parallelUploads bounds the partitions that are packed and uploaded at a time.
@@ -43,7 +43,8 @@ type Options struct {
 	MergeBytes int64
 	// AllowDamaged converts each partition up to its first missing or corrupt part, instead of failing.
 	AllowDamaged bool
-	// Progress is called with the work that is done, in bytes. Reading and uploading count for half of it each.
+	// Progress is called with the bytes converted so far and in total. A byte counts half when it is read, and half when
+	// it is uploaded.
 	Progress func(done, total int64)
 }
 

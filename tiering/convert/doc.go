@@ -1,5 +1,7 @@
 // Package convert turns a restore point into ordinary remote segments, for a restore. It appends the batches of the
 // backup objects to scratch logs, ends their open transactions, and uploads the segments under the lost cluster's
-// prefix. The next plan finds them by listing, also after an interruption. It never changes any metadata.
-// A quorum recovery uses it too, but only up to the last stable offset and without markers.
+// prefix. The next restore plan finds the segments by listing the bucket, even after an interruption. The package never
+// changes metadata.
+//
+// Quorum recovery also uses it, but converts only up to the last stable offset and writes no transaction markers.
 package convert

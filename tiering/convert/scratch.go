@@ -25,7 +25,7 @@ type scratch struct {
 	epoch     kafka.LeaderEpoch // the leader epoch for new transaction markers and uploads
 	log       *storage.Log
 	config    storage.Config
-	reached   int64 // the end of the last part that was appended
+	reached   int64 // end offset of the last backup.Part appended
 	diverges  bool
 }
 
@@ -50,7 +50,7 @@ func newScratch(c restore.Conversion, layers settings.BrokerLayers) (*scratch, s
 	return s, storage.NewLog{TopicPartition: s.name, TopicID: id.ID, Config: s.config, Restored: restored}
 }
 
-// continues reports whether the log continues remote segments.
+// continues reports whether the scratch log starts exactly where the partition's existing remote segments end.
 func (s *scratch) continues() bool { return s.From == s.RemoteEnd && s.partition.Segments > 0 }
 
 // append appends the batches of a part that lie above the remote end. After a gap, it ignores all further parts.

@@ -30,7 +30,8 @@ func newUploader(options Options, plan *restore.Plan) *upload.Uploader {
 		Packer: pack.New(pack.Options{
 			Logger: options.Logger, Image: metadata.Image, Now: time.Now, FS: options.FS, Dir: options.Dir,
 			Layers: func(*image.Image) settings.BrokerLayers { return layers },
-			// Small objects get no storage class with a minimum time, because the restored cluster merges them.
+			// The restored cluster will merge small objects, so keep them out of storage classes with a minimum storage
+			// duration.
 			WillMerge: func(cfg *settings.TopicConfig, entry command.SegmentEntry) bool {
 				return merge.WillReplace(cfg, options.MergeBytes, entry)
 			},

@@ -84,8 +84,8 @@ func (b *brokerRole) work(ctx context.Context, e *image.Erasure) error {
 	})
 }
 
-// leftovers returns a function that gives, for a partition directory, the offset below which segment files that belong
-// to no open log must be deleted.
+// leftovers returns the storage.Purge.Below function for an erasure. For a partition directory, that function returns
+// the offset below which segment files that belong to no open log must be deleted.
 func leftovers(img *image.Image, e *image.Erasure, topics []kafka.TopicID) func(storage.Leftover) int64 {
 	return func(dir storage.Leftover) int64 {
 		named := (dir.HasName(e.Topic) || dir.HasName(nameOf(img, e))) && !img.Retains(dir.TopicID)
@@ -142,9 +142,9 @@ func (b *brokerRole) dropSegments(ctx context.Context, img *image.Image, e *imag
 	return worst
 }
 
-// mustTruncateFirst reports whether a replica's log diverges from the remote segments. Its segments below the remote
-// end must then stay: they are the only evidence of the divergence if it is elected. Without them it would serve its
-// later records, which may have an erased key.
+// mustTruncateFirst reports whether a replica's log diverges from the remote segments and must be truncated before its
+// local segments are deleted. Its segments below the remote end are the only evidence of the divergence. If it were
+// elected leader without them, it would serve its divergent records, which may contain an erased key.
 func mustTruncateFirst(log *storage.Log, p *image.Partition, own kafka.BrokerID) bool {
 	if p.Tier == nil || p.Leader != kafka.NoBroker && slices.Contains(p.ISR, own) {
 		return false

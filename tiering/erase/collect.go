@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// listTimeout ends the transfer of a key list, or the listing of a partition, that makes no progress.
+// listTimeout is how long a key list transfer or a bucket listing may go without progress before it is canceled.
 const listTimeout = 10 * time.Minute
 
 // collect deletes every object and object version that may contain an erased record. The manifests have listed no such
@@ -25,7 +25,7 @@ func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreache
 	if err := c.checkpoint(ctx, e.StageIndex, checkpointsNeeded); err != nil {
 		return nil, err
 	}
-	// The grace period also lets a PUT finish that a broker sent before it deleted its copy.
+	// The grace period also leaves time for any PUT to finish that a broker started before deleting its local copy.
 	inGrace := c.options.Metadata.ElapsedMs() < e.StageMs+c.options.Grace.Milliseconds()
 	inBackup := c.awaitBackup(ctx, e) // start early, because the backup's objects have a grace period of their own
 	if inGrace {
@@ -82,7 +82,8 @@ func mayHaveCovered(e *image.Erasure, key segment.Key, own kafka.UUID) bool {
 		(key.BaseOffset < e.Partitions[partition].End || key.ClusterID != own)
 }
 
-// awaitGarbage waits for the garbage collector to delete the segments that had left the log when the stage started.
+// awaitGarbage returns an error, normally a waitError, until the garbage collector has deleted the remote segments that
+// were already garbage when the stage started. It does not block.
 func (c controllerRole) awaitGarbage(e *image.Erasure) error {
 	first, found, err := c.firstGarbage(e)
 	if !found {
@@ -112,7 +113,7 @@ func (c controllerRole) awaitCollector() error {
 	return waitingFor("garbage collection: see `firn tier gc`")
 }
 
-// checkPins fails if a bulk read has pinned a part of a range.
+// checkPins returns an error if a bulk read or an export has pinned any of the partition's offsets in [from, to).
 func (c controllerRole) checkPins(tp kafka.TopicIDPartition, from, to int64) error {
 	pins, err := c.options.Garbage.Pins()
 	for _, pin := range pins {
@@ -125,8 +126,8 @@ func (c controllerRole) checkPins(tp kafka.TopicIDPartition, from, to int64) err
 	return err
 }
 
-// awaitDeleted waits until earlier topics with the same name, and the topic itself if it was deleted, are dropped and
-// collected.
+// awaitDeleted checks earlier topics with the same name, and the erasure's topic if it was deleted. It returns an
+// error, normally a waitError, while any of them can still be undeleted or awaits garbage collection.
 func (c controllerRole) awaitDeleted(ctx context.Context, img *image.Image, e *image.Erasure) error {
 	markers, err := c.options.Garbage.DeletedTopics()
 	for _, marker := range markers {
@@ -135,7 +136,7 @@ func (c controllerRole) awaitDeleted(ctx context.Context, img *image.Image, e *i
 			continue
 		}
 		if deleted, found := img.Deleted(marker.ID); found {
-			return waitError(undoable(deleted)) // Describe reports it as blocking
+			return waitError(undoable(deleted)) // Describe shows this wait as blocking the erasure
 		}
 		if !marker.Kept {
 			return worse(c.checkpoint(ctx, marker.Index, checkpointsNeeded), c.awaitCollector())

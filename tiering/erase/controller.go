@@ -51,7 +51,8 @@ func (c controllerRole) work(ctx context.Context, e *image.Erasure) (err error) 
 	return err
 }
 
-// checkpoint is like checkpointed, but requests a checkpoint instead of waiting for the interval.
+// checkpoint is like checkpointed, but first requests the missing checkpoints instead of waiting for the checkpoint
+// interval.
 func (c controllerRole) checkpoint(ctx context.Context, index uint64, needed int) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -9,13 +9,14 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// maxDeadLetterTopics bounds the names in a receipt, which the metadata stores.
+// maxDeadLetterTopics limits the dead-letter topics named in a receipt, because the names are stored in the metadata.
 const maxDeadLetterTopics = 100
 
 const deadLetterPrefix = "the dead-letter topics of share groups: "
 
-// deadLetterTopics names, for the receipt, the topics that share groups may have copied records to. The groups'
-// settings cannot narrow them down, because they may have changed since.
+// deadLetterTopics returns a line for Receipt.Unreached that names the dead-letter topics, to which share groups may
+// have copied erased records, or nil if there are none. It does not filter by the groups' current settings, which may
+// have changed since the records were copied.
 func deadLetterTopics(img *image.Image, e *image.Erasure) []string {
 	var names []string
 	for topic := range img.TopicInfos() {

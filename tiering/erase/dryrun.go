@@ -20,7 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
-// Estimate is what an erasure would do now.
+// Estimate is the result of a dry run. It describes what the erasure would remove if it started now.
 type Estimate struct {
 	Entries, Unmatched int64 // keys or offsets in the list, and how many of them match no record
 	Records            int64 // matching records, including aborted and hidden ones
@@ -29,7 +29,7 @@ type Estimate struct {
 	Obstacles          []string // problems that would keep the erasure from finishing
 }
 
-// Notes returns what the users of a topic should know about an erasure.
+// Notes returns user-facing warnings about the effects of an erasure on a topic's consumers.
 func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
 	switch {
@@ -56,7 +56,7 @@ func isCompacted(img *image.Image, id kafka.TopicID) bool {
 // maxObstacles bounds the unreadable objects that an estimate names.
 const maxObstacles = 10
 
-// localWeight is the memory reserved for a response with local batches.
+// localWeight is the memory that a dry run reserves for one response with batches from a leader's local log.
 const localWeight = rewrite.ScanBytes
 
 // count is a dry run in progress.
@@ -129,7 +129,8 @@ func (r *Eraser) obstacles(ctx context.Context, img *image.Image, topic *image.T
 	return found
 }
 
-// step counts some more records, and moves t.covered.Next past them. After an error, it has counted none.
+// step counts the matches in a partition's next remote segments or local batches, and advances t.covered.Next past
+// them. On error it leaves the estimate and t.covered.Next unchanged, so that it can be retried.
 func (c *count) step(ctx context.Context, topic kafka.TopicID, t *target) error {
 	tp := kafka.TopicIDPartition{ID: topic, Partition: t.partition}
 	var p *image.Partition

@@ -41,7 +41,8 @@ type Tier interface {
 type Leader struct {
 	Log   *storage.Log
 	Epoch kafka.LeaderEpoch
-	// HighWatermark returns an offset above every committed record. It fails while a new leader does not know one.
+	// HighWatermark returns an offset above every committed record. It fails while a new leader cannot yet determine such
+	// an offset.
 	HighWatermark func(ctx context.Context) (int64, error)
 	UploadsPaused bool // whether remote.log.copy.disable is set
 }
@@ -67,7 +68,7 @@ type Options struct {
 	Owns func(ctx context.Context) error
 	// EraseBackup is backup.Service.Erase. It may be nil.
 	EraseBackup func(ctx context.Context, index uint64) (waitsFor string, err error)
-	// Checkpoint has the controller write a checkpoint now, if one is due.
+	// Checkpoint makes the controller write any pending checkpoint now, without waiting for the interval.
 	Checkpoint func(ctx context.Context) error
 	Grace      time.Duration // firn.tier.gc.grace.ms
 }
@@ -75,7 +76,7 @@ type Options struct {
 // Eraser starts erasures, and does this node's part of them.
 type Eraser struct {
 	options  Options
-	needed   chan struct{} // capacity 1; signals that the metadata has an erasure
+	needed   chan struct{} // capacity 1; tells Run to start the loops, once the metadata contains an erasure
 	counting chan struct{} // a semaphore that allows one dry run at a time, to bound memory
 	loops    []*loop
 
@@ -93,7 +94,7 @@ type (
 // New returns an Eraser, and registers its RPC.
 func New(options Options) *Eraser {
 	r := &Eraser{options: options, needed: make(chan struct{}, 1), counting: make(chan struct{}, 1)}
-	// Each role has its own loop, so that neither a long pass nor a hung disk delays the others.
+	// Each role has its own loop, so that a long scan or a hung disk in one role does not delay the others.
 	for _, role := range []role{
 		&leaderRole{Eraser: r, clean: map[kafka.UUID]*cleanSet{}},
 		&brokerRole{
@@ -107,7 +108,7 @@ func New(options Options) *Eraser {
 	return r
 }
 
-// Apply takes note of a change of the metadata. It does not block.
+// Apply wakes the Eraser if a metadata change may give it work. It does not block.
 func (r *Eraser) Apply(img *image.Image, delta image.Delta) {
 	changed := delta.Reset || len(delta.ErasuresChanged)+len(delta.BrokersChanged)+len(delta.ConfigsChanged) > 0
 	if len(img.Erasures) == 0 || !changed && !slices.ContainsFunc(img.Erasures, isRunning) {
@@ -142,7 +143,8 @@ func (r *Eraser) Run(ctx context.Context) error {
 	return nil
 }
 
-// requestTimeout bounds a proposal, or a request for a small object. Each can be repeated.
+// requestTimeout limits a short operation, such as a metadata proposal or a request for a small object. These
+// operations are safe to retry.
 const requestTimeout = 30 * time.Second
 
 func (r *Eraser) propose(ctx context.Context, cmd command.Command) error {

@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// shares is the memory budget of a pass or a dry run, in units of rewrite.ShareBytes. It allows 64 MiB of reads, and
-	// two large temporary segments.
+	// shares is the memory budget for an erasure's scans and rewrites on one node, or for a dry run, in units of
+	// rewrite.ShareBytes. It allows 64 MiB of reads, and two large temporary segments.
 	shares = 2
-	// maxClean bounds a cleanSet to about 10 MB. Further objects are read twice.
+	// maxClean limits the entries of a cleanSet, to about 10 MB. Objects beyond the limit are read again in the
+	// verification stage.
 	maxClean = 1 << 18
 )
 
@@ -32,7 +33,8 @@ type leaderRole struct {
 	clean map[kafka.UUID]*cleanSet // by erasure
 }
 
-// cleanSet holds the upload ids of objects with no record to erase, so that the second pass reads only new objects.
+// cleanSet holds the upload ids of objects known to contain no record to erase, so that the verification stage can skip
+// them.
 type cleanSet struct {
 	mu  sync.Mutex // guards the field below
 	ids map[kafka.UUID]bool
@@ -99,7 +101,8 @@ func (l *leaderRole) work(ctx context.Context, e *image.Erasure) (worst error) {
 	return worst
 }
 
-// lazyList returns a function that reads the key list at its first call. Concurrent calls wait for that one.
+// lazyList returns a function that loads the erasure's key list on its first call and caches the result. The function
+// is safe for concurrent use.
 func (r *Eraser) lazyList(ctx context.Context, e *image.Erasure) func() (*keylist.List, error) {
 	load := sync.OnceValues(func() (*keylist.List, error) {
 		ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)

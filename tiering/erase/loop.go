@@ -14,11 +14,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// role is the work of a leader, a broker or the controller. Only its loop calls it.
+// role is the erasure work that a node does as a partition leader, as a broker or as the controller. Its methods are
+// called only from the role's own loop.
 type role interface {
 	// due returns the erasures in which this node has work, and drops the role's state for those that no longer need it.
 	due(img *image.Image) []*image.Erasure
-	// work does the node's part of the current stage, or returns what prevents that.
+	// work does this node's part of the erasure's current stage. It returns a waitError if it must wait, or another error
+	// if it fails.
 	work(ctx context.Context, e *image.Erasure) error
 }
 
@@ -49,15 +51,16 @@ func worse(first, second error) error {
 
 const (
 	minRetry = 100 * time.Millisecond
-	// The maximum retry delays. Rechecking a wait is cheap, but retrying after a failure may read objects.
+	// The maximum retry delays after a waitError and after a failure. Rechecking a wait is cheap, but retrying after a
+	// failure may read objects.
 	maxWaitRetry, maxFailureRetry = 2 * time.Second, 30 * time.Second
-	// reportAfter is how long a step must be stuck before the reason is recorded in the metadata.
+	// reportAfter is how long a node must be stuck in an erasure stage before it records the reason in the metadata.
 	reportAfter = time.Second
 	// maxCauseBytes limits the length of the reason that a waiting node records in the metadata.
 	maxCauseBytes = 1024
 )
 
-// loop runs a role, retries it, and reports what it waits for.
+// loop runs one role's work with retries, and records in the metadata why the work is stuck.
 type loop struct {
 	*Eraser
 	role role
@@ -69,7 +72,7 @@ type step struct {
 	stage image.ErasureStage
 }
 
-// attempts are the unsuccessful attempts at a step.
+// attempts is the retry state for one stage of one erasure.
 type attempts struct {
 	since, retryAt time.Time
 	backoff        retry.Backoff
@@ -97,7 +100,8 @@ func (l *loop) run(ctx context.Context) {
 	}
 }
 
-// attempt runs the role's work once. It returns nil if there is nothing to retry.
+// attempt runs the role's work once, unless the erasure is paused or the retry delay has not passed. It returns the
+// updated retry state, or nil if no retry needs to be scheduled.
 func (l *loop) attempt(ctx context.Context, e *image.Erasure, tried *attempts) *attempts {
 	switch {
 	case paused(l.options.Metadata.Image(), e) != "":
@@ -133,7 +137,8 @@ func (l *loop) report(ctx context.Context, e *image.Erasure, err error) {
 		l.options.Logger.Warn("failed to continue an erasure, retrying", "erasure", e.ID.Hex(), "topic", e.Topic,
 			"stage", e.Stage.String(), "err", err)
 	}
-	// During the leader and broker stages, only that role reports why the node is waiting.
+	// In the stages run by leaders or brokers, the controller role must not overwrite the reason that those roles report.
+	// A finished erasure takes no reports.
 	if _, controls := l.role.(controllerRole); !isRunning(e) || controls && (e.Stage.OnLeaders() || e.Stage.OnBrokers()) {
 		return
 	}

@@ -8,9 +8,11 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// An erasure by offset is how an operator accepts the loss of corrupt records: their offsets become a gap.
+// An operator accepts the loss of corrupt records by erasing their offsets, which then become an ordinary gap in the
+// log.
 
-// withoutListed returns the lost offsets that the list does not name, and calls match for each entry that names one.
+// withoutListed returns the lost offset ranges minus the offsets that the erasure lists. It calls match with the list
+// index of each offset that it removes.
 func (t *target) withoutListed(ranges []segment.Lost, match func(entry int)) (rest []segment.Lost) {
 	if !t.list.ByOffset() {
 		return ranges
@@ -37,7 +39,7 @@ func (t *target) withoutListed(ranges []segment.Lost, match func(entry int)) (re
 	return rest
 }
 
-// visitLost calls match for each entry of the list that names a lost offset of a remote segment.
+// visitLost calls match with the list index of each offset to erase that the remote segment records as lost.
 func (t *target) visitLost(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry,
 	match func(entry int),
 ) error {

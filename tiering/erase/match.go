@@ -20,7 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
-// target names the records of one partition that are erased.
+// target selects the records to erase in one partition.
 type target struct {
 	list      *keylist.List
 	partition int32
@@ -52,7 +52,8 @@ func (t *target) mayBeIn(tree *manifest.Tree, entry command.SegmentEntry) bool {
 	return t.list.MayMatch(t.partition, entry.BaseOffset, entry.EndOffset)
 }
 
-// visitor returns a function that calls match for each matching record of a batch. It is for one goroutine.
+// visitor returns a function that calls match for each matching record of a batch. The function is not safe for
+// concurrent use.
 func (t *target) visitor(match func(entry int) error) func(record.Batch) error {
 	var records record.Iterator
 	seen := 0
@@ -138,8 +139,9 @@ type filter struct {
 	removed int64
 }
 
-// Append implements rewrite.Filter. Some clients do not get past an empty batch, so only two kinds stay: a producer's
-// last one, which has its sequence number, and the last remote one, without which no consumer reaches the end offset.
+// Append implements rewrite.Filter. It drops batches that become empty, because some clients stall on them. There are
+// two exceptions: a producer's last batch, which carries its sequence number, and the last remote batch, without which
+// consumers would not reach the end offset.
 func (f *filter) Append(dst []byte, batch record.Batch) ([]byte, error) {
 	if !f.covers(batch) {
 		return append(dst, batch...), nil
@@ -174,7 +176,7 @@ func (f *filter) Command(replace command.ReplaceRange) command.Command {
 	return command.ReplaceErased{ID: f.erasure, Records: f.removed, Replace: replace}
 }
 
-// coveredEnd returns the offset from which a log has no record that an erasure covers.
+// coveredEnd returns the exclusive end offset of the records in log that the erasure covers.
 func coveredEnd(log *storage.Log, covered image.ErasedPartition) int64 {
 	history, end := log.EpochsAndEnd()
 	return history.Clamp(covered.Epoch, min(covered.End, end))

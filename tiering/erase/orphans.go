@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// orphanBatch is how many orphans one request deletes. A file system deletes as many well within requestTimeout.
+	// orphanBatch is the maximum number of orphans deleted per request. It is small enough for a directory-backed bucket
+	// to finish well within requestTimeout.
 	orphanBatch = 100
 	// listingsBytes bounds the memory for concurrent partition listings, assuming keyBytes per listed object.
 	listingsBytes, keyBytes = 16 << 20, 512
@@ -33,9 +34,9 @@ type orphan struct {
 	matches  bool
 }
 
-// deleteOrphans deletes the objects that are in no manifest and have an erased record: those of failed uploads, and the
-// garbage of clusters from which the topic was restored. No such object can still be committed, because no log has such
-// a record any more.
+// deleteOrphans deletes the objects that are in no manifest and contain an erased record: leftovers of failed uploads,
+// and garbage of the clusters from which the topic was restored. No such object can still be committed, because no log
+// contains an erased record any more.
 func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, list func() (*keylist.List, error)) error {
 	window := limit.Window[orphan]{
 		Items: objectstore.MaxRequests, Bytes: shares * rewrite.ShareBytes,
@@ -120,7 +121,7 @@ func (c controllerRole) orphanMatches(ctx context.Context, e *image.Erasure, o o
 	return matches, err
 }
 
-// deleteObjects deletes orphans, up to the first one that is pinned.
+// deleteObjects deletes the given orphans. It stops with an error at the first pinned object, which it does not delete.
 func (c controllerRole) deleteObjects(ctx context.Context, e *image.Erasure, doomed []segment.Key) error {
 	if len(doomed) == 0 {
 		return nil

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// A window is a group of remote segments taken from one version of the manifest. It has minWindow objects, or up to
-	// maxWindow while they total less than rewrite.ShareBytes.
+	// minWindow and maxWindow bound the number of remote segments that are processed from one version of the manifest. A
+	// group grows beyond minWindow segments only while they total less than rewrite.ShareBytes.
 	minWindow, maxWindow = 8, 256
 	// progressInterval is how often progress is recorded, which bounds the work that a new leader repeats.
 	progressInterval = 5 * time.Second
 )
 
-// pass reads the remote segments of one partition, and rewrites those with a match.
+// pass scans the remote segments of one partition, and rewrites the segments that contain a record to erase.
 type pass struct {
 	*Eraser
 	erasure *image.Erasure
@@ -35,7 +35,7 @@ type pass struct {
 	room    *rewrite.Room
 
 	leader  Leader
-	covered image.ErasedPartition // Next is the progress recorded in the metadata
+	covered image.ErasedPartition // the offset range to erase; covered.Next is the progress recorded in the metadata
 	damage  error                 // the first unreadable object; progress is not recorded past it
 }
 
@@ -94,8 +94,8 @@ func (p *pass) cleanseNext(ctx context.Context, from, end int64) (
 	return tree, entries, rewritten, err
 }
 
-// awaitLink returns an error if a linked topic's log ends at end, short of the erasure's range, after losing records.
-// The link will copy them again, and they must be erased then.
+// awaitLink returns an error if a linked topic has lost records, so that its log (ending at end) stops short of the
+// erasure's range. The link will copy those records again, and they must be erased then.
 func (p *pass) awaitLink(end int64) error {
 	topic, _ := p.options.Metadata.Image().TopicInfoByID(p.tp.ID)
 	if !topic.Linked() || end >= p.covered.End || p.leader.Log.LatestEpoch() > p.covered.Epoch {
@@ -129,7 +129,8 @@ func (p *pass) window(ctx context.Context, from, end int64) (*manifest.Tree, []c
 	return tree, entries, err
 }
 
-// segments returns the first remote segments that overlap a range, hidden ones included.
+// segments returns the first remote segments that overlap [from, to), as many as minWindow and maxWindow allow. It
+// includes segments with hidden records.
 func (r *Eraser) segments(ctx context.Context, tp kafka.TopicIDPartition, from, to int64) (
 	tree *manifest.Tree, entries []command.SegmentEntry, err error,
 ) {
@@ -151,7 +152,8 @@ func (r *Eraser) segments(ctx context.Context, tp kafka.TopicIDPartition, from, 
 	return tree, entries, ctx.Err()
 }
 
-// cleanse searches remote segments, and rewrites those with a match. It reports whether it has rewritten any.
+// cleanse scans remote segments, and rewrites the segments that contain a record to erase. It reports whether it
+// rewrote any.
 func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []command.SegmentEntry) (bool, error) {
 	list, err := p.list()
 	if err != nil {
@@ -175,7 +177,7 @@ func (p *pass) cleanse(ctx context.Context, tree *manifest.Tree, entries []comma
 	return rewritten, cmp.Or(err, failure)
 }
 
-// search reports whether a remote segment has a match.
+// search reports whether a remote segment contains a record or lost offset to erase.
 func (p *pass) search(ctx context.Context, t *target, tree *manifest.Tree, entry command.SegmentEntry) (bool, error) {
 	if p.clean.has(entry.UploadID) || !t.mayBeIn(tree, entry) {
 		return false, nil
@@ -190,7 +192,8 @@ func (p *pass) search(ctx context.Context, t *target, tree *manifest.Tree, entry
 	return matches, err
 }
 
-// tolerate records an unreadable object, so that the pass continues with the others. It returns other errors.
+// tolerate returns nil if err means that the object is unreadable, and records the damage in p.damage, so that the pass
+// can continue with the remaining objects. It returns any other error.
 func (p *pass) tolerate(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, err error) error {
 	if err = p.confirmDamage(ctx, tree, entry, err); !isDamage(err) {
 		return err
@@ -213,7 +216,8 @@ func (r *Eraser) confirmDamage(ctx context.Context, tree *manifest.Tree, entry c
 		"and run `firn undo drop`: %w", entry.BaseOffset, entry.EndOffset, err)
 }
 
-// rewrite replaces remote segments, oldest first. It reports whether it has replaced any.
+// rewrite replaces the given remote segments, oldest first, with copies that omit the erased records. It reports
+// whether it replaced any.
 func (p *pass) rewrite(ctx context.Context, t *target, tree *manifest.Tree, entries []command.SegmentEntry) (
 	rewritten bool, err error,
 ) {
@@ -256,7 +260,7 @@ func seal(log *storage.Log, below int64) error {
 	return nil
 }
 
-// awaitUpload returns why the records below an offset are not in the bucket yet.
+// awaitUpload returns an error that explains why the records below end are not in the bucket yet. It does not block.
 func (l Leader) awaitUpload(end int64) error {
 	switch {
 	case l.UploadsPaused:

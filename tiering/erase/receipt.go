@@ -30,7 +30,7 @@ type Receipt struct {
 	Unreached []string       `json:"unreached"` // places that firn cannot erase and that may hold copies
 }
 
-// Confirmation says when a broker last found no copy on its disks.
+// Confirmation records when a broker last verified that its disks hold no copy of the erased records.
 type Confirmation struct {
 	Broker int32     `json:"broker"`
 	At     time.Time `json:"at"`

@@ -12,7 +12,7 @@ import (
 // logsRPC asks a leader to return high watermarks, roll segments or read batches for an erasure.
 const logsRPC = rpc.Method[logsRequest, logsResponse](rpc.ErasureLogs)
 
-// readBytes is the size of a response with batches, unless one batch is larger.
+// readBytes limits the size of the batches in a logsResponse. A single batch may exceed it.
 const readBytes = 4 << 20
 
 type position struct {

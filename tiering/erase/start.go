@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 
-// Request says what to erase. The caller has authorized it.
+// Request specifies the records to erase. The caller must have authorized it.
 type Request struct {
 	Topic     string
 	List      *keylist.List
@@ -24,7 +24,7 @@ type Request struct {
 	Unreached []string
 }
 
-// retryFor is how long a request retries, which is longer than a leader election.
+// retryFor is how long Start and DryRun retry transient errors. It is long enough to outlast a leader election.
 const retryFor = 15 * time.Second
 
 func listPrefix(cluster kafka.UUID) string { return cluster.Hex() + "/erasing/" }
@@ -116,7 +116,8 @@ func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *imag
 	return img, topic, r.options.Owns(ctx)
 }
 
-// highWatermarks asks the leaders of a topic for the ranges that an erasure covers.
+// highWatermarks asks a topic's leaders for each partition's high watermark and leader epoch, which bound the records
+// that an erasure covers.
 func (r *Eraser) highWatermarks(ctx context.Context, id kafka.TopicID) ([]image.ErasedPartition, error) {
 	topic, found := r.options.Metadata.Image().TopicByID(id)
 	if !found {

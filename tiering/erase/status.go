@@ -19,7 +19,7 @@ type Status struct {
 	// Waiting lists what the erasure waits for. Blocked is true if any of these may need an operator's action.
 	Waiting []string
 	Blocked bool
-	Receipt *Receipt // nil until it is done
+	Receipt *Receipt // nil until the erasure is done
 }
 
 // Describe returns the status of one of an image's erasures.

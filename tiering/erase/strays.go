@@ -17,7 +17,8 @@ type strayLog struct {
 	path    string
 }
 
-// spare returns a function that reports whether a stray log certainly has no record that an erasure lists.
+// spare returns the storage.Purge.Spare function for an erasure. The function scans a stray log, and returns true only
+// if the log is known to contain no record to erase.
 func (b *brokerRole) spare(ctx context.Context, e *image.Erasure) func(storage.Leftover) (bool, error) {
 	list := b.lazyList(ctx, e)
 	return func(dir storage.Leftover) (_ bool, err error) {

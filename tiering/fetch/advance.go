@@ -14,7 +14,8 @@ const (
 	turnFactor = 8
 )
 
-// advance moves a stream to a cursor, and retires the chunks that it has passed. The caller must hold mu.
+// advance moves a stream's read position to the given cursor, and releases the chunks that the stream has passed. The
+// caller must hold mu.
 func (c *chunks) advance(s *stream, to cursor) {
 	s.next = to
 	var current *chunk
@@ -56,9 +57,9 @@ func (c *chunks) handOver(old *chunk) {
 	c.retire(old)
 }
 
-// shrink replaces the current chunk of a stream with a copy of its end, if the stream cannot go much further without
-// a download. A stream that waits for its turn then keeps a part of one batch, instead of a whole chunk. The caller
-// must hold mu.
+// shrink replaces a stream's current chunk with a copy of its unread bytes (a remainderChunk), if the stream cannot
+// read much further without a download. While the stream waits in the download queue, it then holds only those bytes
+// instead of a whole chunk. The caller must hold mu.
 func (c *chunks) shrink(current *chunk, s *stream) {
 	size, described := current.end()-s.next.position, c.tailOf(s.next.remoteSegment)
 	if size >= s.next.size && size > maxLeftover || described == nil || !described.loaded ||
@@ -77,8 +78,8 @@ func (c *chunks) shrink(current *chunk, s *stream) {
 	c.handOver(current)
 }
 
-// found stores the position and size of the batches that a read has found in the stream's cursor, so that the next
-// fetch can use them if this fetch has no room.
+// found saves, in the stream's cursor, the position and size of the batches that a read has located. If the current
+// fetch response has no space for them, the next fetch uses this information to reserve enough.
 func (c *chunks) found(o *object, first batchAt, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,7 +88,8 @@ func (c *chunks) found(o *object, first batchAt, bytes int64) {
 	}
 }
 
-// delivered moves a stream past a response's records, which end in the chunk last, and returns what to read ahead.
+// delivered advances a stream past the records of a response, and returns what to read ahead. last is the chunk in
+// which the records end.
 func (c *chunks) delivered(v *visit, bytes int64, next cursor, last *chunk) aheadPlan {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// archivedFor is how long an archived object is not requested again. Restoring one takes minutes to hours, and
-	// consumers retry several times a second.
+	// archivedFor is the longest time that the error for an object in an archive storage class is cached. Restoring such
+	// an object takes minutes to hours, while consumers retry several times a second.
 	archivedFor = time.Minute
 	// maxArchived bounds the remembered errors. Consumers stop at the first archived object of each partition.
 	maxArchived = 4096

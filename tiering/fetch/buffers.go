@@ -16,7 +16,7 @@ func isLent(size int64) bool { return size >= 4*bufferUnit && size <= maxChunkBy
 // capacityFor returns the memory that take uses for a size.
 func capacityFor(size int64) int64 {
 	if !isLent(size) {
-		return size + size/8 // the allocator's size classes
+		return size + size/8 // allow for rounding up to the Go allocator's size classes
 	}
 	return (size + bufferUnit - 1) / bufferUnit * bufferUnit
 }

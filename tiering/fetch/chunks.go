@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// maxChunkBytes is how much is read at once. Ranges of 4 MiB reach three quarters of a store's throughput, and a
-	// reader of one record does not pay for much more than it wants.
+	// maxChunkBytes is the normal download size. Ranges of 4 MiB reach three quarters of a store's peak throughput, yet
+	// waste little when a client wants only one record.
 	maxChunkBytes = 4 << 20
-	// minChunkBytes is how much is read at once when memory is short. No smaller range has a checksum.
+	// minChunkBytes is the download size when memory is short. It is the smallest range that has its own checksum.
 	minChunkBytes = segment.DefaultChunkBytes
 	// chunkOverhead is the memory of a chunk apart from its data: its structures, and those of a decoded tail.
 	chunkOverhead = 1536
@@ -60,7 +60,8 @@ func (id chunkID) cached() cache.ID {
 	return cache.ID{Upload: id.upload, Index: int64(id.kind)<<56 | id.index}
 }
 
-// chunk is a part of an object's data, or its tail. It is being downloaded, in memory or in a cache file.
+// chunk holds either a byte range of a remote segment's data or its segment.Tail. It may be downloading, in memory or
+// in a disk cache file.
 type chunk struct {
 	id             chunkID
 	origin         cache.Origin
@@ -68,7 +69,7 @@ type chunk struct {
 	started        time.Time
 	progress       atomic.Int64 // when its download last advanced, as the time since started
 
-	ready  chan struct{} // closed when the fields of this group are final
+	ready  chan struct{} // closed when data, buffer, file, tail and err are final
 	data   []byte
 	buffer []byte        // the memory that backs data
 	file   *cache.Handle // set instead of data if the chunk is in the disk cache
@@ -81,7 +82,7 @@ type chunk struct {
 	list         *chunkList    // the list that accounts for cost; nil if no memory is charged
 	place        *list.Element // the chunk's element in list
 	owner        *stream       // the stream that needs it, if any
-	charged      *flow         // the flow whose share it counts against, if any
+	charged      *flow         // the flow (consumer) whose memory share includes cost, if any
 	arrived      time.Time
 	loaded       bool
 	ahead        bool // read ahead, and not requested yet
@@ -129,15 +130,16 @@ func (c *chunk) moveTo(to *chunkList) {
 	}
 }
 
-// chunks is a bounded cache in memory, above the one on the disk. Memory is reserved before a download starts. An
-// evicted chunk that a response still holds counts as the memory of that response.
+// chunks is the size-limited in-memory chunk cache, in front of the disk cache. Memory is reserved before a download
+// starts. An evicted chunk that a response still references counts against the budget for responses instead.
 type chunks struct {
 	reader *Reader
 	limit  int64 // bytes
 
 	mu    sync.Mutex // guards the fields below, and all streams, flows and demands
 	known map[chunkID]*chunk
-	// offered are the chunks that the disk cache may still write, even if they are evicted. An erasure waits for them.
+	// offered lists the chunks that may still be written to the disk cache, even if they are evicted from memory. An
+	// erasure must wait for these writes.
 	offered []*chunk
 
 	running    chunkList // being downloaded
@@ -148,16 +150,16 @@ type chunks struct {
 	tails      chunkList // segment tails that streams are using
 	idleTails  chunkList // unused segment tails, kept apart so that a long scan does not evict them
 
-	streams map[kafka.TopicIDPartition][]*stream // the oldest first
+	streams map[kafka.TopicIDPartition][]*stream // each partition's streams, oldest first
 	active  list.List                            // the active streams, as *stream
 	flows   map[any]*flow                        // the flows with active streams
 	busy    []*flow                              // flows with queued or running downloads, in turn order
 
 	sequence   int64       // the last queue ticket or remainder chunk index issued
 	timer      *time.Timer // calls sweep while streams are active
-	succeeded  time.Time   // when the last download arrived
+	succeeded  time.Time   // when a download last succeeded
 	overflowed time.Time   // when an active stream's remainder chunk or segment tail was last evicted
-	spills     int         // chunks that are being moved to the disk cache
+	spills     int         // number of chunks being moved to the disk cache
 	spilled    time.Time   // when the last move to the disk cache began
 	stopped    bool
 }
@@ -222,13 +224,13 @@ func (c *chunks) listOf(k *chunk) *chunkList {
 	return &c.needed
 }
 
-// without removes an item from a slice that has it.
+// without removes the first occurrence of item, which must be present, from items.
 func without[T comparable](items []T, item T) []T {
 	i := slices.Index(items, item)
 	return slices.Delete(items, i, i+1)
 }
 
-// tailOf returns the chunk that has or will have the tail of an object, or nil. The caller must hold mu.
+// tailOf returns the loaded or loading chunk that contains an object's segment.Tail, or nil. The caller must hold mu.
 func (c *chunks) tailOf(in remoteSegment) *chunk {
 	whole, tail := c.known[in.firstID()], c.known[in.tailID()]
 	if whole != nil && whole.list != nil && isSmall(in.entry) && (whole.loaded || tail == nil) {
@@ -237,7 +239,7 @@ func (c *chunks) tailOf(in remoteSegment) *chunk {
 	return tail
 }
 
-// find returns the chunk that has or will have the data at a position, or nil. The caller must hold mu.
+// find returns the loaded or loading chunk that contains the data at position, or nil. The caller must hold mu.
 func (c *chunks) find(s *stream, tail *segment.Tail, position int64) *chunk {
 	large, small := c.known[largeChunk.at(tail, position)], c.known[smallChunk.at(tail, position)]
 	switch rest := s.remainder; {
@@ -273,7 +275,8 @@ func (c *chunks) hit(found *chunk) {
 	}
 }
 
-// hold lets a read of a stream use a chunk until release. The caller must hold mu.
+// hold takes a reference to k for a read by s, which must release it. If k is in memory, s becomes its owner, except
+// that a look-up does not take a chunk from another stream. The caller must hold mu.
 func (c *chunks) hold(k *chunk, s *stream) {
 	k.holders++
 	k.ahead = false
@@ -282,7 +285,8 @@ func (c *chunks) hold(k *chunk, s *stream) {
 	}
 }
 
-// keep gives a chunk to a stream that will need it, unless another active stream has it. The caller must hold mu.
+// keep makes s the owner of an in-memory chunk that it will need, if the chunk has no owner. Unless s is a look-up, it
+// also takes the chunk from a stopped stream. The caller must hold mu.
 func (c *chunks) keep(k *chunk, s *stream) {
 	if k.list != nil && (k.owner == nil || k.owner.flow == nil && !s.lookUp) {
 		c.assign(k, s)
@@ -305,7 +309,7 @@ func (c *chunks) release(held *chunk) {
 	}
 }
 
-// recycle returns the memory of a chunk if it is evicted and nobody holds it. The caller must hold mu.
+// recycle returns a chunk's buffer to the pool if the chunk is evicted and unreferenced. The caller must hold mu.
 func (c *chunks) recycle(old *chunk) {
 	if old.list == nil && old.holders == 0 {
 		c.reader.buffers.give(old.buffer)

@@ -9,10 +9,11 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// errAbandoned ends a read that no fetch waits for, or whose records a fetch has no room for.
+// errAbandoned ends a read when no fetch is waiting for it any more, or when its records do not fit in the fetch
+// response.
 var errAbandoned = errors.New("the fetch does not take the records")
 
-// extent is a range of an object's data. An empty one stands for the tail.
+// extent is a byte range of a remote segment's data. In a demand, an empty extent requests only the segment.Tail.
 type extent struct {
 	remoteSegment
 	position, size int64
@@ -20,8 +21,8 @@ type extent struct {
 
 func (e extent) end() int64 { return e.position + e.size }
 
-// demand is a queued request for memory. All chunks of its extent get theirs together, so the parts of large batches
-// never wait for each other. It holds no memory while it is queued.
+// demand is a queued request to load an extent. Memory for all its chunks is granted at once, so that a batch that
+// spans chunks never holds some while waiting for the rest. A demand holds no memory while it is queued.
 type demand struct {
 	extent
 	stream *stream
@@ -29,7 +30,7 @@ type demand struct {
 	asked  time.Time
 
 	// The next fields are set if a read is waiting for the demand.
-	awaited bool          // true if the caller waits for the read to end; a fetch may respond without it
+	awaited bool          // true if the caller blocks until the read ends, unlike a fetch, which may respond without it
 	done    chan struct{} // closed when chunks and err are final
 	chunks  []*chunk      // the acquired chunks: the segment tail, then the data if the tail was already loaded
 	err     error
@@ -103,7 +104,7 @@ type plan struct {
 type missingChunk struct {
 	id             chunkID
 	position, size int64
-	cost           int64 // 0 if the disk cache has it
+	cost           int64 // memory needed for the download; 0 if the chunk is in the disk cache
 }
 
 func (p *plan) add(next missingChunk) {
@@ -152,7 +153,7 @@ func (c *chunks) planFor(d *demand) (p plan) {
 	return p
 }
 
-// onDisk returns the chunk of the disk cache that contains a position.
+// onDisk returns the id of the chunk in the disk cache that contains position, or false if there is none.
 func (c *chunks) onDisk(tail *segment.Tail, position int64) (chunkID, bool) {
 	for _, kind := range [...]kind{largeChunk, smallChunk} {
 		if id := kind.at(tail, position); c.reader.options.Cache.Has(id.cached()) {
@@ -162,8 +163,9 @@ func (c *chunks) onDisk(tail *segment.Tail, position int64) (chunkID, bool) {
 	return chunkID{}, false
 }
 
-// downloadAt returns the chunk to download for a position. It is a small one where a large one would repeat bytes
-// that the stream has passed, or that a cache has. The caller must hold mu.
+// downloadAt returns the id of the chunk to download for a position. Even if a large chunk is preferred, it picks a
+// small one when the large chunk would include bytes that the stream has passed or that are already cached. The caller
+// must hold mu.
 func (c *chunks) downloadAt(s *stream, preferred kind, tail *segment.Tail, position int64) chunkID {
 	large, small := largeChunk.at(tail, position), smallChunk.at(tail, position)
 	start := large.index * largeChunk.bytes(tail)
@@ -178,7 +180,8 @@ func (c *chunks) downloadAt(s *stream, preferred kind, tail *segment.Tail, posit
 	return large
 }
 
-// grant starts the downloads of a plan, and takes its demand out of the queue. The caller must hold mu.
+// grant starts loading a plan's missing chunks and dequeues the demand. A read-ahead demand is queued again for its
+// next chunk, if any. The caller must hold mu.
 func (c *chunks) grant(d *demand, p plan) {
 	all := p.present
 	for _, missing := range p.missing {

@@ -20,8 +20,8 @@ const (
 	// downloadDeadline aborts a download, including its retries, that makes no progress. The next read starts a new
 	// one.
 	downloadDeadline = time.Minute
-	// maxVerifyAttempts limits reads of data that fails its checksum. One retry fixes corruption in transit, and none
-	// fixes corruption in the bucket.
+	// maxVerifyAttempts limits the attempts to download data that fails its checksum. One retry handles corruption in
+	// transit, and more would not help if the stored object is corrupt.
 	maxVerifyAttempts = 2
 )
 
@@ -32,14 +32,16 @@ type source struct {
 	inHalves bool          // whether to use two parallel requests, which occupy the memory for less time
 }
 
-// isSmall reports whether an object has one chunk, which one request can read together with the tail.
+// isSmall reports whether an object's data fits in one chunk, so that a single request can read both the data and the
+// segment.Tail.
 func isSmall(entry command.SegmentEntry) bool {
 	return entry.DataBytes > 0 && entry.DataBytes <= maxChunkBytes && entry.TailBytes > 0 &&
 		entry.UnpackedBytes() == entry.DataBytes+int64(entry.TailBytes) &&
 		entry.ObjectBytes > int64(entry.TailBytes) && entry.ObjectBytes <= entry.UnpackedBytes()
 }
 
-// errBadFile makes a read ask for a chunk again, which then comes from the bucket.
+// errBadFile means that a disk cache file is unreadable or corrupt. The read then requests the chunk again, from the
+// bucket.
 var errBadFile = errors.New("the file of the disk cache is unusable")
 
 // startOpen opens a held chunk's cache file in the background, and then releases the chunk. It returns false if the
@@ -81,8 +83,9 @@ func (c *chunks) startDownload(next *chunk, d *demand, tail *segment.Tail) {
 	c.reader.work.Go(func() { c.fetch(next, from, f) })
 }
 
-// fetch downloads a chunk. Waiting reads get it before it is written to the disk cache. The download does not end
-// with the read that asked for it, because the next one will want it too.
+// fetch downloads a chunk, hands it to the waiting reads, and then writes it to the disk cache if the cache accepts it.
+// The download continues if the read that started it is canceled, because the consumer's next read needs the same
+// chunk.
 func (c *chunks) fetch(next *chunk, from *source, f *flow) {
 	ctx := watchdog.OnProgress(objectstore.WithFlow(c.reader.background(), f.key), func() {
 		next.progress.Store(int64(time.Since(next.started)))
@@ -212,8 +215,8 @@ func (c *chunks) settle(arrived *chunk, f *flow) {
 	}
 }
 
-// await waits for a queued demand, or for the chunk wanted. It fails if the store hangs, but not because a download is
-// queued or slow.
+// await blocks until done is closed. wanted is the chunk being waited for, or nil when waiting for a queued demand. It
+// fails if ctx ends or the store hangs, but not merely because a download is queued or slow.
 func (c *chunks) await(ctx context.Context, done <-chan struct{}, wanted *chunk, since time.Time) error {
 	for {
 		err := objectstore.Await(ctx, done, since)
@@ -226,9 +229,9 @@ func (c *chunks) await(ctx context.Context, done <-chan struct{}, wanted *chunk,
 	}
 }
 
-// silentSince returns the time since which the store appears to hang: the oldest last progress of any running download.
-// Downloads other than wanted count because it may be queued behind them, but only from the time when any download last
-// completed.
+// silentSince returns the time since which the store appears to hang: the earliest last-progress time among the running
+// downloads. Downloads other than wanted are included because wanted may be queued behind them, but any successful
+// download counts as progress for them.
 func (c *chunks) silentSince(wanted *chunk) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

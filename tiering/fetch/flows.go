@@ -11,8 +11,9 @@ import (
 // aheadTickets is added to the queue tickets of read-ahead, so that it sorts behind all reads of its flow.
 const aheadTickets = 1 << 62
 
-// flow is one consumer or look-up, as in objectstore.WithFlow. The store's scheduler shares the requests between flows,
-// and dispatch shares the memory. Its fields are guarded by chunks.mu.
+// flow groups the streams of one consumer or look-up request, identified by its objectstore.WithFlow key. It is the
+// unit of fairness: the store's scheduler divides requests among flows, and dispatch divides memory. Its fields are
+// guarded by chunks.mu.
 type flow struct {
 	key     any
 	queue   []*demand // sorted by ticket
@@ -22,27 +23,30 @@ type flow struct {
 	bytes   int64     // memory of the chunks that its streams need or are downloading
 	busy    bool      // whether the flow is in chunks.busy
 
-	ready   int     // streams whose records the latest fetch expects
-	blocked bool    // its latest fetch has no records yet
+	ready   int     // number of streams expected to serve the latest fetch without a download
+	blocked bool    // true while the latest fetch has no records and expects none without a download
 	urgent  *stream // the stream whose read will unblock the fetch
 	used    time.Time
-	granted time.Time // when its queue last moved
-	served  time.Time // when it last got records
+	granted time.Time // when a demand in queue was last dispatched
+	served  time.Time // when the consumer last received records
 }
 
-// priority says which memory a download may use. Higher ones go first.
+// priority determines which memory a download may use. Downloads with a higher priority start first.
 type priority int
 
 const (
-	// withinShare is for records that a consumer will want later.
+	// withinShare is the default priority, used for read-ahead and non-urgent reads. It is limited to the flow's memory
+	// share.
 	withinShare priority = iota
-	// urgent is for one read of a consumer that has no records at all. It may exceed the share and use the reserve.
+	// urgent is the priority of the one read that will unblock a consumer with no records. It may exceed the flow's memory
+	// share and use the reserve above sharedBytes.
 	urgent
-	// lookingUp is for look-ups within lookUpShare. They may also take the chunks of consumers.
+	// lookingUp is the priority of timestamp look-ups whose flow uses less than 1/lookUpShare of the memory. They may
+	// evict chunks that consumers need.
 	lookingUp
 )
 
-// candidate is the next demand of a flow.
+// candidate is a flow's next queued demand, with its dispatch priority.
 type candidate struct {
 	*demand
 	priority priority
@@ -98,9 +102,9 @@ func (c *chunks) finish(d *demand, err error) {
 	}
 }
 
-// dispatch starts queued downloads while there is memory. If the next demand does not fit, all later ones wait, so that
-// a large batch is not overtaken forever. Urgent reads may overtake such a batch, but only for starvedAfter. The caller
-// must hold mu.
+// dispatch starts queued downloads while memory is available. If the next demand does not fit, all later demands wait,
+// so that it cannot starve. As an exception, urgent reads and look-ups may overtake a demand larger than maxChunkBytes,
+// until it has waited for starvedAfter. The caller must hold mu.
 func (c *chunks) dispatch() {
 	defer c.trim()
 	var overtaken []*flow
@@ -161,7 +165,7 @@ func (c *chunks) nextOf(f *flow, now time.Time) candidate {
 	if first.stream.lookUp && f.bytes < c.limit/lookUpShare {
 		return candidate{first, lookingUp}
 	}
-	if first.stream.lookUp && len(c.flows) == 1 { // nobody else needs the reserve
+	if first.stream.lookUp && len(c.flows) == 1 { // no other flow needs the reserved memory
 		return candidate{first, urgent}
 	}
 	if d := f.urgentDemand(now); d != nil {
@@ -176,8 +180,9 @@ func (c *chunks) nextOf(f *flow, now time.Time) candidate {
 	return candidate{first, withinShare}
 }
 
-// urgentDemand returns the demand that a consumer without records waits for, or nil. A queue that stands still
-// while the consumer reads other partitions from a cache becomes urgent too.
+// urgentDemand returns the demand that a consumer with no records is waiting for, or nil. A demand also becomes urgent
+// if the flow's queue has not moved for starvedAfter, as can happen while the consumer reads other partitions from a
+// cache.
 func (f *flow) urgentDemand(now time.Time) *demand {
 	if f.waiters == 0 {
 		return nil

@@ -27,20 +27,21 @@ func segmentOf(tree *manifest.Tree, entry command.SegmentEntry) remoteSegment {
 
 func (s remoteSegment) tailID() chunkID { return chunkID{s.entry.UploadID, tailChunk, 0} }
 
-// firstID names the first large chunk, which is all the data of a small object.
+// firstID returns the id of the object's first large chunk, which holds all the data of a small object.
 func (s remoteSegment) firstID() chunkID { return chunkID{s.entry.UploadID, largeChunk, 0} }
 
 func (s remoteSegment) origin() cache.Origin {
 	return cache.Origin{Partition: s.partition, EndOffset: s.entry.EndOffset}
 }
 
-// segmentsInMemory is Tree.Segments without waiting. A manifest object that is not in memory ends the sequence with an
-// error, and is loaded in the background.
+// segmentsInMemory is like Tree.Segments, but never blocks. If a manifest object is not in memory, the sequence ends
+// with an error and the object is loaded in the background.
 func segmentsInMemory(ctx context.Context, tree *manifest.Tree, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return tree.Segments(withoutWaiting(ctx), from, to)
 }
 
-// withoutWaiting returns a context with which a manifest look-up only uses what is in memory.
+// withoutWaiting returns an already canceled context, which makes a manifest look-up fail instead of waiting for a
+// download.
 func withoutWaiting(ctx context.Context) context.Context {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
@@ -67,7 +68,8 @@ func (r *Reader) withTree(ctx context.Context, tp kafka.TopicIDPartition, use fu
 	}
 }
 
-// find returns the segment that covers an offset. Only offsets below the log start offset are out of range.
+// find returns the remote segment that covers offset. It fails with kafka.OffsetOutOfRange below the log start offset,
+// and with errPastEnd at or beyond the remote end.
 func find(ctx context.Context, tree *manifest.Tree, offset int64) (command.SegmentEntry, error) {
 	if offset < tree.Start {
 		return command.SegmentEntry{}, fmt.Errorf("offset %d is below the log start offset %d: %w",

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// part is the batches that a response takes from one object.
+// part is the consecutive batches, first through last, that one object contributes to a response.
 type part struct {
 	object      *object
 	first, last batchAt
@@ -22,8 +22,8 @@ func sizeOf(parts []part) (size int64) {
 	return size
 }
 
-// join continues a response that has reached the end of its object with the small objects that follow and are in
-// memory. It never waits. The caller closes the objects of all parts.
+// join extends a response that has reached the end of its object with batches from the following small objects, as long
+// as they are in memory. It never blocks. The caller must close the objects of all returned parts.
 func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req storage.RemoteReadRequest) []part {
 	previous := parts[0]
 	if previous.last.end() < previous.object.tail.DataBytes || !previous.object.isPlain() {
@@ -49,12 +49,13 @@ func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req stora
 	return parts
 }
 
-// isPlain reports whether an object has neither lost offsets nor aborted transactions. A response has one list of
-// aborted transactions, and those of two objects may disagree after a loss.
+// isPlain reports whether an object has neither lost offsets nor aborted transactions. Only such objects are joined in
+// one response, because a response has a single list of aborted transactions, and two objects' lists may disagree after
+// a data loss.
 func (o *object) isPlain() bool { return len(o.tail.Lost) == 0 && len(o.tail.AbortedTransactions) == 0 }
 
-// continuation returns the batches of a small object from an offset on, if it is in memory. Everything unusual is left
-// to the consumer's next read, which reports errors and lost offsets.
+// continuation returns a small object's batches from offset on, for appending to a response. It returns false if the
+// object is not in memory or needs special handling. The consumer's next read then reports any error or lost offsets.
 func (o *object) continuation(ctx context.Context, offset int64, req storage.RemoteReadRequest) (part, bool) {
 	if !o.openInMemory() || !o.isPlain() || !o.has(0, o.tail.DataBytes) {
 		return part{}, false

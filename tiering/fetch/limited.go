@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// limitedBucket applies remote.log.reader.threads, if the user has set it.
+// limitedBucket limits concurrent Get requests to remote.log.reader.threads, if that setting is set.
 type limitedBucket struct {
 	bucket  segment.Getter
 	limiter *objectstore.Limiter // counts requests even while there is no limit, because one may be set at any time

@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// object is a segment object as one read sees it. It holds the chunks that it has touched until it waits or is closed.
+// object is one read's handle on a remote segment. It keeps references to the chunks that the read has accessed, until
+// the read has to wait or closes the object.
 type object struct {
 	remoteSegment
 	*visit
@@ -47,7 +48,7 @@ func (o *object) openInMemory() bool {
 func (o *object) close(keep *chunk) {
 	for _, held := range o.held {
 		if held == keep {
-			keep = nil // it may be held twice
+			keep = nil // keep may appear twice in o.held; retain only one reference
 		} else {
 			o.reader.chunks.release(held)
 		}
@@ -65,7 +66,7 @@ func (o *object) chunk(position int64) *chunk {
 	return nil
 }
 
-// has reports whether a range of the data is loaded, and holds it if so.
+// has reports whether a byte range of the data is loaded. It takes a reference to each loaded chunk that it finds.
 func (o *object) has(position, size int64) bool {
 	for end := position + size; position < end; {
 		there := o.chunk(position)
@@ -80,7 +81,8 @@ func (o *object) has(position, size int64) bool {
 	return true
 }
 
-// load waits until a range of the data is loaded. It starts at a batch, and the read needs nothing before it.
+// load blocks until a byte range of the data is loaded. The range must start at a batch boundary. Chunks before it may
+// be released.
 func (o *object) load(ctx context.Context, position, size int64) error {
 	if position < 0 || position+size > o.tail.DataBytes {
 		return &segment.CorruptError{Position: position, Err: fmt.Errorf("%d bytes extend past the end of the data", size)}
@@ -123,7 +125,7 @@ func (o *object) await(ctx context.Context, position, size int64, keep *chunk) e
 	return err
 }
 
-// copyInto copies a range of the data that is loaded.
+// copyInto fills data with the object's bytes at position. The range must already be loaded.
 func (o *object) copyInto(data []byte, position int64) error {
 	for len(data) > 0 {
 		part := o.chunk(position)

@@ -81,27 +81,28 @@ func (c *chunks) readyBytes(s *stream, maxBytes int64) int64 {
 	return max(min(position, end)-next.position, min(s.next.foundBytes, maxBytes))
 }
 
-// visit is one read of a stream.
+// visit holds the state of one read or look-up on a stream.
 type visit struct {
 	stream *stream
 	from   cursor
 	began  time.Time
 	// sequential is set if the read continues an earlier one.
 	sequential bool
-	// hasRoom is set if the fetch has reserved room for its records.
+	// hasRoom is true if the fetch has reserved space in its response for this read's records.
 	hasRoom bool
-	// claim reserves room in the fetch response. If it is nil, the caller waits until the read ends.
+	// claim reserves space in the fetch response, and reports whether it succeeded. It is nil if the caller blocks until
+	// the read ends.
 	claim func(bytes int) bool
 }
 
-// willWait tells the fetch that the read needs no room in the response for now.
+// willWait releases the read's reserved space in the fetch response, because the read is about to block.
 func (v *visit) willWait() {
 	if v.claim != nil {
 		v.claim(0)
 	}
 }
 
-// beginRead starts a visit. The caller must finish it with end.
+// beginRead registers a read on the consumer's stream for the partition. The caller must pass the result to end.
 func (c *chunks) beginRead(tp kafka.TopicIDPartition, req storage.RemoteReadRequest) *visit {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,7 +114,7 @@ func (c *chunks) beginRead(tp kafka.TopicIDPartition, req storage.RemoteReadRequ
 	return &visit{stream: s, from: s.next, began: now, sequential: s.isSequential(), hasRoom: s.ready, claim: req.Claim}
 }
 
-// beginLookUp is beginRead with a stream that lasts as long as the visit.
+// beginLookUp is like beginRead, but for a timestamp look-up. It creates a temporary stream, which end discards.
 func (c *chunks) beginLookUp(flow any) *visit {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -51,8 +51,8 @@ func (r *Reader) read(
 	return result, err
 }
 
-// find returns the segment with an offset. The read releases its reserved response space before it waits for a
-// manifest object.
+// find returns the remote segment that covers offset. If it must wait for a manifest object, it first releases the
+// read's reserved space in the fetch response.
 func (v *visit) find(ctx context.Context, tree *manifest.Tree, offset int64) (command.SegmentEntry, error) {
 	if v.hasRoom {
 		if entry, err := find(withoutWaiting(ctx), tree, offset); !errors.Is(err, context.Canceled) {
@@ -74,7 +74,7 @@ var (
 	errPastEnd = errors.New("the offset is past the remote end offset")
 )
 
-// segmentAt is a segment in its manifest.
+// segmentAt pairs a remote segment with the manifest that lists it.
 type segmentAt struct {
 	tree  *manifest.Tree
 	entry command.SegmentEntry

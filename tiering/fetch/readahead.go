@@ -15,17 +15,18 @@ const (
 	// tailWindows is how far beyond the read-ahead window, in window lengths, manifest objects and segment tails are
 	// prefetched. Read-ahead would otherwise stall for two round trips at each segment boundary.
 	tailWindows = 2
-	// windowGrowth multiplies the window of a consumer that had to wait: three waits take it to maxWindow.
+	// windowGrowth is the factor by which the read-ahead window grows when a consumer has to wait for a download. Three
+	// waits grow it from one chunk to maxWindow.
 	windowGrowth = 4
-	// unusedAfter is how long a chunk may wait for its consumer before the window shrinks.
+	// unusedAfter is how long a prefetched chunk may stay unread before the read-ahead window shrinks.
 	unusedAfter = 500 * time.Millisecond
 	// congestedAfter is the download duration above which the network counts as saturated, so that more requests would
 	// only delay each other.
 	congestedAfter = 1500 * time.Millisecond
 	// congestedWindow is a read-ahead window that is large enough to keep a saturated network busy.
 	congestedWindow = 4 * maxChunkBytes
-	// maxWindow limits the total read-ahead of all streams. At two requests per chunk, it uses all of a store's request
-	// slots.
+	// maxWindow is the default limit on the total read-ahead of all streams. At two requests per chunk, it uses all of a
+	// store's request slots.
 	maxWindow = 32 * maxChunkBytes
 	// If a consumer still waits although its read-ahead window is at its limit and at least halvesFromWindow, its next
 	// halvesFor chunks are each downloaded with two parallel requests. This applies only while downloads take less than
@@ -35,7 +36,7 @@ const (
 	halvesBelow      = 250 * time.Millisecond
 )
 
-// readAhead is the part of a stream that decides how far to read ahead.
+// readAhead is the per-stream state that determines how far to read ahead.
 type readAhead struct {
 	continues bool    // the next read continues the previous one
 	missed    bool    // a read has waited for a download
@@ -64,7 +65,7 @@ func (a *readAhead) adapt(entered *chunk, now time.Time, step, most int64) {
 	a.window, a.reached = min(max(a.window, step), most), entered.id
 }
 
-// aheadPlan is what to read ahead of a stream. The zero value leaves its earlier plan in place.
+// aheadPlan describes the data to prefetch for a stream. The zero value leaves the stream's previous plan in place.
 type aheadPlan struct {
 	next       cursor // the next batch, which is downloaded first and in full
 	position   int64  // where the window starts in the same object
@@ -72,9 +73,9 @@ type aheadPlan struct {
 	chunkBytes int64
 }
 
-// planAhead returns what to read ahead for a stream whose response ended in the chunk last. Read-ahead starts only with
-// the second read, because most single-record reads end after the first, and is planned once per chunk. The streams of
-// a flow divide its memory share equally. The caller must hold mu.
+// planAhead returns what to read ahead for a stream whose response ended in the chunk last. It plans once per chunk.
+// The read-ahead window opens only at a stream's second read, because a client that wants one record usually stops
+// after the first. A consumer's streams divide its memory share equally. The caller must hold mu.
 func (c *chunks) planAhead(s *stream, last *chunk, now time.Time) (p aheadPlan) {
 	sequential := s.isSequential()
 	defer func() { s.continues, s.missed = true, false }()
@@ -160,8 +161,8 @@ func (c *chunks) dropReadAhead(s *stream) {
 	s.reached = chunkID{}
 }
 
-// moveOn sets the extent to the next chunk of the window, given that the current object is covered up to a position. It
-// returns false at the end of the window.
+// moveOn points a read-ahead demand at the next chunk of its window. covered is the position up to which the current
+// object is already loaded or loading. It returns false at the end of the window.
 func (d *demand) moveOn(covered int64) bool {
 	for ; len(d.window) > 0; d.window = d.window[1:] {
 		next := d.window[0]

@@ -45,10 +45,11 @@ type Options struct {
 	// ReadFailed is called for an object whose download has failed. It may be nil.
 	ReadFailed func(segment.Key, error)
 
-	Concurrency    int   // requests to the bucket at a time; 0 leaves that to the store's scheduler
-	MemoryBytes    int64 // for cached and in-flight chunks and tails
-	KeptBytes      int64 // above this use of memory, data that no stream needs is evicted; 0 is MemoryBytes
-	ReadAheadBytes int64 // read-ahead limit per reader; if negative, only the memory limits it
+	Concurrency int   // maximum concurrent requests to the bucket; 0 leaves the limit to the store's scheduler
+	MemoryBytes int64 // memory limit for cached and downloading chunks; responses get a separate budget of the same size
+	KeptBytes   int64 // memory use above which data that no stream needs is evicted; 0 means MemoryBytes
+	// Read-ahead limit per consumer and partition; 0 disables read-ahead, and a negative value means maxWindow.
+	ReadAheadBytes int64
 
 	// MaxTopicSeries is the topic count above which per-topic metrics are omitted.
 	MaxTopicSeries int
@@ -73,7 +74,7 @@ type Reader struct {
 
 	mu    sync.Mutex      // guards the fields below
 	base  context.Context // Run's context; nil while Run is not running
-	ended bool            // Run takes no more requests
+	ended bool            // true once Run has stopped accepting requests
 }
 
 // New returns a Reader.
@@ -149,9 +150,9 @@ func (r *Reader) background() context.Context {
 	return r.base
 }
 
-// StartRead begins a read and returns at once. done is called exactly once: from a goroutine of the reader's, or at
-// once if the reader has stopped. When ctx ends the read is given up, with its queued downloads; those that have
-// started still arrive.
+// StartRead begins a read and returns immediately. done is called exactly once: from another goroutine, or
+// synchronously if the reader has stopped. When ctx ends, the read and its queued downloads are canceled, but running
+// downloads continue.
 func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 	done func(storage.RemoteReadResult, error),
 ) {
@@ -160,7 +161,7 @@ func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req s
 		return
 	}
 	v := r.chunks.beginRead(tp, req)
-	go func() { // Run waits for it
+	go func() { // Run waits for this goroutine through r.work
 		defer r.leave()
 		result, err := r.serve(ctx, v, tp, req)
 		r.chunks.end(v)
@@ -168,7 +169,7 @@ func (r *Reader) StartRead(ctx context.Context, tp kafka.TopicIDPartition, req s
 	}()
 }
 
-// serve runs a read and counts it.
+// serve performs a read and updates the metrics.
 func (r *Reader) serve(ctx context.Context, v *visit, tp kafka.TopicIDPartition, req storage.RemoteReadRequest) (
 	storage.RemoteReadResult, error,
 ) {
@@ -213,7 +214,8 @@ func (r *Reader) classifyError(ctx context.Context, topic string, err error) err
 	return &readError{err}
 }
 
-// warnEvery keeps an outage, in which every poll of every consumer fails, from filling the log.
+// warnEvery is the minimum interval between warnings about failed reads. Without it, an outage that fails every
+// consumer's fetches would flood the log.
 const warnEvery = 10 * time.Second
 
 func (r *Reader) warn(err error) {
@@ -222,7 +224,8 @@ func (r *Reader) warn(err error) {
 	}
 }
 
-// readError is retriable for clients, whatever codes the causes carry.
+// readError wraps a failed read as kafka.KafkaStorageError, so that clients retry regardless of any error code in the
+// cause.
 type readError struct{ err error }
 
 func (e *readError) Error() string   { return e.err.Error() }

@@ -15,9 +15,10 @@ import (
 // pin a whole chunk for a few bytes.
 const smallResponseBytes = 64 << 10
 
-// buildResponse returns loaded batches for a response: a range of a cache file, a part of a chunk, or a copy where they
-// cross chunks. In the first two cases, the result takes over that chunk. Nothing is copied unless the fetch has room
-// for it.
+// buildResponse builds a read result from loaded batches. The result references a cache file or an in-memory chunk
+// directly, or holds a copy if the batches span chunks or are small. In the first two cases, the result takes over the
+// reference to the chunk, returned as kept. It fails with errAbandoned, before copying, if the batches do not fit in
+// the fetch response.
 func (r *Reader) buildResponse(ctx context.Context, parts []part,
 ) (result storage.RemoteReadResult, kept *chunk, err error) {
 	size := sizeOf(parts)
@@ -126,7 +127,7 @@ func (r *Reader) admit(ctx context.Context, v *visit, bytes int64) error {
 		return err
 	}
 	r.chunks.mu.Lock()
-	v.stream.blockedAt = time.Time{} // the next read would hold up its fetch only to fail too
+	v.stream.blockedAt = time.Time{} // reset isStarved, or the next read would delay its fetch only to fail the same way
 	r.chunks.mu.Unlock()
 	r.chunks.failQueued(errTooMuchHeld) // queued reads would download records only to fail here too
 	return errTooMuchHeld
@@ -160,7 +161,7 @@ func (r *Reader) holdChunk(ctx context.Context, v *visit, in *chunk) error {
 	return nil
 }
 
-// sent releases the memory that holdChunk reserved.
+// sent drops a response's reference from holdChunk. Dropping the last reference releases the reserved memory.
 func (r *Reader) sent(in *chunk) {
 	r.chunks.mu.Lock()
 	defer r.chunks.mu.Unlock()

@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// idleTailShare limits the tails that no stream uses to 1/idleTailShare of the memory.
+	// idleTailShare limits cached segment tails that no stream uses to 1/idleTailShare of the memory.
 	idleTailShare = 8
 	// lookUpShare gives look-ups priority over consumers for 1/lookUpShare of the memory.
 	lookUpShare = 8
-	// starvedAfter is how long a consumer waits without records before it takes the chunks of slow ones.
+	// starvedAfter is how long a consumer waits without records before it may evict the chunks of slow consumers.
 	starvedAfter = 10 * time.Second
-	// maxSpills bounds the chunks that are being moved to the disk cache, which also writes those of other reads.
+	// maxSpills limits the chunks being moved from memory to the disk cache at once. It leaves some of the cache's write
+	// capacity for newly downloaded chunks.
 	maxSpills = 2
 	// spillTimeout is how long downloads wait for a slow disk. After that, chunks are evicted without being written.
 	spillTimeout = time.Second
@@ -25,7 +26,8 @@ func sharedBytes(memory int64) int64 { return memory - memory/lookUpShare }
 // restingBytes returns the memory limit for the segment tails and remainder chunks that streams keep between downloads.
 func restingBytes(memory int64) int64 { return memory / 3 * 2 }
 
-// fits reports whether the downloads of a plan can start. The caller must hold mu.
+// fits reports whether enough memory is available, at next's priority, to start the downloads of p. The caller must
+// hold mu.
 func (c *chunks) fits(next candidate, p plan) bool {
 	switch {
 	case p.cost == 0:
@@ -38,12 +40,13 @@ func (c *chunks) fits(next candidate, p plan) bool {
 	return c.committed()+p.cost <= c.limit
 }
 
-// crowdsOutLookUps reports whether running downloads, which cannot be evicted, would leave no room for a look-up.
+// crowdsOutLookUps reports whether p plus the running downloads, which cannot be evicted, would use memory reserved for
+// timestamp look-ups.
 func (c *chunks) crowdsOutLookUps(p plan) bool {
 	return c.running.Len() > 0 && c.running.bytes+p.cost > sharedBytes(c.limit)
 }
 
-// victim returns the chunk that has to make room for a plan, or nil if the plan has to wait. The caller must hold mu.
+// victim returns the chunk to evict to free memory for p, or nil if none may be evicted. The caller must hold mu.
 func (c *chunks) victim(next candidate, p plan, now time.Time) *chunk {
 	other := func(k *chunk) bool { return !slices.Contains(p.present, k) }
 	if next.priority != lookingUp && c.crowdsOutLookUps(p) {
@@ -86,8 +89,8 @@ func (c *chunks) runsAlone(next candidate, p plan) bool {
 		(c.spills == 0 || time.Since(c.spilled) > spillTimeout)
 }
 
-// displace evicts a chunk that a stream needs. It returns false if the chunk goes to the disk cache first, which
-// calls dispatch again. The caller must hold mu.
+// displace evicts a chunk that a stream still needs. It returns false if the chunk must first be written to the disk
+// cache; dispatch runs again when a write completes. The caller must hold mu.
 func (c *chunks) displace(old *chunk, by priority, now time.Time) (evicted bool) {
 	disk := c.reader.options.Cache
 	if old.id.kind > smallChunk || by == lookingUp || !disk.IsOn() || c.spills > 0 && now.Sub(c.spilled) > spillTimeout {
@@ -132,8 +135,8 @@ func (c *chunks) trim() {
 	c.reader.metrics.cached.Set(float64(c.bytes()))
 }
 
-// displaceForgotten keeps streams that stopped long ago from filling the memory beyond Options.KeptBytes. The caller
-// must hold mu.
+// displaceForgotten evicts the chunks of streams that have been idle for longer than maxSilence, while memory use
+// exceeds Options.KeptBytes. The caller must hold mu.
 func (c *chunks) displaceForgotten() {
 	for kept := c.reader.options.KeptBytes; kept > 0 && c.bytes() > kept && !c.stopped; {
 		old, now := c.yielding.first(nil), time.Now()

@@ -14,35 +14,37 @@ const (
 	maxStreams = 32
 	// maxStreamPartitions bounds the partitions that remember stopped streams.
 	maxStreamPartitions = 16384
-	// A stream has stopped when no fetch has asked for it for minSilence plus silentIntervals times its longest recent
-	// interval between fetches. maxSilence is the default of max.poll.interval.ms.
+	// A stream is stopped when no fetch has asked for it for minSilence plus silentIntervals times its longest recent
+	// interval between fetches. That timeout is capped at maxSilence, the default of max.poll.interval.ms.
 	minSilence      = time.Second
 	silentIntervals = 3
 	maxSilence      = 5 * time.Minute
-	// intervalHalfLife is the time after which stream.interval may be halved. A longer interval is kept for its own
-	// length.
+	// intervalHalfLife is the minimum time before stream.interval may be halved. An interval longer than this is not
+	// halved until the interval itself has elapsed.
 	intervalHalfLife = 10 * time.Second
-	// sweepEvery is how often stopped streams are looked for.
+	// sweepEvery is how often sweep checks for idle streams.
 	sweepEvery = 250 * time.Millisecond
 )
 
-// cursor is where a read of an offset starts in an object. No batch before the position reaches the offset.
+// cursor maps an offset to the byte position in an object at which a read of that offset starts. All batches before the
+// position have lower offsets.
 type cursor struct {
 	offset int64
 	extent // the next batch, or only its header if its size is unknown; empty at the end of the object
-	// foundBytes is what a read has found here, but not delivered. The next fetch reserves that much room.
+	// foundBytes is the size of the batches that a read located here but did not deliver. The next fetch reserves that
+	// much space in its response.
 	foundBytes int64
 }
 
-// stream is a consumer that reads a partition in order, or a look-up. Its offset identifies it, so it survives a new
-// connection. Its fields are guarded by chunks.mu.
+// stream is the state of one consumer reading one partition sequentially, or of one timestamp look-up. A consumer's
+// stream is matched by its next offset, so it survives a reconnect. Its fields are guarded by chunks.mu.
 type stream struct {
 	lookUp     bool // true for a look-up, false for a consumer; never changes
 	consumer   any
 	next, last cursor // where the next and the previous read start; last is reused if a response is lost
 	readAhead
 
-	flow      *flow         // nil while it is stopped
+	flow      *flow         // nil while the stream is stopped
 	place     *list.Element // the stream's element in chunks.active
 	chunks    []*chunk      // the chunks that the stream needs
 	remainder *chunk        // the remainderChunk among chunks, or nil
@@ -50,11 +52,11 @@ type stream struct {
 	ticket    int64         // position in the flow's queue; 0 from the end of a turn until the next fetch
 	turnBytes int64         // bytes delivered with the current ticket
 
-	blockedAt time.Time // since when its reads have found no memory for their responses
+	blockedAt time.Time // when the stream's reads first had to wait for response memory; zero after a delivery
 
 	ready      bool // whether the latest fetch expects records from the stream without a download
 	reads      int  // number of reads in progress
-	waiters    int  // fetches that wait for it
+	waiters    int  // number of fetches and blocking reads that are waiting for the stream
 	used       time.Time
 	interval   time.Duration // the longest recent time between two fetches
 	intervalAt time.Time
@@ -62,7 +64,7 @@ type stream struct {
 
 func (s *stream) inUse() bool { return s.reads+s.waiters > 0 }
 
-// silence returns for how long no fetch has asked for the stream.
+// silence returns the time since a fetch last asked for the stream, or 0 while one is waiting.
 func (s *stream) silence(now time.Time) time.Duration {
 	if s.waiters > 0 {
 		return 0
@@ -70,7 +72,8 @@ func (s *stream) silence(now time.Time) time.Duration {
 	return now.Sub(s.used)
 }
 
-// streamAt returns the active stream of a consumer that asks for an offset. The caller must hold mu.
+// streamAt returns the stream for a consumer's read at offset, creating or resuming it if necessary. The caller must
+// hold mu.
 func (c *chunks) streamAt(tp kafka.TopicIDPartition, consumer any, offset int64, now time.Time) *stream {
 	s := match(c.streams[tp], consumer, offset)
 	switch {
@@ -86,7 +89,8 @@ func (c *chunks) streamAt(tp kafka.TopicIDPartition, consumer any, offset int64,
 	return s
 }
 
-// match returns the consumer's own stream at an offset, or else one that it may have left on another connection.
+// match returns the consumer's own stream at offset, or else an unused stream at that offset, which the consumer may
+// have used on an earlier connection. It returns nil if there is neither.
 func match(streams []*stream, consumer any, offset int64) (found *stream) {
 	for _, s := range streams {
 		switch own := s.consumer == consumer; {
@@ -159,8 +163,8 @@ func (c *chunks) use(s *stream, now time.Time) {
 	s.used, s.flow.used = now, now
 }
 
-// stopStream cancels the queued downloads of a stream. It keeps its chunks until others need the memory. The caller
-// must hold mu.
+// stopStream deactivates a stream and cancels its queued downloads. The stream keeps its chunks until the memory is
+// needed. The caller must hold mu.
 func (c *chunks) stopStream(s *stream) {
 	f := s.flow
 	if f == nil {
@@ -187,7 +191,7 @@ func (c *chunks) stopIfDone(s *stream) {
 	}
 }
 
-// abandon stops a stream that is not expected to continue. The caller must hold mu.
+// abandon stops a stream that is not expected to continue, and releases its chunks. The caller must hold mu.
 func (c *chunks) abandon(s *stream) {
 	c.stopStream(s)
 	for len(s.chunks) > 0 {

@@ -14,9 +14,10 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// OffsetForTimestamp finds the first remote record at or after the log start whose timestamp is at or after the given
-// one. It reads at most one tail and one part of the data, or two if the log start lies inside a segment. The
-// manifest alone shows when there is no such record. If the record may be lost, it returns the first lost offset.
+// OffsetForTimestamp finds the first remote record at or after the log start offset whose timestamp is at or after the
+// given one. It normally reads the indexes and some data of just one segment, or of two if the log start offset lies
+// inside a segment. If no record matches, the manifest usually suffices. If the record may be lost, it returns the
+// first lost offset.
 func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 	found storage.TimestampOffset, ok bool, err error,
 ) {
@@ -40,7 +41,7 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 	return found, ok, nil
 }
 
-// search finds the first intact record from an offset on whose timestamp is at or after the given one.
+// search finds the first intact record whose offset is at least from and whose timestamp is at least timestamp.
 func (r *Reader) search(ctx context.Context, tp kafka.TopicIDPartition, tree *manifest.Tree, timestamp, from int64) (
 	storage.TimestampOffset, bool, error,
 ) {
@@ -59,8 +60,8 @@ func (r *Reader) search(ctx context.Context, tp kafka.TopicIDPartition, tree *ma
 	}
 }
 
-// timestampOnDisk searches a segment in the local log, if that still has it. If it finds nothing, the caller searches
-// the bucket.
+// timestampOnDisk searches a remote segment's offset range in the local log, if those offsets are still local. If it
+// returns false, the caller searches the bucket.
 func (r *Reader) timestampOnDisk(tp kafka.TopicIDPartition, entry command.SegmentEntry, timestamp, from int64) (
 	storage.TimestampOffset, bool,
 ) {
@@ -73,7 +74,7 @@ func (r *Reader) timestampOnDisk(tp kafka.TopicIDPartition, entry command.Segmen
 	return found, ok && err == nil && found.Offset >= from && log.LocalLogStartOffset() <= from
 }
 
-// lookUpFlow is the flow of the look-ups that no request has started, such as those of share groups.
+// lookUpFlow is the objectstore.WithFlow key for look-ups whose context has none, such as those of share groups.
 type lookUpFlow struct{}
 
 // lookUp runs a look-up against the manifest, and tracks it as an in-flight request.
@@ -98,7 +99,8 @@ func (r *Reader) lookUp(
 	return nil
 }
 
-// lookInto returns an object for a look-up. Its downloads go first, and its chunks may be evicted after end.
+// lookInto returns a handle on a remote segment for a timestamp look-up, whose downloads have priority over those of
+// consumers. The caller must call end to release the handle's chunks.
 func (r *Reader) lookInto(ctx context.Context, in remoteSegment) (o *object, end func()) {
 	o = r.newObject(r.chunks.beginLookUp(objectstore.FlowOf(ctx)), in)
 	return o, func() {
@@ -133,7 +135,7 @@ func (r *Reader) timestampIn(ctx context.Context, entry remoteSegment, timestamp
 	return found, false, nil
 }
 
-// look searches the records of a batch.
+// look finds the first record in a batch whose offset is at least from and whose timestamp is at least timestamp.
 func (o *object) look(ctx context.Context, at batchAt, timestamp, from int64) (storage.TimestampOffset, bool, error) {
 	batch, err := o.batch(ctx, at)
 	if err != nil {
@@ -146,7 +148,7 @@ func (o *object) look(ctx context.Context, at batchAt, timestamp, from int64) (s
 	return o.at(match), true, nil
 }
 
-// at adds the leader epoch that a record was written under.
+// at converts match to a storage.TimestampOffset by adding the record's leader epoch.
 func (o *object) at(match record.TimestampOffset) storage.TimestampOffset {
 	return storage.TimestampOffset{
 		Offset: match.Offset, Timestamp: match.Timestamp, Epoch: o.tail.LeaderEpochs.At(match.Offset),
@@ -209,7 +211,7 @@ func (r *Reader) maxTimestampIn(ctx context.Context, entry remoteSegment, from i
 		if err != nil {
 			return best, false, err
 		}
-		// The first batch may have records below the offset, so its header is only an upper bound.
+		// The first batch may contain records below from, so its header's maximum timestamp is only an upper bound.
 		if at.header.NextOffset() > from && at.header.MaxTimestamp() > best.Timestamp {
 			match, has, err := o.largest(ctx, at, from)
 			if err != nil {
@@ -220,7 +222,7 @@ func (r *Reader) maxTimestampIn(ctx context.Context, entry remoteSegment, from i
 			}
 		}
 		position = at.end()
-		o.close(nil) // a long segment must not be held as a whole
+		o.close(nil) // release the chunks read so far, so that a long segment is not held in memory all at once
 	}
 	return best, ok, nil
 }

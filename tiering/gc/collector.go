@@ -34,7 +34,7 @@ type Source interface {
 	Checkpoints() ([]command.CheckpointID, error)
 }
 
-// Claim reports whether the cluster still owns its part of the bucket.
+// Claim checks bucket ownership. Check returns an error unless the cluster still owns its prefix in the bucket.
 type Claim interface {
 	Check(ctx context.Context) error
 }
@@ -51,16 +51,16 @@ type Options struct {
 	Claim      Claim // nil skips the ownership check
 	// Reign confirms with the quorum that this node is the controller, and returns its term. It may be nil.
 	Reign func() (term uint64, err error)
-	// Reserved lists the upload ids of a partition that are not committed yet, and Has reports whether its manifest has an
-	// object.
+	// Reserved lists a partition's upload ids that are not committed yet. Has reports whether the partition's manifest
+	// references an object.
 	Reserved      func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Has           func(ctx context.Context, key segment.Key) (bool, error)
-	ObjectDeleted func(key string) // may be nil; it is called concurrently
+	ObjectDeleted func(key string) // called for each deleted object, possibly concurrently; may be nil
 
 	Interval time.Duration // maximum time between rounds
 	Grace    time.Duration // how long readers may still use a removed object
-	// CheckpointsNeeded is how many durable checkpoints must omit an object before its deletion: two, so that one may
-	// be damaged.
+	// CheckpointsNeeded is how many durable checkpoints must omit an object before it is deleted. It is normally two, so
+	// that a restore can fall back if the newest is damaged.
 	CheckpointsNeeded int
 	UploadDeadline    time.Duration // how long after its reservation lapsed a PUT may still complete
 	Reservation       time.Duration // how long an upload id is reserved
@@ -79,7 +79,7 @@ type Collector struct {
 
 	// Only Run's goroutine uses the fields below.
 
-	listed  map[kafka.UUID]bool // lapsed uploads that have had their first listing
+	listed  map[kafka.UUID]bool // ids of expired upload reservations whose objects have been searched for at least once
 	lapseAt int64               // elapsed time of the next LapseReservations
 	term    uint64              // controller term in which this round started
 	waiver  waiver
@@ -93,7 +93,7 @@ type Collector struct {
 type Status struct {
 	Waits Waits
 	At    time.Time // when the round ended; zero before the first one
-	Err   error     // why it failed; it will be tried again
+	Err   error     // why the round failed, or nil; a failed round is retried
 }
 
 // Status returns the outcome of the last round.
@@ -128,7 +128,7 @@ func (c *Collector) Wake() {
 	retry.Wake(c.wake)
 }
 
-// The first wait after a failed round, and the longest.
+// Bounds for the backoff after a failed round.
 const (
 	retryMin = time.Second
 	retryMax = 5 * time.Minute

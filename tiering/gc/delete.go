@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// maxBatch is the most keys that S3 deletes in one request. One metadata command records as many deletions.
+// maxBatch is the maximum number of keys in one S3 delete request. It also limits the deletions recorded in one
+// metadata command.
 const maxBatch = 1000
 
 // stages is the order in which the objects of a manifest subtree are deleted: segments, then the leaves that list them,
@@ -21,12 +22,13 @@ var stages = [...]segment.Kind{segment.KindSegment, segment.KindLeaf, segment.Ki
 // found is garbage of one partition that may be deleted now.
 type found struct {
 	partition kafka.TopicIDPartition
-	keys      [len(stages)][]string     // each list is deleted before the next
+	keys      [len(stages)][]string     // object keys, indexed like stages and deleted in that order
 	collected []command.CollectedObject // the garbage entries to remove from the metadata afterwards
-	uploads   []kafka.UUID              // lapsed uploads covered by the listing
+	uploads   []kafka.UUID              // ids of the expired upload reservations that the listing searched for
 }
 
-// deleteFound deletes garbage in batches that share their requests and commands.
+// deleteFound deletes the given garbage. It combines partitions into batches, to save delete requests and metadata
+// commands.
 func (c *Collector) deleteFound(ctx context.Context, all iter.Seq2[found, error]) error {
 	var batch []found
 	size := 0
@@ -98,8 +100,8 @@ func (c *Collector) deleteTogether(ctx context.Context, batch []found) error {
 	return nil
 }
 
-// delete removes at most maxBatch objects for good, if this part of the bucket is still the cluster's own and this node
-// its controller.
+// delete deletes up to maxBatch objects, after checking that the cluster still owns the bucket and that this node is
+// still the controller.
 func (c *Collector) delete(ctx context.Context, keys []string) error {
 	if err := c.checkClaim(ctx); err != nil {
 		return err

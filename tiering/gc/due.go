@@ -13,7 +13,7 @@ import (
 // never is later than any elapsed time.
 const never = math.MaxInt64
 
-// rule decides what may be deleted now.
+// rule holds the conditions that determine which garbage may be deleted in one round.
 type rule struct {
 	nowMs            int64 // the cluster's elapsed time
 	graceMs          int64
@@ -84,12 +84,13 @@ type workload struct {
 // found by listings.
 type lapsedUploads struct {
 	uploads  map[kafka.UUID]bool // true if no PUT can still complete, so this listing is the last
-	from     int64               // the lowest offset that any of them may begin at
-	rewrites bool                // whether some may be manifest objects instead of segments
+	from     int64               // the lowest base offset that any of the uploads can have
+	rewrites bool                // whether some of the uploads may be manifest objects instead of segments
 }
 
 // selectDue selects the garbage that is due. An object that was part of a log waits for the grace period, checkpoints
-// and pins. A lapsed upload does not: it is searched for at once, and again when no PUT can still complete.
+// and pins. An upload whose reservation has expired does not: its objects are searched for at once, and again when no
+// PUT can still complete.
 func selectDue(garbage []command.Garbage, r rule) workload {
 	work := workload{lapsed: map[kafka.TopicIDPartition]*lapsedUploads{}, nextMs: never}
 	for _, piece := range garbage {

@@ -30,7 +30,8 @@ func (c *Collector) skip(ctx context.Context, err error) error {
 	return nil
 }
 
-// allFail reports whether the node is not the controller, does not own the bucket, or cannot reach it.
+// allFail reports whether every further deletion in this round would fail, because ctx has ended or the node is not the
+// controller, does not own the bucket, or cannot reach it.
 func (c *Collector) allFail(ctx context.Context) bool {
 	c.claimed.Store(false) // repeating the ownership check shows whether the bucket responds
 	return ctx.Err() != nil || c.checkControllerTerm() != nil || c.checkClaim(ctx) != nil

@@ -14,11 +14,13 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// pageSize is how many pieces of garbage are in memory at a time: about 2 MiB, and eight full delete requests.
+// pageSize is the number of garbage entries held in memory at a time. They take about 2 MiB and fill eight delete
+// requests.
 const pageSize = 8 * maxBatch
 
-// collectGarbage deletes the pieces of garbage that are due, and returns when the next one is due. It reads the list
-// once, in pages. A piece that is added during the round is newer than the rule's checkpoints, so it waits.
+// collectGarbage deletes the garbage that is due, and returns the cluster's elapsed time at which the next entry is
+// due. It reads the garbage list once, in pages. An object removed during the round is newer than r's checkpoints, so
+// it waits for a later round.
 func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, err error) {
 	var waits Waits
 	var failure error // the first error; it stops deletions, but counting continues
@@ -105,8 +107,9 @@ func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, 
 	}.String(), true
 }
 
-// deleteExpired deletes the objects of expired manifest parts. It lists the bucket instead of reading the parts, so
-// that a damaged part cannot block deletion. Everything below the log start offset is garbage.
+// deleteExpired deletes the objects of expired manifest subtrees. It finds them by listing the bucket instead of
+// reading the subtrees, so that a damaged manifest object cannot block deletion. That is safe because every object
+// below the log start offset is garbage.
 func (c *Collector) deleteExpired(ctx context.Context, pieces ...command.Garbage) error {
 	window := limit.Window[expiredRange]{
 		Items: objectstore.MaxRequests, Bytes: listingsBytes,
@@ -164,7 +167,8 @@ func byTree(pieces []command.Garbage) (ranges []expiredRange) {
 type expiredListing struct {
 	found
 	topic image.TopicInfo // the topic as it was before the listing; zero if nothing was listed
-	// above has the objects that end above the log start offset, by stage. They may be part of the log.
+	// above holds the objects that end above the log start offset and so may still be part of the log. It is indexed like
+	// stages.
 	above [len(stages)][]segment.Key
 }
 
@@ -245,9 +249,9 @@ func (c *Collector) logStart(tp kafka.TopicIDPartition) int64 {
 	return partition.Tier.Start
 }
 
-// filterUnreferenced filters out the keys that are in the manifest or reserved for an upload. A range is uploaded again
-// if tiered storage is disabled and re-enabled. It reads the reservations before the manifest, so that it cannot miss
-// an upload that commits in between.
+// filterUnreferenced returns the keys that are neither in the manifest nor reserved for an upload. An expired range can
+// contain live objects, because it is uploaded again if tiered storage is disabled and re-enabled. The reservations are
+// read before the manifest, so that an upload that commits in between is not missed.
 func (c *Collector) filterUnreferenced(ctx context.Context, tp kafka.TopicIDPartition, keys []segment.Key) (
 	garbage []segment.Key, err error,
 ) {
@@ -284,7 +288,7 @@ func (c *Collector) deleteLapsed(ctx context.Context, lapsed map[kafka.TopicIDPa
 			}
 			news = news || last || !c.listed[upload]
 		}
-		if news { // otherwise all have been looked for once, and it is too early for the second time
+		if news { // otherwise every upload has been searched for once, and it is too early for the final search
 			due = append(due, f)
 		}
 	}
@@ -323,8 +327,8 @@ func (c *Collector) find(ctx context.Context, tp kafka.TopicIDPartition, lapsed 
 	return keys, nil
 }
 
-// keepListed copies a page's upload ids from c.listed to kept. This drops the ids that are on no page, which are no
-// longer garbage.
+// keepListed copies the entries of c.listed for a page's upload ids to kept. The caller replaces c.listed with kept
+// after the last page, which drops the ids that are no longer garbage.
 func (c *Collector) keepListed(kept map[kafka.UUID]bool, page []command.Garbage) {
 	for _, piece := range page {
 		if c.listed[piece.UploadID] {

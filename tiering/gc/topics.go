@@ -37,11 +37,13 @@ func (c *Collector) dropDue(ctx context.Context, r rule) (nextMs int64, err erro
 	return nextMs, nil
 }
 
-// dropInterval is the time between two checks for due topics during a backoff.
+// dropInterval is how often deleted topics are checked for the end of their undo period while the collector backs off
+// after a failure.
 const dropInterval = 30 * time.Second
 
-// dropDuring waits for a backoff until at most dropInterval is left, and returns the rest. Meanwhile it drops the
-// deleted topics that become due: that does not need the bucket, and frees the disks that have their last records.
+// dropDuring sleeps until at most dropInterval of backoff is left, and returns the remaining time. Meanwhile it
+// periodically finalizes topic deletions whose undo period is over. That works without the bucket, and frees the disk
+// space used by the topics' last records.
 func (c *Collector) dropDuring(ctx context.Context, backoff time.Duration) (rest time.Duration) {
 	end := time.Now().Add(backoff)
 	for time.Until(end) > dropInterval && retry.Sleep(ctx, dropInterval) == nil {
@@ -76,7 +78,8 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 			due = append(due, topic)
 		}
 	}
-	window := limit.Window[command.DeletedTopic]{Items: objectstore.MaxRequests} // each holds maxBatch keys
+	// Each deleteTopic call holds at most maxBatch keys.
+	window := limit.Window[command.DeletedTopic]{Items: objectstore.MaxRequests}
 	for topic, err := range limit.Ordered(ctx, window, limit.Each(due), c.deleteTopic) {
 		if err != nil {
 			if err := c.skip(ctx, err); err != nil {

@@ -18,8 +18,9 @@ type waiver struct {
 	saved *image.Image // the topics of the newest checkpoint, which a restore would use
 }
 
-// WaiveCheckpoints deletes the records that have expired and the topics that were dropped so far, without waiting for
-// checkpoints. All other waits remain. The request ends with this node's role as the controller.
+// WaiveCheckpoints lets the collector delete the records that have expired and the topics that were dropped so far,
+// without waiting for checkpoints. Grace periods and pins still apply. The waiver ends when this node stops being the
+// controller.
 func (c *Collector) WaiveCheckpoints() {
 	c.options.Logger.Warn("deleting expired records and deleted topics without a checkpoint, as an operator has " +
 		"requested; until the next one is written, a restore reports their objects as missing")

@@ -1,4 +1,4 @@
-// Package lease keeps the reservation of an upload id alive for as long as its upload takes. Uploads and rewrites use
-// it. An upload ends at most one upload deadline after the metadata last confirmed it, which garbage collection and
-// erasure rely on. The package never reserves or commits an id.
+// Package lease renews the reservation of an upload id for as long as the upload takes. Segment uploads and rewrites
+// use it. An upload is canceled at most one upload deadline after the metadata last confirmed its reservation; garbage
+// collection and erasure rely on that bound. The package never reserves or commits an id.
 package lease

@@ -24,7 +24,7 @@ type Metadata interface {
 	ElapsedMs() int64
 }
 
-// Options describe an upload id that is reserved for at least Deadline from now.
+// Options configure a Lease. UploadID must already be reserved for at least Deadline from now.
 type Options struct {
 	Metadata    Metadata
 	Partition   kafka.TopicIDPartition
@@ -32,7 +32,8 @@ type Options struct {
 	UploadID    kafka.UUID
 	Deadline    time.Duration // how long the upload may continue without a renewal
 	Reservation time.Duration // how long a renewal keeps the id reserved; longer than Deadline
-	// Wanted returns an error if the object can no longer be committed. It may be nil.
+	// Wanted is called after each renewal. It returns an error, which ends the lease, if the object can no longer be
+	// committed. It may be nil.
 	Wanted func(image.TierState) error
 }
 
@@ -47,18 +48,18 @@ type Lease struct {
 	advanced atomic.Int64
 }
 
-// ErrExpired is the cause of an upload that ended because its reservation could not be renewed.
+// ErrExpired means that an upload was canceled because its reservation could not be renewed in time.
 var ErrExpired = fmt.Errorf("the upload's reservation was not renewed within firn.tier.upload.deadline.ms: %w",
 	context.DeadlineExceeded)
 
-// errStalled is the cause of an upload that stood still until a deadline ended it.
+// errStalled means that an upload timed out after making no progress.
 var errStalled = fmt.Errorf("the upload made no progress: %w", context.DeadlineExceeded)
 
 const (
 	// renewalsPerDeadline is how often a lease is renewed per deadline. It leaves two thirds of the deadline for a
 	// controller election. Short uploads finish before the first renewal.
 	renewalsPerDeadline = 3
-	// retriesPerDeadline spaces the attempts after a failed renewal.
+	// retriesPerDeadline sets the delay after a failed renewal to Options.Deadline/retriesPerDeadline.
 	retriesPerDeadline = 20
 )
 
@@ -69,7 +70,7 @@ func Keep(ctx context.Context, options Options) (context.Context, *Lease) {
 	renewing, stop := context.WithCancel(ctx)
 	l := &Lease{options: options, ctx: upload, stop: stop, done: make(chan struct{}), begun: time.Now()}
 	expiry := time.AfterFunc(options.Deadline, func() { end(l.expired()) })
-	go func() { // Release waits for it
+	go func() { // Release waits for this goroutine
 		defer close(l.done)
 		defer expiry.Stop()
 		end(l.run(renewing, expiry))
@@ -77,7 +78,7 @@ func Keep(ctx context.Context, options Options) (context.Context, *Lease) {
 	return watchdog.OnProgress(upload, func() { l.advanced.Store(int64(time.Since(l.begun))) }), l
 }
 
-// Release ends the lease. It accepts nil.
+// Release stops the renewals and cancels the upload's context. It does nothing on a nil Lease.
 func (l *Lease) Release() {
 	if l != nil {
 		l.stop()
@@ -110,8 +111,8 @@ func (l *Lease) checkLevel() error {
 	return command.NeedLevel("a longer upload", feature.UploadRenewal, level)
 }
 
-// run renews the reservation. It continues after the expiry, because an object that is already stored can still be
-// committed.
+// run renews the reservation periodically. It keeps renewing after the expiry timer has canceled the upload, because an
+// object that is already stored can still be committed.
 func (l *Lease) run(ctx context.Context, expiry *time.Timer) error {
 	deadline := l.options.Deadline
 	for wait := deadline / renewalsPerDeadline; retry.Sleep(ctx, wait) == nil; {
@@ -131,7 +132,8 @@ func (l *Lease) run(ctx context.Context, expiry *time.Timer) error {
 				return err
 			}
 		}
-		expiry.Reset(time.Until(asked.Add(deadline))) // the response may have been delayed
+		// Count from when the request was sent, since the response may have been delayed.
+		expiry.Reset(time.Until(asked.Add(deadline)))
 		wait = time.Until(asked.Add(deadline / renewalsPerDeadline))
 	}
 	return ctx.Err()
@@ -156,7 +158,8 @@ func isFinal(err error) bool {
 		errors.Is(err, kafka.UnknownTopicID)
 }
 
-// InUse returns a function that reports whether the upload id in an object's key is reserved, or may be.
+// InUse returns a function that reports whether the upload id in an object's key is reserved. The function also returns
+// true if the reservations cannot be read.
 func InUse(reserved func(kafka.TopicIDPartition) ([]kafka.UUID, error)) func(key string) bool {
 	return func(name string) bool {
 		key, err := segment.ParseKey(name)

@@ -22,11 +22,11 @@ func HasLost(items ...command.Item) bool {
 // lostKey is the cache key for the result of tailFacts: the segment's upload id.
 type lostKey kafka.UUID
 
-// lostTailBytes bounds the tails that one call of Lost reads at a time.
+// lostTailBytes limits the total size of the segment tails that one call of Lost reads concurrently.
 const lostTailBytes = 4 << 20
 
-// Lost returns the ranges of lost offsets that overlap [from, to), in order. It reads only objects flagged as having
-// any.
+// Lost returns the ranges of lost offsets that overlap [from, to), in order. It reads only objects flagged with
+// command.HasLostOffsets.
 func (t *Tree) Lost(ctx context.Context, from, to int64) (found []segment.Lost, err error) {
 	entries, err := t.withLost(ctx, t.items, from, to)
 	if err != nil {

@@ -35,7 +35,7 @@ type Options struct {
 	ClusterID  kafka.UUID // the cluster that owns the manifests
 	CacheBytes int64      // memory for trees and sealed objects
 	Registerer prometheus.Registerer
-	// ReadFailed is called for a manifest object or a tail that could not be loaded. It may be nil.
+	// ReadFailed is called when a manifest object or a segment.Tail cannot be loaded. It may be nil.
 	ReadFailed func(segment.Key, error)
 }
 
@@ -47,11 +47,11 @@ type Manifests struct {
 
 	mu      sync.Mutex // guards the fields below
 	known   map[any]*list.Element
-	used    *list.List // of *kept, the least recently used first
+	used    *list.List // LRU list of *kept, least recently used first
 	bytes   int64
 	loading map[kafka.UUID]*loading
 	base    context.Context // the context for background loads; nil outside Run
-	work    sync.WaitGroup  // loads that belong to Run
+	work    sync.WaitGroup  // background loads, which Run waits for
 }
 
 // kept is a cache entry, such as a tree (keyed by partition) or the items of a sealed object (keyed by upload id).
@@ -68,7 +68,8 @@ type kept struct {
 // loading is an in-flight load of a sealed object.
 type loading struct {
 	asked time.Time
-	// progress is when the request last waited for its turn or received data, in nanoseconds since asked.
+	// progress is the time of the request's last activity, in nanoseconds since asked. Both receiving data and waiting in
+	// the store's queue count as activity.
 	progress atomic.Int64
 	done     chan struct{} // closed when items and err are set
 	items    []command.Item
@@ -121,7 +122,7 @@ func (m *Manifests) Get(_ context.Context, tp kafka.TopicIDPartition) (*Tree, er
 	return tree, err
 }
 
-// GetEvenIfDeleted is Get that also finds a deleted topic that can be brought back.
+// GetEvenIfDeleted is like Get, but also finds a deleted topic that can still be undeleted.
 func (m *Manifests) GetEvenIfDeleted(ctx context.Context, tp kafka.TopicIDPartition) (*Tree, error) {
 	if deleted, found := m.options.Source.Image().Deleted(tp.ID); found {
 		return m.Read(deleted.Topic.TopicInfo(), tp)
@@ -129,7 +130,7 @@ func (m *Manifests) GetEvenIfDeleted(ctx context.Context, tp kafka.TopicIDPartit
 	return m.Get(ctx, tp)
 }
 
-// Read is Get without the cache. The topic may be a deleted one.
+// Read is like Get, but bypasses the cache of trees. It also accepts a deleted topic.
 func (m *Manifests) Read(topic image.TopicInfo, tp kafka.TopicIDPartition) (*Tree, error) {
 	tier, items, err := m.readItems(tp)
 	if err != nil {
@@ -245,7 +246,7 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 		if !errors.Is(under.err, context.Canceled) && !errors.Is(under.err, context.DeadlineExceeded) {
 			watchdog.Progress(ctx)
 			return under.items, under.err
-		} // the caller that started the load was canceled, so retry
+		} // the shared load was canceled or timed out, so retry
 	}
 }
 

@@ -13,20 +13,22 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// LevelRun is the level of a summary that stands for several items of the top level. It is never stored.
+// LevelRun is the Level of a Summary that combines several consecutive top-level items in an Overview. It is never
+// stored.
 const LevelRun = command.LevelNode + 1
 
 const (
-	// recentItems bounds the items of the newest hour that an overview lists one by one. An overview has about four
-	// ranges of 112 bytes, and never more than 40.
+	// recentItems is the maximum number of items from a manifest's newest hour that an Overview lists individually. A
+	// typical overview has about four ranges of 112 bytes each, and none has more than 40.
 	recentItems = 16
 	// refreshPause is the delay before changed manifests are read. It batches the changes of a busy partition, and allows
 	// for the new image being published only after Apply.
 	refreshPause = time.Second
 )
 
-// Overview sums up the top level of a manifest in a few ranges. Code that visits all partitions uses it, because the
-// top levels are too large to stay in memory: at seven years, each read of one allocates about 100 KB.
+// Overview summarizes the top level of a manifest in a few offset ranges. Code that visits all partitions uses it,
+// because the full top levels are too large to keep in memory: with seven years of history, reading one allocates about
+// 100 KB.
 type Overview struct {
 	Tier *image.TierState // nil if tiering has not begun
 	// Ranges cover the top level in order, and must not be modified. The first item, the items at the log start offset and
@@ -74,7 +76,7 @@ func overviewOf(tier *image.TierState, items []command.Item) Overview {
 	return Overview{Tier: tier, Ranges: ranges}
 }
 
-// overviews has the overview of every tiered partition of the cluster.
+// overviews caches the Overview of every tiered partition in the cluster.
 type overviews struct {
 	wake chan struct{} // capacity 1; signals an addition to changed
 
@@ -109,7 +111,7 @@ func (m *Manifests) Overview(tp kafka.TopicIDPartition) (Overview, error) {
 	return read, nil
 }
 
-// Apply notes which overviews are out of date. It does not wait.
+// Apply marks the overviews that a metadata change affects, so that Run refreshes them. It does not block.
 func (m *Manifests) Apply(img *image.Image, delta image.Delta) {
 	o := &m.overviews
 	o.mu.Lock()
@@ -127,7 +129,8 @@ func (m *Manifests) Apply(img *image.Image, delta image.Delta) {
 	for topic := range created {
 		for i, partition := range topic.Partitions {
 			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}
-			if delete(o.known, tp); partition.Tier != nil { // the id may have existed before, with other versions
+			// The topic id may have existed before, with unrelated tier state versions.
+			if delete(o.known, tp); partition.Tier != nil {
 				o.changed[tp] = struct{}{}
 			}
 		}
@@ -140,7 +143,8 @@ func (m *Manifests) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// refresh reads the manifests that have changed until ctx ends, so that no request has to read many.
+// refresh updates the overviews of changed partitions until ctx ends, so that a request that visits all partitions need
+// not read many manifests.
 func (m *Manifests) refresh(ctx context.Context) {
 	for o := &m.overviews; ; {
 		select {
@@ -157,7 +161,7 @@ func (m *Manifests) refresh(ctx context.Context) {
 		}
 		for tp := range changed {
 			if ctx.Err() == nil {
-				_, _ = m.Overview(tp) // the next caller that needs it gets the error
+				_, _ = m.Overview(tp) // on failure, the next caller of Overview retries and sees any error
 			}
 		}
 	}

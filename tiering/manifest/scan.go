@@ -12,12 +12,13 @@ import (
 // scanItems is how many items of each level a scan loads ahead: about 2,000 segments, or 300 KiB.
 const scanItems = 32
 
-// Scan is Walk for a caller that reads most of the range. It loads several sealed objects at a time.
+// Scan is like Walk, but prefetches up to scanItems sealed manifest objects from the start. Use it when reading most of
+// the range.
 func (t *Tree) Scan(ctx context.Context, from, to int64) iter.Seq2[command.Item, error] {
 	return func(yield func(command.Item, error) bool) { t.scan(ctx, t.items, from, to, yield) }
 }
 
-// ScanSegments is Segments for a caller that reads most of the range.
+// ScanSegments is like Segments, but prefetches as Scan does. Use it when reading most of the range.
 func (t *Tree) ScanSegments(ctx context.Context, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return func(yield func(command.SegmentEntry, error) bool) {
 		for item, err := range t.Scan(ctx, from, to) {

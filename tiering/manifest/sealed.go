@@ -56,7 +56,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Sealed is what a sealed object holds.
+// Sealed is the decoded contents of a sealed manifest object: a leaf or a manifest node.
 type Sealed struct {
 	Key   segment.Key
 	Topic string // the topic's name when the object was written
@@ -200,7 +200,7 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the cause and KAFKA_STORAGE_ERROR, so that clients retry until the object is repaired.
 func (e *CorruptError) Unwrap() []error { return []error{kafka.KafkaStorageError, e.Err} }
 
-// IsCorrupt reports whether an error says that a sealed object is damaged.
+// IsCorrupt reports whether err wraps a *CorruptError. Unlike IsDamaged, it is false for a missing object.
 func IsCorrupt(err error) bool {
 	var damage *CorruptError
 	return errors.As(err, &damage)

@@ -2,7 +2,7 @@ package manifest
 
 import "github.com/firnlog/firn/metastore/command"
 
-// Shape is how wide a manifest grows before parts of it are sealed.
+// Shape sets how many items a manifest accumulates before they are sealed into manifest objects in the bucket.
 type Shape struct {
 	Head int // number of unsealed segments at which the oldest are sealed
 	Leaf int // segments in a leaf

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// boundsTailBytes bounds the tails that one call of Skips reads at a time.
+// boundsTailBytes limits the total size of the segment tails that one call of Skips reads concurrently.
 const boundsTailBytes = 4 << 20
 
 // Skips returns the offset ranges, from a given offset on, that a time window query can skip. It reads no records.

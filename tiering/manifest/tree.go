@@ -34,7 +34,7 @@ type Tree struct {
 // Items returns the top level of the manifest. The caller must not modify it.
 func (t *Tree) Items() []command.Item { return t.items }
 
-// Key is the key of the object that an item of the tree stands for.
+// Key returns the bucket key of the segment or manifest object that item refers to.
 func (t *Tree) Key(item command.Item) segment.Key { return t.manifests.keyOf(t.topic, t.tp, item) }
 
 // Open returns the items of a sealed object.
@@ -42,7 +42,8 @@ func (t *Tree) Open(ctx context.Context, reference command.Reference) ([]command
 	return t.manifests.load(ctx, t.Key(reference), reference)
 }
 
-// endingAfter is the index of the first item with anything past an offset, or len(items).
+// endingAfter returns the index of the first item whose end offset is greater than offset, or len(items) if there is
+// none.
 func endingAfter(items []command.Item, offset int64) int {
 	return sort.Search(len(items), func(i int) bool { return items[i].Summary().EndOffset > offset })
 }
@@ -53,8 +54,8 @@ func overlapping(items []command.Item, from, to int64) []command.Item {
 	return items[:sort.Search(len(items), func(i int) bool { return items[i].Summary().BaseOffset >= to })]
 }
 
-// Find returns the segment that covers an offset. There is none if the offset is past the end, or below the first
-// one.
+// Find returns the segment that covers offset. found is false if offset lies before the first segment or at or beyond
+// the end of the last.
 func (t *Tree) Find(ctx context.Context, offset int64) (entry command.SegmentEntry, found bool, err error) {
 	items := t.items
 	for {
@@ -92,7 +93,7 @@ func (t *Tree) Lookup(ctx context.Context, key segment.Key) (command.Item, error
 	return nil, nil
 }
 
-// Check reads a manifest object from the bucket, even if it is in memory.
+// Check downloads and verifies a manifest object, bypassing the cache.
 func (t *Tree) Check(ctx context.Context, reference command.Reference) error {
 	_, err := t.manifests.read(ctx, t.Key(reference), reference)
 	return err
@@ -107,7 +108,7 @@ func (t *Tree) ReadTail(ctx context.Context, bucket segment.Getter, entry comman
 	return tail, err
 }
 
-// Segments yields the segments that overlap [from, to), in order. An error ends it.
+// Segments yields the segments that overlap [from, to), in order. It stops after the first error.
 func (t *Tree) Segments(ctx context.Context, from, to int64) iter.Seq2[command.SegmentEntry, error] {
 	return func(yield func(command.SegmentEntry, error) bool) {
 		t.walk(ctx, t.items, from, to, func(item command.Item, err error) bool {
@@ -156,8 +157,8 @@ func (t *Tree) walk(ctx context.Context, items []command.Item, from, to int64,
 	return true
 }
 
-// openAll yields the content of each reference among some items, in order. It loads 1, 4, 16 and then MaxRequests of
-// them at a time, so that a walk that ends early wastes little.
+// openAll yields the child items of each reference in items, in order. It loads 1, 4, 16 and then MaxRequests
+// references at a time, so that a walk that ends early wastes few requests.
 func (t *Tree) openAll(ctx context.Context, items []command.Item) iter.Seq2[[]command.Item, error] {
 	return func(yield func([]command.Item, error) bool) {
 		var references []command.Reference
@@ -181,9 +182,9 @@ func (t *Tree) openAll(ctx context.Context, items []command.Item) iter.Seq2[[]co
 	}
 }
 
-// FindTimestamp returns the first segment that may hold a record with offset >= from and a timestamp >= timestamp. It
-// may hold none only if from lies inside it, after the matching record. The caller then searches again from the
-// segment's end. A negative result loads no object, unless from lies inside a reference.
+// FindTimestamp returns the first segment that ends after offset from and whose maximum timestamp is at least
+// timestamp. If from lies inside that segment, all its matching records may precede from; the caller must then search
+// again from the segment's end. If no segment matches, no manifest object is loaded, unless from lies inside one.
 func (t *Tree) FindTimestamp(ctx context.Context, timestamp, from int64) (command.SegmentEntry, bool, error) {
 	return t.findTimestamp(ctx, t.items, timestamp, from)
 }
@@ -210,11 +211,12 @@ func (t *Tree) findTimestamp(ctx context.Context, items []command.Item, timestam
 	return command.SegmentEntry{}, false, nil
 }
 
-// Peak is a record with the largest timestamp.
+// Peak is the largest timestamp in an offset range, with the offset of the first record that has it.
 type Peak struct{ Timestamp, Offset int64 }
 
-// MaxTimestamp returns the first record with the largest timestamp at or after offset from. It considers only the one
-// peak that the manifest stores for each segment. Straddling finds the segment whose peak is before from.
+// MaxTimestamp returns the first record with the largest timestamp at or after offset from. The manifest stores only
+// one Peak per segment, so the segment that contains from is ignored if its peak precedes from. Use Straddling to
+// detect that case.
 func (t *Tree) MaxTimestamp(ctx context.Context, from int64) (peak Peak, found bool, err error) {
 	peak, err = t.maxTimestamp(ctx, t.items, from)
 	return peak, peak.Offset >= 0, err
@@ -256,8 +258,8 @@ func (t *Tree) maxTimestamp(ctx context.Context, items []command.Item, from int6
 // Straddling returns the segment that contains from, if its record with the largest timestamp is before from. The
 // manifest then does not know the largest timestamp of the segment's remaining records.
 func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry, bool, error) {
-	// If a reference's largest timestamp is at or after from, it is already the maximum, so the reference need not be
-	// loaded.
+	// If the item's record with the largest timestamp is at or after from, the item's maximum is still valid, and no
+	// manifest object needs loading.
 	isCut := func(s command.Summary) bool { return s.MaxTimestampOffset >= 0 && s.MaxTimestampOffset < from }
 	if i := endingAfter(t.items, from); i == len(t.items) || !isCut(t.items[i].Summary()) {
 		return command.SegmentEntry{}, false, nil
@@ -266,8 +268,9 @@ func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry
 	return entry, found && isCut(entry.Summary()), err
 }
 
-// From returns the items of a log that starts at an offset: the top level, with the reference that contains the offset
-// replaced by its items from there on. It loads at most a manifest node and a leaf.
+// From returns the items that cover the log from offset start on. These are the top-level items, except that a
+// reference that straddles start is expanded into its children from start on. It loads at most one manifest node and
+// one leaf.
 func (t *Tree) From(ctx context.Context, start int64) ([]command.Item, error) {
 	return t.live(ctx, t.items, start)
 }
@@ -291,7 +294,8 @@ func (t *Tree) live(ctx context.Context, items []command.Item, start int64) ([]c
 	return append(inner[:len(inner):len(inner)], items[1:]...), nil
 }
 
-// Between returns the fewest items that stand for the segments which overlap [from, to).
+// Between returns the shortest list of items that covers exactly the segments overlapping [from, to). It expands only
+// references that extend outside the range.
 func (t *Tree) Between(ctx context.Context, from, to int64) ([]command.Item, error) {
 	if from >= to {
 		return nil, nil

@@ -22,15 +22,15 @@ type object struct {
 	WrittenAt int64  `json:"written_at"`
 }
 
-// maxBytes is far above the size of a valid marker.
+// maxBytes limits the read of a marker object. A valid marker is much smaller.
 const maxBytes = 4096
 
 func keyOf(cluster kafka.UUID) string { return cluster.Hex() + "/marker" }
 
-// errNone says that a bucket has no marker of the cluster.
+// errNone means that a bucket contains no marker object for the cluster.
 var errNone = errors.New("it has no marker for this cluster")
 
-// Exists reports whether a bucket has the marker of a cluster.
+// Exists reports whether a bucket contains a cluster's marker object.
 func Exists(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	_, err := find(ctx, bucket, cluster)
 	if errors.Is(err, errNone) {

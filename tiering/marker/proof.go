@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// ErrOtherStore says that the object store of this node is not that of the cluster.
+// ErrOtherStore means that this node's object store differs from the cluster's.
 var ErrOtherStore = errors.New("this node does not use the cluster's object store")
 
 // errNoProof means that the controller cannot identify the cluster's object store, because it has not verified its
@@ -35,7 +35,8 @@ type Store interface {
 	Set(key, value []byte) error
 }
 
-// Proof is a node's proof that it shares the object store of its cluster. All fields are needed.
+// Proof verifies that a node uses the same object store as the rest of its cluster, and remembers the result. All
+// fields are required.
 type Proof struct {
 	Logger *slog.Logger
 	NodeID kafka.BrokerID
@@ -43,13 +44,14 @@ type Proof struct {
 	URL       string
 	ClusterID kafka.UUID
 	Bucket    objectstore.Bucket
-	Image     func() *image.Image // the metadata
+	Image     func() *image.Image // returns the current metadata
 	Quorum    Quorum
 	Store     Store
 	SyncStore func() error // makes earlier writes to Store durable
 }
 
-// provedKey stores the digest of the last verified URL. The URL itself may contain a password.
+// provedKey is the Store key for the digest of the last verified URL. Only a digest is stored, because the URL may
+// contain a password.
 var provedKey = []byte("marker")
 
 func digestOf(url string) []byte {
@@ -117,7 +119,8 @@ func (p *Proof) proved() ([]byte, error) {
 	return proved, nil
 }
 
-// note stores the proof durably: a node that lost it in a crash could not restart while the bucket is unreachable.
+// note durably records that p.URL is verified. If a crash lost that record, the node could not restart while the bucket
+// is unreachable.
 func (p *Proof) note() error {
 	if err := p.Store.Set(provedKey, digestOf(p.URL)); err != nil {
 		return fmt.Errorf("record which object store was verified: %w", err)
@@ -125,11 +128,12 @@ func (p *Proof) note() error {
 	return p.SyncStore()
 }
 
-// alone reports whether no other node has ever followed the metadata of this one.
+// alone reports whether this is a single-node cluster whose metadata has never been replicated to another node.
 func alone(img *image.Image) bool { return len(img.Voters) == 0 }
 
-// Shared reports whether all other serving nodes can read this node's remote segments. They cannot if the store is
-// the default local directory. A node keeps using that directory after other nodes were rejected because of it.
+// Shared reports whether every serving node can read this node's remote segments. That is true if an object store is
+// configured, or if this node is the only broker. The latter lets a node keep using its local directory after rejecting
+// nodes that tried to join.
 func (p *Proof) Shared(img *image.Image) bool {
 	return p.URL != "" || alone(img) || len(img.Brokers) == 1 && img.Brokers[0].ID == p.NodeID
 }

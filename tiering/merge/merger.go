@@ -53,7 +53,7 @@ type Options struct {
 }
 
 const (
-	// maxRest bounds the wait of a partition after a failure, which doubles each time.
+	// maxRest caps a partition's exponential backoff after failed merges.
 	maxRest = time.Hour
 	// lookTimeout bounds the planning of a merge, so that one partition does not hold up the others for ever.
 	lookTimeout = 5 * time.Minute
@@ -118,11 +118,12 @@ func (m *Merger) turns(ctx context.Context, due []*task) []*task {
 			return nil
 		})
 	}
-	_ = group.Wait() // a turn handles its error
+	_ = group.Wait() // turn handles its own errors
 	return slices.DeleteFunc(due, func(t *task) bool { return t == nil })
 }
 
-// due brings the tasks up to date, and lists those whose manifests have changed.
+// due updates m.tasks for the partitions that this broker leads, and returns the tasks that may have a merge due and
+// are not backing off.
 func (m *Merger) due() (due []*task) {
 	img, maxBytes := m.options.Metadata.Image(), m.maxBytes()
 	tasks := make(map[kafka.TopicIDPartition]*task, len(m.tasks))
@@ -145,7 +146,7 @@ func (m *Merger) due() (due []*task) {
 	return due
 }
 
-// turn makes one merge if one is due, and reports whether it has.
+// turn performs a partition's next merge if one is due, and reports whether it merged anything.
 func (m *Merger) turn(ctx context.Context, t *task) bool {
 	var next step
 	leave, err := m.room.Enter(ctx, func() (weight int64, err error) {
@@ -172,7 +173,7 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 	return next.run != nil
 }
 
-// look finds the merge that can be made now.
+// look plans a partition's next merge. The step's run is nil if no merge is due or merging must wait.
 func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	later := step{after: t.cursor}
 	cleaned, cleaning := t.partition.Cleaned()
@@ -211,7 +212,7 @@ func (m *Merger) maxBytes() int64 {
 	return m.options.MaxBytes()
 }
 
-// holds reports whether a task still has the leader epoch and the limits of its partition.
+// holds reports whether t is still valid: its partition's leader epoch and merge limits are unchanged.
 func (m *Merger) holds(t *task) bool {
 	known, found := m.options.Metadata.Image().PartitionByID(t.partition.ID())
 	return found && known.Epoch == t.epoch && limitsOf(t.partition.Config(), m.maxBytes()) == t.limits

@@ -6,23 +6,24 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// cursor is how far the search for merges has come in a partition. The zero value begins at the log start.
+// cursor is the position of the search for merges in a partition. The zero value starts at the log start offset.
 type cursor struct {
 	offset int64
-	// A long sequence of objects is merged in runs of maxRun. At the end of the log, the search returns to the first
-	// run to merge the results. Appending each run to the previous result would take quadratic time.
+	// A long sequence of objects is merged in groups of maxRun. goesBack is then true, and at the end of the log the
+	// search returns to backTo, the first group's base offset, to merge the results. Appending each group to the previous
+	// result would take quadratic time.
 	goesBack bool
 	backTo   int64
 }
 
 // step is the next merge of a partition.
 type step struct {
-	run   []command.Summary // nil: nothing is due
+	run   []command.Summary // the objects to merge; nil if no merge is due
 	after cursor            // the cursor after this merge
 }
 
-// plan finds the next merge. history lists a log from an offset on: objects, and sealed parts that are left alone.
-// Nothing is merged across a gap in that list.
+// plan finds the next merge. history yields a log's items from an offset on: single segments, and summaries of manifest
+// objects whose segments need no merging. A merge never spans an offset gap in that sequence.
 func plan(history func(from int64) iter.Seq[command.Summary], at cursor, l limits) step {
 	g, closed, end := nextGroup(history(at.offset), l)
 	if closed {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// Retention removes whole objects. Limiting each to 1/retentionParts of the retention keeps records at most 3%
-	// longer.
+	// A merged object is limited to 1/retentionParts of the retention time and size. Retention removes only whole objects,
+	// so merging then keeps records at most about 3% longer.
 	retentionParts = 32
 	// An object with at least 1/worthParts of the maximum size is efficient to read, and is not merged again.
 	worthParts = 4
@@ -17,11 +17,12 @@ const (
 	// the largest. A byte is thus rewritten at most once each time its object quadruples, and not every hour.
 	fanIn  = 8
 	growth = 4
-	// maxRun bounds the objects of one merge, since its command names each of them: some 60 KiB.
+	// maxRun is the maximum number of objects in one merge. It limits the metadata command, which lists each object, to
+	// about 60 KiB.
 	maxRun = 1024
 )
 
-// limits are what a merged object must stay within. The zero value merges nothing.
+// limits bounds the size and time span of a merged object. The zero value disables merging.
 type limits struct {
 	bytes  int64 // the total size of the batches
 	spanMs int64 // the time between the oldest and the newest record
@@ -39,7 +40,8 @@ func limitsOf(cfg *settings.TopicConfig, maxBytes int64) limits {
 	if cfg.CleanupDelete && cfg.RetentionMs >= 0 {
 		l.spanMs = cfg.RetentionMs / retentionParts
 	}
-	if cfg.CleanupCompact && cfg.MinCompactionLagMs > 0 { // the log cleaner waits for an object's youngest record, too
+	// The log cleaner also waits until an object's newest record is old enough.
+	if cfg.CleanupCompact && cfg.MinCompactionLagMs > 0 {
 		l.spanMs = min(l.spanMs, cfg.MinCompactionLagMs/retentionParts)
 	}
 	if l.bytes <= 0 || l.spanMs <= 0 {
@@ -51,9 +53,10 @@ func limitsOf(cfg *settings.TopicConfig, maxBytes int64) limits {
 // isSmall reports whether an object may be merged.
 func (l limits) isSmall(s command.Summary) bool { return s.DataBytes < l.bytes/worthParts }
 
-// isDense reports whether a sealed part has no more objects than merging could leave, which is when each adjacent
-// pair includes a large object or spans too much time. A dense part is not loaded, so merged or high-traffic history
-// costs no requests. The span uses append times, which outlier timestamps cannot stretch.
+// isDense reports whether the manifest object summarized by s lists no more segments than could remain after merging,
+// when each adjacent pair includes a large segment or spans too much time. A dense manifest object is not loaded, so
+// merged or high-traffic history costs no requests. The time span uses append times, which outlier timestamps cannot
+// stretch.
 func (l limits) isDense(s command.Summary) bool {
 	pairs := worthParts * s.DataBytes / l.bytes
 	if s.FirstAppendedAt >= 0 && s.LastAppendedAt > s.FirstAppendedAt {
@@ -83,7 +86,7 @@ func (g group) with(s command.Summary) group {
 	}
 }
 
-// earliest is the first of the times that are known; −1 if none is.
+// earliest returns the smallest non-negative time, or −1 if there is none.
 func earliest(times ...int64) int64 {
 	first := int64(-1)
 	for _, at := range times {
@@ -94,9 +97,10 @@ func earliest(times ...int64) int64 {
 	return first
 }
 
-// admits reports whether a valid group is still valid with its newly added last object. Retention uses the earlier of
-// an object's largest timestamp and its last append time. Records that lack one of the two would expire too early if
-// they inherited it from their neighbours.
+// admits reports whether g, which was valid before its last object was added, can still be merged into one object.
+// Besides fitting the limits, the objects must agree on whether they have record timestamps and append times. Retention
+// uses the earlier of the two, so records that lack one would expire too early if they inherited it from their
+// neighbors.
 func (l limits) admits(g group) bool {
 	first, last := g.objects[0], g.objects[len(g.objects)-1]
 	return g.bytes <= l.bytes && len(g.objects) <= maxRun &&

@@ -17,43 +17,47 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// Backend is one kind of store. It sends each request once, and uses whole keys. Store adds the prefix, the retries,
-// the scheduling and the metrics. No method is optional, so that a new kind cannot weaken a guarantee by omission.
+// Backend is the client for one kind of object store. It takes full keys and does not retry whole operations: Store
+// adds the key prefix, retries, scheduling and metrics. No method is optional, so that a new backend cannot weaken a
+// guarantee by omission.
 type Backend interface {
 	Bucket
 	Versions
 	CopyKeeper
 	io.Closer
-	// Traits describes the store. The probe may change the result.
+	// Traits describes the store's capabilities. The result may change after Probe has run.
 	Traits() Traits
 	// Probe tests the store with the steps of p, and logs a warning for each setting that weakens a guarantee.
 	Probe(ctx context.Context, p Probe) error
-	// Explain adds advice to the result of the first requests, which may be nil. rights is what they must be allowed.
+	// Explain adds advice for the operator to an error from probing or opening the store. err may be nil. rights describes
+	// the required permissions, such as "list the bucket and read its objects".
 	Explain(err error, rights string) error
-	// AbortUploads aborts the unused uploads that started before a time, and counts them.
+	// AbortUploads aborts the multipart uploads that started before the given time and are not in use, and returns their
+	// number.
 	AbortUploads(ctx context.Context, before time.Time) (int, error)
 }
 
 // Traits describes a Backend.
 type Traits struct {
-	Label string // of metrics
-	Place string // for messages, without secrets
-	// Local marks a disk or memory. Its slow reads are not repeated, because that would only lengthen its queue.
+	Label string // value of the bucket label in metrics
+	Place string // the store's location for messages, without secrets
+	// Local is true for a store on a local disk or in memory. Slow reads from such a store are not hedged with a second
+	// request, which would only lengthen its queue.
 	Local bool
-	// MayListAll says that a listing may have to read its whole prefix before it visits the first key.
+	// MayListAll is true if a listing may have to read its whole prefix before it visits the first key.
 	MayListAll bool
-	// CreatesAtomically says that PutIfAbsent is safe against concurrent writers.
+	// CreatesAtomically is true if PutIfAbsent is safe against concurrent writers.
 	CreatesAtomically bool
 }
 
 // Connect creates the Backend that a URL names, without sending a request.
 type Connect func(ctx context.Context, location storeurl.URL, setup Setup) (Backend, error)
 
-// Setup is what a Store shares with its Backend.
+// Setup holds the settings and resources that a Store shares with its Backend.
 type Setup struct {
 	Dependencies
 	ReadOnly bool
-	Retrier  *Retrier // for the requests within one operation, such as parts and pages
+	Retrier  *Retrier // retries individual requests within an operation, such as upload parts and listing pages
 	Limiter  *Limiter
 	Metrics  *Metrics
 }
@@ -62,16 +66,18 @@ type Setup struct {
 type Dependencies struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	FS         vfs.FS     // of file:// buckets
+	FS         vfs.FS     // the file system for file:// buckets
 	Rand       *rand.Rand // for backoff; the store takes ownership
-	// Policy of retries. Zero: DefaultRetryPolicy.
+	// Policy is the retry policy. The zero value means DefaultRetryPolicy.
 	Policy RetryPolicy
-	// Transport of HTTP requests, below the limiter. Nil: a TCP transport of the store's own.
+	// Transport sends the HTTP requests that the Limiter has admitted. If it is nil, the store creates its own TCP
+	// transport.
 	Transport http.RoundTripper
-	// Heavy paces the files of a file:// bucket, and the store's own transport. It may be nil.
+	// Heavy paces, as background work, the file I/O of a file:// bucket and the network I/O of the default transport. It
+	// may be nil.
 	Heavy *heavy.Budget
-	// Reopen says that this store has been opened before. The root of a file:// bucket is then not created: while it is
-	// missing, the store is unreachable.
+	// Reopen is true if this store has been opened before. A missing root directory of a file:// bucket is then not
+	// created, and makes the store unreachable.
 	Reopen bool
 	// Credentials replaces the environment's credentials, except for minio://. It is called again before they expire.
 	Credentials func(context.Context) (Credentials, error)
@@ -80,15 +86,16 @@ type Dependencies struct {
 	InUse func(key string) bool
 }
 
-// Credentials authorize requests: with a key, a token or a signature.
+// Credentials authorize requests with an access key, a token or a signature.
 type Credentials struct {
 	ID, Secret, Token string
-	Signature         string    // a shared access signature of Azure
-	Expires           time.Time // zero: never
-	FromFile          bool      // the file can be replaced at any time
+	Signature         string    // an Azure shared access signature
+	Expires           time.Time // zero if the credentials do not expire
+	FromFile          bool      // true if read from a file, which may be replaced at any time
 }
 
-// Local implements the methods of Backend that a store without a server does not need. Its value is the store's name.
+// Local provides default Backend methods for a store without a server, and is meant to be embedded. Its value is the
+// store's name.
 type Local string
 
 // Traits implements Backend.
@@ -113,7 +120,7 @@ func (Local) KeptCopies(context.Context) []string { return nil }
 // AbortUploads implements Backend.
 func (Local) AbortUploads(context.Context, time.Time) (int, error) { return 0, nil }
 
-// ConnectMemory is the Connect of mem:, which is for tests.
+// ConnectMemory is the Connect function for mem: URLs. It returns an in-memory store for tests.
 func ConnectMemory(context.Context, storeurl.URL, Setup) (Backend, error) {
 	return memoryBackend{NewMemory(), "mem:"}, nil
 }

@@ -19,10 +19,10 @@ func (m *Metrics) Billed() (writes, reads float64) {
 func byClass(requests prometheus.Collector) (writes, reads float64) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(requests)
-	families, _ := registry.Gather() // counters always can be
+	families, _ := registry.Gather() // gathering counters cannot fail
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {
-			kind := metric.GetLabel()[1].GetValue() // the first one is the bucket
+			kind := metric.GetLabel()[1].GetValue() // label 0 is the bucket, and label 1 the request type
 			begins := func(prefix string) bool { return strings.HasPrefix(kind, prefix) }
 			switch {
 			case begins("delete") || begins("abort"):

@@ -19,12 +19,13 @@ type Bucket interface {
 	// or the new one. When it returns nil the object is durable; when it fails, the outcome is unknown. size is never
 	// 0. body is read at most a few times, from several goroutines, and never after Put has returned.
 	Put(ctx context.Context, key string, body io.ReaderAt, size int64, options PutOptions) error
-	// PutIfAbsent stores a small object unless the key exists, and reports whether it did. Of any number of racing calls
-	// one wins. data should name its writer: that is how a retry recognises its own earlier success.
+	// PutIfAbsent stores a small object unless the key exists, and reports whether it did. Of any number of concurrent
+	// calls, only one creates the object. data should identify its writer, because a retry compares the contents to
+	// recognize its own earlier success.
 	PutIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error)
-	// Get fills dst from the given offset of the object. It returns fewer bytes only with an error, which is
-	// io.ErrUnexpectedEOF where the object ends inside the range; the bytes counted are good in any case. An empty dst
-	// succeeds without asking the store.
+	// Get fills dst from the given offset of the object. If it returns fewer bytes, it also returns an error, which
+	// matches io.ErrUnexpectedEOF if the object ends inside the range. The bytes read are valid even on error. An empty
+	// dst succeeds without a request.
 	Get(ctx context.Context, key string, offset int64, dst []byte) (int, error)
 	// Stat describes an object.
 	Stat(ctx context.Context, key string) (ObjectInfo, error)
@@ -32,7 +33,7 @@ type Bucket interface {
 	// startAfter, in the byte order of whole keys. An error from visit ends the listing and is returned as it is,
 	// except fs.SkipAll, which ends it with success. visit may call the bucket.
 	List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error
-	// Delete removes objects for good. Keys that do not exist are no error.
+	// Delete removes objects. Missing keys are not an error. A versioned store may keep old versions; see Purge.
 	Delete(ctx context.Context, keys ...string) error
 }
 
@@ -44,24 +45,24 @@ type ObjectInfo struct {
 
 // PutOptions describes the object that Put writes.
 type PutOptions struct {
-	// CRC32C is the checksum (Castagnoli) of the whole object, valid if HasCRC32C. An object with another checksum is
-	// rejected with ErrChecksum and not stored.
+	// CRC32C is the Castagnoli checksum of the whole object, valid if HasCRC32C is true. If the body does not match, Put
+	// fails with ErrChecksum and stores nothing.
 	CRC32C    uint32
 	HasCRC32C bool
-	// Sent, if set, is called from several goroutines with the number of further bytes sent, including retries. It must
-	// not block.
+	// Sent, if set, reports upload progress. Each call passes the number of newly sent bytes, including bytes resent by
+	// retries. It may be called concurrently, and must not block.
 	Sent func(bytes int64)
-	// Segment marks a segment object, the only kind that gets the storage class of the store's URL.
+	// Segment is true for a remote segment. Only such objects get the storage class named in the store's URL.
 	Segment bool
-	// Lifetime is how long a segment object is expected to be kept. If the class is billed for a minimum time that is
-	// longer, the object does not get it.
+	// Lifetime is how long a segment object is expected to be kept. The storage class is not applied if its minimum billed
+	// storage duration is longer.
 	Lifetime time.Duration
 }
 
 // Operation names a request to a store in errors, metrics and faults.
 type Operation string
 
-// The operations of a Bucket, and those that only a store itself performs.
+// The operations of a Bucket, followed by maintenance operations that a Backend performs internally.
 const (
 	OpPut          Operation = "put"
 	OpPutIfAbsent  Operation = "put-if-absent"
@@ -76,11 +77,12 @@ const (
 // Castagnoli is the table for CRC32C, which processors compute in hardware.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CopyBufferBytes is the unit in which bodies are read for checksums and copies: large enough that system calls do not
-// count, small enough to stay in a processor's cache.
+// CopyBufferBytes is the buffer size for checksumming and copying object bodies: large enough to amortize system calls,
+// and small enough to stay in the CPU cache.
 const CopyBufferBytes = 256 << 10
 
-// ForEachBlock reads a range of body piece by piece. The piece is valid until visit returns.
+// ForEachBlock reads a range of body and passes it to visit in blocks of at most CopyBufferBytes. A block is valid only
+// until visit returns.
 func ForEachBlock(ctx context.Context, body io.ReaderAt, offset, size int64, visit func([]byte) error) error {
 	buffer := make([]byte, min(size, CopyBufferBytes))
 	for size > 0 {

@@ -12,8 +12,8 @@ const ClassParameter = "storage_class"
 // Forever is the PutOptions.Lifetime of an object that nothing is expected to delete.
 const Forever time.Duration = math.MaxInt64
 
-// SplitClass returns a store's URL without its storage class, and the class. Readers do not need it, and those of older
-// releases reject the parameter.
+// SplitClass returns a store's URL without the storage class parameter, and the class. Readers do not need the
+// parameter, and older releases reject it.
 func SplitClass(text string) (rest, class string) {
 	location, err := url.Parse(text)
 	if err != nil || !location.Query().Has(ClassParameter) {

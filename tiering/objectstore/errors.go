@@ -11,42 +11,43 @@ import (
 
 // The kinds of an *Error, for errors.Is.
 var (
-	// ErrNotFound: the store itself says that the object does not exist. A missing bucket, a missing root directory and
-	// a proxy's 404 are other errors.
+	// ErrNotFound means that the store itself reports that the object does not exist. It is not used for a missing bucket,
+	// a missing root directory or a proxy's 404.
 	ErrNotFound = errors.New("not found")
-	// ErrUnavailable: a temporary failure of the store or the network. The same request may succeed later. The outcome of
-	// a failed write is unknown.
+	// ErrUnavailable means a temporary failure of the store or the network. The same request may succeed later. The
+	// outcome of a failed write is unknown.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrDenied: the credentials do not allow it.
+	// ErrDenied means that the operation is not permitted, by the credentials or because the store is open read-only.
 	ErrDenied = errors.New("access denied")
-	// ErrArchived: the object is in an archive class, and cannot be read until an operator restores it.
+	// ErrArchived means that the object is in an archive storage class, and cannot be read until an operator restores it.
 	ErrArchived = errors.New("object is archived")
-	// ErrLocked: Object Lock protects the version from deletion.
+	// ErrLocked means that the store protects the object or version from deletion, for example with S3 Object Lock.
 	ErrLocked = errors.New("object is locked")
-	// ErrInvalidKey: the key breaks the rules of CheckKey.
+	// ErrInvalidKey means that a key breaks the rules of CheckKey.
 	ErrInvalidKey = errors.New("invalid key")
-	// ErrChecksum: the body does not have the declared checksum.
+	// ErrChecksum means that an uploaded body does not match its declared checksum.
 	ErrChecksum = errors.New("checksum mismatch")
 )
 
-// ErrLiftLock is the cause of an *Error of the kind ErrLocked.
+// ErrLiftLock is a cause for an *Error of kind ErrLocked. It tells the operator how to lift an Object Lock.
 var ErrLiftLock = errors.New("Object Lock protects the version: lift its legal hold, or wait until its retention ends")
 
-// Error says which request failed, where and how. Kind is one of the errors above or nil, which means that the request
-// itself is at fault and repeating it is useless.
+// Error describes a failed request to an object store. Kind is a sentinel such as ErrNotFound or ErrUnavailable, or nil
+// for any other failure. A Retrier retries only ErrUnavailable.
 type Error struct {
 	Operation Operation
 	Bucket    string // such as s3://name, a directory or memory
 	Key       string
-	Status    string // an HTTP status and code, or a word; also a metric label
+	Status    string // an HTTP status and error code, or a short phrase such as "timeout"; also used as a metric label
 	Kind      error
-	Attempts  int // made by a Retrier; 0 if none has handled the error
+	Attempts  int // number of attempts that a Retrier made; 0 if no Retrier has handled the error
 	Err       error
-	// NeedsOperator marks a failure of this machine's clock or credentials. It may be retried, but is not an outage.
+	// NeedsOperator is true if the failure is caused by this machine's clock or credentials. The request may be retried,
+	// but the failure does not count as an outage of the store.
 	NeedsOperator bool
 }
 
-// Error prints operation, place, status and cause in one line.
+// Error returns the operation, bucket, key, status and cause on one line.
 func (e *Error) Error() string {
 	var text strings.Builder
 	text.WriteString(string(e.Operation))
@@ -63,7 +64,7 @@ func (e *Error) Error() string {
 	return text.String()
 }
 
-// Unwrap gives errors.Is both the kind and the cause.
+// Unwrap returns Kind and Err, so that errors.Is matches both.
 func (e *Error) Unwrap() []error {
 	causes := make([]error, 0, 2)
 	for _, cause := range []error{e.Kind, e.Err} {
@@ -74,7 +75,8 @@ func (e *Error) Unwrap() []error {
 	return causes
 }
 
-// StatusOf is the status an error carries, for logs and metrics.
+// StatusOf returns the Status of the *Error in err's chain, or "error" if there is none. It is used in logs and
+// metrics.
 func StatusOf(err error) string {
 	var failure *Error
 	if errors.As(err, &failure) && failure.Status != "" {
@@ -98,18 +100,19 @@ func LocalFailure(operation Operation, bucket, key string, kind, cause error) er
 	return &Error{Operation: operation, Bucket: bucket, Key: key, Status: status, Kind: kind, Err: cause}
 }
 
-// PastEnd is the failure of a Get whose range ends at wanted while the object ends at size.
+// PastEnd returns the error for a Get whose range ends at byte wanted, beyond the object's size. The error matches
+// io.ErrUnexpectedEOF.
 func PastEnd(bucket, key string, wanted, size int64) error {
 	return &Error{Operation: OpGet, Bucket: bucket, Key: key, Status: "past the end",
 		Err: fmt.Errorf("the range ends at byte %d, but the object ends at %d: %w", wanted, size, io.ErrUnexpectedEOF)}
 }
 
-// ChecksumMismatch is the cause of an *Error of the kind ErrChecksum.
+// ChecksumMismatch returns the cause for an *Error of kind ErrChecksum.
 func ChecksumMismatch(declared, found uint32) error {
 	return fmt.Errorf("declared as %08x, but computed as %08x", declared, found)
 }
 
-// IgnoreSkipAll returns the result of a listing that visit has ended with err.
+// IgnoreSkipAll returns nil if err is fs.SkipAll, with which a visit callback ends a listing early, and err otherwise.
 func IgnoreSkipAll(err error) error {
 	if errors.Is(err, fs.SkipAll) {
 		return nil

@@ -5,13 +5,16 @@ import (
 	"io/fs"
 )
 
-// shortPage is the page size of FirstKey. It leaves room for folder markers, which listings skip.
+// shortPage is the listing page size that FirstKey requests. It is more than one because a page may contain folder
+// marker objects, which listings skip.
 const shortPage = 10
 
-// pageSizeKey carries a page size in a context, through all wrappers of a bucket. It never changes a result.
+// pageSizeKey is the context key that passes a page size hint through all wrappers of a bucket. The hint never changes
+// a listing's result.
 type pageSizeKey struct{}
 
-// FirstKey returns the first key after another, or "". It spares the store a full page of a thousand keys.
+// FirstKey returns the first key in the bucket that is greater than after, or "" if there is none. It requests a short
+// page instead of the usual thousand keys.
 func FirstKey(ctx context.Context, bucket Bucket, after string) (key string, err error) {
 	err = bucket.List(context.WithValue(ctx, pageSizeKey{}, shortPage), "", after, func(object ObjectInfo) error {
 		key = object.Key

@@ -10,7 +10,7 @@ import (
 // Instrumented records the metrics of a bucket: requests, bytes, errors by status, and durations.
 type Instrumented struct {
 	bucket  Bucket
-	name    string // the label
+	name    string // value of the bucket label
 	metrics *Metrics
 }
 
@@ -21,8 +21,8 @@ func NewInstrumented(bucket Bucket, name string, metrics *Metrics) *Instrumented
 	return &Instrumented{bucket: bucket, name: name, metrics: metrics}
 }
 
-// observe records a finished request. The end of an object, a missing object and a cancellation are not counted as
-// errors.
+// observe records a finished request. A read past the end of an object, a missing object and a cancellation are not
+// counted as errors.
 func (i *Instrumented) observe(operation Operation, started time.Time, carried int64, err error) {
 	name := string(operation)
 	i.metrics.requests.WithLabelValues(i.name, name).Inc()

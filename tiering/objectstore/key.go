@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Bounds that every known store accepts.
+// Key length limits that every known store accepts.
 const (
-	maxKeyBytes       = 1024 // S3's own bound
-	maxComponentBytes = 255  // a name in the file systems behind directory-like stores
+	maxKeyBytes       = 1024 // S3's key length limit
+	maxComponentBytes = 255  // the file name limit of stores backed by a file system
 )
 
 // CheckKey rejects a key that some store or file system cannot hold. A key is printable ASCII, with components of at
@@ -32,7 +32,8 @@ func CheckKey(key string) error {
 	return CheckPrintable(key)
 }
 
-// CheckPrintable checks a part of a key, such as the prefix of a listing.
+// CheckPrintable returns ErrInvalidKey unless text is printable ASCII. Use it for partial keys, such as a listing
+// prefix.
 func CheckPrintable(text string) error {
 	for i := range len(text) {
 		if text[i] < ' ' || text[i] > '~' {
@@ -42,7 +43,7 @@ func CheckPrintable(text string) error {
 	return nil
 }
 
-// Parents lists the directories above a key, the outermost first: "a/b/c" has "a" and "a/b".
+// Parents returns the parent directories of a key, outermost first. For "a/b/c" they are "a" and "a/b".
 func Parents(key string) []string {
 	var folders []string
 	for i := range len(key) {
@@ -80,7 +81,8 @@ func CheckGet(operation Operation, bucket, key string, offset int64) error {
 	return &Error{Operation: operation, Bucket: bucket, Key: key, Status: "invalid", Kind: kind, Err: err}
 }
 
-// Below appends a slash to a prefix, unless it is empty and so means the whole bucket.
+// Below returns the listing prefix for the keys in folder: folder plus a slash, or "" (the whole bucket) if folder is
+// empty.
 func Below(folder string) string {
 	if folder == "" {
 		return ""

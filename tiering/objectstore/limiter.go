@@ -14,17 +14,17 @@ import (
 )
 
 const (
-	// MaxRequests is how many requests a store gets at a time, apart from the spare slots. Four streams fill a local
-	// network, and about ten times as many one with the latency of a far region. Work that consists of independent
-	// requests should offer this many, as far as its memory allows, and leave their order to the Limiter.
+	// MaxRequests is the maximum number of concurrent requests to a store, not counting the Limiter's spare slots. Four
+	// transfers saturate a local network, but a distant region needs about ten times as many. Callers with independent
+	// requests should issue this many at once, memory permitting, and let the Limiter schedule them.
 	MaxRequests = 64
-	// spareShare gives one spare slot for so many regular ones. The spare slots are for the first request of a flow and
-	// for repeated requests, so that neither waits for a long transfer.
+	// spareShare is the number of regular request slots per spare slot. Spare slots serve flows with no request in flight
+	// and hedged reads (see Scheduled), so that neither waits behind long transfers.
 	spareShare = 8
-	// MaxConnections is one connection for each slot.
+	// MaxConnections is the number of connections that a store needs: one for each regular or spare request slot.
 	MaxConnections = MaxRequests + MaxRequests/spareShare
-	// cutInterval is how long one reduction counts for: the responses to requests that were in flight when it was made
-	// say nothing new.
+	// cutInterval is the minimum time between two reductions of the limit. It keeps throttling responses to requests that
+	// were already in flight from reducing the limit again.
 	cutInterval = time.Second
 )
 
@@ -39,11 +39,12 @@ func WithFlow(ctx context.Context, key any) context.Context {
 // FlowOf returns the key that WithFlow has set, or nil.
 func FlowOf(ctx context.Context) any { return ctx.Value(flowKey{}) }
 
-// Limiter schedules the requests of one process to one store. A free slot goes to the flow with the fewest requests in
-// flight, and within a flow to the oldest request. A store that asks to slow down halves the limit. Each success raises
-// it by a fraction, so that as many successes as the limit raise it by one (AIMD, as in TCP).
+// Limiter schedules the requests of one process to one store. A free slot goes to the flow (see WithFlow) with the
+// fewest requests in flight, and within a flow to the oldest request. The concurrency limit adapts by AIMD, as in TCP:
+// a throttling response halves it, and each success raises it by 1/limit, up to MaxRequests.
 type Limiter struct {
-	// Ignores reports whether a response says nothing about the store's load. A Backend may set it in Connect.
+	// Ignores reports whether a response is unrelated to the store's load, and so must not change the limit. It may be
+	// nil. A Backend may set it in Connect.
 	Ignores func(*http.Response) bool
 
 	fixed bool
@@ -51,26 +52,26 @@ type Limiter struct {
 	mu       sync.Mutex // guards the fields below, and those of flows and slots
 	limit    float64
 	inFlight int
-	flows    map[any]*flow // those with requests
-	waiting  []*flow       // those with requests in their queue, in the order of their turns
+	flows    map[any]*flow // flows with queued or running requests, by key
+	waiting  []*flow       // flows with queued requests, in round-robin order
 	lastCut  time.Time
 }
 
 type flow struct {
 	key      any
 	inFlight int
-	queue    list.List // of *Slot
+	queue    list.List // waiting requests, as *Slot, oldest first
 }
 
-// Slot is the permission for one request.
+// Slot is a Limiter's permit to run one request.
 type Slot struct {
 	limiter *Limiter
 	flow    *flow
 	granted chan struct{}
-	place   *list.Element // in the flow's queue; nil once the slot is granted
+	place   *list.Element // element in flow.queue; nil once the slot is granted
 }
 
-// NewLimiter returns the limiter of a store.
+// NewLimiter returns an adaptive Limiter whose limit starts at MaxRequests.
 func NewLimiter() *Limiter { return &Limiter{limit: MaxRequests, flows: map[any]*flow{}} }
 
 // NewFixedLimiter returns a limiter without spare slots, for a limit that the user has set.
@@ -99,7 +100,8 @@ func (l *Limiter) Acquire(ctx context.Context) (*Slot, error) {
 	if granted {
 		return slot, nil
 	}
-	// The requests ahead have timeouts of their own, so waiting for them is no stall.
+	// Report progress to the watchdog while queued. Waiting is not a stall, because the requests ahead have their own
+	// timeouts.
 	defer watchdog.Poll(ctx, func() bool { return true })()
 	select {
 	case <-slot.granted:
@@ -122,8 +124,8 @@ func (l *Limiter) enqueue(key any) (slot *Slot, granted bool) {
 	return slot, slot.place == nil
 }
 
-// acquireSpare returns a slot for a repeated request. It returns nil if none is free, or if the store has asked to slow
-// down and the limit has not recovered yet.
+// acquireSpare returns a slot for a hedged request, without waiting. It returns nil if none is free, or if the store
+// has throttled requests and the limit has not recovered yet.
 func (l *Limiter) acquireSpare(key any) *Slot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,7 +138,7 @@ func (l *Limiter) acquireSpare(key any) *Slot {
 	return slot
 }
 
-// flow needs mu.
+// flow returns the flow for key, creating it if necessary. The caller must hold mu.
 func (l *Limiter) flow(key any) *flow {
 	if l.flows[key] == nil {
 		l.flows[key] = &flow{key: key}
@@ -144,7 +146,7 @@ func (l *Limiter) flow(key any) *flow {
 	return l.flows[key]
 }
 
-// withSpare needs mu.
+// withSpare returns the concurrency limit including spare slots. The caller must hold mu.
 func (l *Limiter) withSpare() int {
 	if l.fixed {
 		return int(l.limit)
@@ -152,7 +154,7 @@ func (l *Limiter) withSpare() int {
 	return int(l.limit) + int(l.limit)/spareShare
 }
 
-// Release ends a request, or its wait. It is called once.
+// Release frees the slot, or removes it from the queue if it was not granted yet. Call it exactly once.
 func (s *Slot) Release() {
 	l, f := s.limiter, s.flow
 	l.mu.Lock()
@@ -169,7 +171,7 @@ func (s *Slot) Release() {
 	l.admit()
 }
 
-// admit grants the free slots. It needs mu.
+// admit grants free slots to queued requests. The caller must hold mu.
 func (l *Limiter) admit() {
 	for len(l.waiting) > 0 && l.inFlight < l.withSpare() {
 		turn := 0
@@ -208,8 +210,8 @@ func (l *Limiter) observe(status int) {
 	}
 }
 
-// Transport lets the requests of next through as the limiter allows. A request is in flight until the body of its
-// response is closed. The reads of a Scheduled bucket have their slot already.
+// Transport wraps next so that each request first acquires a slot, which it holds until the response body is closed.
+// Requests from Scheduled.Get already hold a slot and do not acquire another.
 func (l *Limiter) Transport(next http.RoundTripper) http.RoundTripper {
 	return limitedTransport{limiter: l, next: next}
 }
@@ -247,7 +249,7 @@ func (t limitedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	return response, nil
 }
 
-// releasingBody ends a request when its body is closed.
+// releasingBody is a response body that releases the request's slot when it is closed.
 type releasingBody struct {
 	io.ReadCloser
 	release func()

@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// Memory is a bucket in memory, for tests and simulations. Wrap it in Faulty to inject faults.
+// Memory is an in-memory Bucket for tests and simulations. Wrap it in objectstoretest.Faulty to inject faults.
 type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
@@ -98,7 +98,7 @@ func (m *Memory) store(operation Operation, key string, object []byte, allowed f
 	return true, nil
 }
 
-// set makes an object the current one of its key. The caller holds the lock.
+// set stores object as the current version of key. The caller must hold mu.
 func (m *Memory) set(key string, object []byte) {
 	if old, exists := m.objects[key]; exists {
 		m.history.add(key, Noncurrent, old)

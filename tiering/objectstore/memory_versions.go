@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// memoryHistory is the versions of a Memory.
+// memoryHistory holds the noncurrent versions and delete markers of a versioned Memory.
 type memoryHistory struct {
-	byKey  map[string][]memoryVersion // the oldest first; nil without versioning
+	byKey  map[string][]memoryVersion // each key's versions, oldest first; nil if versioning is off
 	lastID int
 	locked bool
 }
 
-// memoryVersion has no data if it is a delete marker.
+// memoryVersion is a noncurrent version with its data, or a delete marker, whose data is nil.
 type memoryVersion struct {
 	Version
 	data []byte

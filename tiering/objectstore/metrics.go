@@ -66,7 +66,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 	return m, errors.Join(register(registerer, &m.duration), register(registerer, &m.credentialsExpire))
 }
 
-// Renewed notes an attempt to get credentials.
+// Renewed records an attempt to renew credentials: it counts a failure, or publishes the new expiry time.
 func (m *Metrics) Renewed(bucket string, expires time.Time, err error) {
 	switch {
 	case err != nil:

@@ -10,10 +10,10 @@ import (
 	"github.com/firnlog/firn/internal/storeurl"
 )
 
-// Open opens and probes the store that a URL names. An unreachable store is no error: Run probes it again, and until
-// then every operation fails with ErrUnavailable. A store that responds but cannot be used is an error, unless it is
-// reopened: it may be full, or a proxy may have lost its route. A store that accepts requests and handles them wrongly,
-// for example by ignoring encryption, is always rejected.
+// Open opens and probes the store that a URL names. It succeeds even if the store is unreachable: Run then repeats the
+// probe, and operations fail with ErrUnavailable until the store responds. Open fails if the store rejects requests,
+// unless deps.Reopen is set, because a store that worked before may only be full or behind a broken proxy. It always
+// fails if the store accepts requests but handles them incorrectly, for example by ignoring encryption.
 func Open(ctx context.Context, connect Connect, text string, deps Dependencies) (*Store, error) {
 	store, err := newStore(ctx, connect, text, Setup{Dependencies: deps})
 	if err != nil {
@@ -54,8 +54,9 @@ func OpenForReading(ctx context.Context, connect Connect, text string, deps Depe
 	return store, nil
 }
 
-// OpenAsGuest opens a store for writing to a prefix that other programs read. The probe stays below own, where its
-// leftovers disturb no reader. Unlike Open, it fails if the store is unreachable.
+// OpenAsGuest opens a store for writing to a prefix that other programs read. The probe writes only under the
+// sub-prefix own, where leftover objects do not disturb those readers. Unlike Open, it fails if the store is
+// unreachable. A local store is not probed.
 func OpenAsGuest(ctx context.Context, connect Connect, text, own string, deps Dependencies) (*Store, error) {
 	store, err := OpenUnprobed(ctx, connect, text, deps)
 	if err != nil || store.backend.Traits().Local {
@@ -102,7 +103,8 @@ func newStore(ctx context.Context, connect Connect, text string, setup Setup) (*
 	}, nil
 }
 
-// wrap adds the wrappers, so that the metrics count each attempt.
+// wrap adds metrics, scheduling and retries to a backend. The metrics wrapper is innermost, so that it counts each
+// attempt.
 func wrap(backend Backend, setup Setup) Bucket {
 	traits, metrics := backend.Traits(), setup.Metrics
 	setup.Retrier.retry = func(operation Operation) {

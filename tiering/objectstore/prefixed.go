@@ -5,11 +5,11 @@ import (
 	"io"
 )
 
-// Prefixed is the part of a bucket below a prefix, which it adds to keys and removes from listings. Errors name whole
-// keys, because operators search the store for those.
+// Prefixed is a view of the objects under a key prefix of a bucket. It adds the prefix to keys and strips it from
+// listings. Errors contain the full keys, so that operators can find the objects in the store.
 type Prefixed struct {
 	bucket Bucket
-	folder string // with the slash that ends it
+	folder string // the prefix with its trailing slash, or ""
 }
 
 var _ Bucket = (*Prefixed)(nil)

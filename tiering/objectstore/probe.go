@@ -13,19 +13,19 @@ import (
 // ProbeContent is the content of a probe's objects.
 const ProbeContent = "firn was here"
 
-// Probe has the steps with which a Backend tests each kind of request once, before firn depends on it.
+// Probe provides the steps with which a Backend tests each kind of request before firn relies on the store.
 type Probe struct {
-	Bucket Bucket // with retries, and below Prefix
+	Bucket Bucket // the store under test; it retries requests and adds Prefix to keys
 	Prefix string
-	Name   string // the keys of the probe's objects in Bucket start with it
-	Guest  bool   // the store is for an export, not for the log
+	Name   string // key prefix of the probe's objects within Bucket
+	Guest  bool   // true if opened with OpenAsGuest, for an export rather than for tiered storage
 
 	timeout time.Duration
 	retrier *Retrier
 }
 
-// Await repeats a request until the store responds or the probe's time is over. It does not back off, because a store
-// that starts together with the node should be used as soon as it is ready.
+// Await retries a request until the store responds or the probe's timeout expires. It retries at a fixed interval, so
+// that a store that starts together with the node is used as soon as it is ready.
 func (p Probe) Await(ctx context.Context, request func(context.Context) error) error {
 	for began := time.Now(); ; {
 		err := p.retrier.try(ctx, Attempt{Operation: OpList, Key: Below(p.Prefix)}, request)
@@ -35,7 +35,8 @@ func (p Probe) Await(ctx context.Context, request func(context.Context) error) e
 	}
 }
 
-// All runs the steps below, and requires conditional writes.
+// All runs Put, Read, Class, Overwrites and Delete in order. It fails with ErrMisbehaves if the store ignores
+// conditional writes.
 func (p Probe) All(ctx context.Context, class string) error {
 	if err := p.Put(ctx); err != nil {
 		return err
@@ -56,20 +57,21 @@ func (p Probe) All(ctx context.Context, class string) error {
 	return p.Delete(ctx)
 }
 
-// Key returns the key of the object of Put.
+// Key returns the key of the test object that Put writes.
 func (p Probe) Key() string { return p.Name + "-whole" }
 
 // PartsKey returns the key for a test of multipart uploads.
 func (p Probe) PartsKey() string { return p.Name + "-in-parts" }
 
-// Put writes an object with one request.
+// Put writes the test object with a single request.
 func (p Probe) Put(ctx context.Context) error { return putProbe(ctx, p.Bucket, p.Key(), PutOptions{}) }
 
 func putProbe(ctx context.Context, bucket Bucket, key string, options PutOptions) error {
 	return bucket.Put(ctx, key, strings.NewReader(ProbeContent), int64(len(ProbeContent)), options)
 }
 
-// Read reads a range of the object of Put, and finds it in a listing.
+// Read checks that a ranged read of the test object written by Put returns the right bytes, and that a listing includes
+// the object.
 func (p Probe) Read(ctx context.Context) error {
 	key, content := p.Key(), ProbeContent
 	part := make([]byte, 4)
@@ -90,7 +92,8 @@ func (p Probe) Read(ctx context.Context) error {
 	return err
 }
 
-// Class writes one object with the URL's storage class, if it has one, and reads it back.
+// Class writes, reads and deletes a test object in the storage class named in the store's URL. It does nothing if class
+// is empty.
 func (p Probe) Class(ctx context.Context, class string) error {
 	if class == "" {
 		return nil
@@ -108,7 +111,7 @@ func (p Probe) Class(ctx context.Context, class string) error {
 	return nil
 }
 
-// Overwrites reports whether PutIfAbsent replaces the object of Put.
+// Overwrites reports whether the store ignores conditional writes, by calling PutIfAbsent on the existing test object.
 func (p Probe) Overwrites(ctx context.Context) (bool, error) {
 	return p.Bucket.PutIfAbsent(ctx, p.Key(), []byte(ProbeContent+" again"))
 }

@@ -7,27 +7,32 @@ import (
 )
 
 const (
-	// readsPerRepeat limits repeated requests to 5% of the reads.
+	// readsPerRepeat is the number of reads that earn one repeat (a hedged second request), which limits repeats to 5% of
+	// reads.
 	readsPerRepeat = 20
-	// maxSavedRepeats limits the burst of repeats when a store becomes slow as a whole.
+	// maxSavedRepeats caps the unused budget for hedged requests, which limits their burst when the whole store slows
+	// down.
 	maxSavedRepeats = 16
-	// maxRepeatBytes limits the memory of the repeats in flight. A larger read is not repeated.
+	// maxRepeatBytes limits the total buffer size of the hedged requests in flight. A read that would exceed it is not
+	// hedged.
 	maxRepeatBytes = 16 << 20
-	// minRepeatDelay keeps the noise of a fast store, and of the process itself, from causing repeats.
+	// minRepeatDelay is the minimum wait before a read is hedged. It keeps latency jitter in a fast store, or in this
+	// process, from triggering second requests.
 	minRepeatDelay = 20 * time.Millisecond
-	// The delay is computed from the last latencySamples reads, once every latencyBatch reads.
+	// The delay before a read is hedged is computed from the last latencySamples reads, once every latencyBatch reads.
 	latencySamples = 128
 	latencyBatch   = 16
 )
 
-// repeats decides when a read is unusually slow, and keeps the budget for repeating it.
+// repeats is the policy for hedged requests. It decides when a read is slow enough to send a second request, and tracks
+// the budget for such requests.
 type repeats struct {
 	mu        sync.Mutex // guards the fields below
 	latencies [latencySamples]time.Duration
 	reads     int
-	slow      time.Duration // 0 until the first batch of reads
-	credit    int           // in reads
-	bytes     int           // of the repeats in flight
+	slow      time.Duration // latency above which a read is hedged; 0 until latencyBatch reads have been observed
+	credit    int           // budget for hedged requests: each read adds 1, and each hedge costs readsPerRepeat
+	bytes     int           // total size of the hedged requests in flight
 }
 
 // observe records how long a read has waited for its first byte.
@@ -43,8 +48,9 @@ func (r *repeats) observe(latency time.Duration) {
 	}
 }
 
-// slowLatency returns the latency above which a read is unusually slow. The second term raises it for a store whose
-// latencies vary widely, so that the budget is left for the slowest reads. It sorts the samples.
+// slowLatency returns the latency above which a read is unusually slow. It is at least twice the median. The 90th
+// percentile raises it for a store whose latencies vary widely, which saves the hedging budget for the slowest reads.
+// It sorts samples in place.
 func slowLatency(samples []time.Duration) time.Duration {
 	slices.Sort(samples)
 	median, p90 := samples[len(samples)/2], samples[len(samples)*9/10]
@@ -58,7 +64,8 @@ func (r *repeats) delay() (delay time.Duration, known bool) {
 	return r.slow, r.slow > 0
 }
 
-// begin reports whether a read of some bytes may be repeated. If so, end follows.
+// begin reserves budget to hedge a read of the given size, and reports whether enough was available. If so, the caller
+// must call end.
 func (r *repeats) begin(bytes int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

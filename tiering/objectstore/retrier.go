@@ -15,21 +15,22 @@ import (
 
 // RetryPolicy sets the attempts, timeouts and backoff of a request.
 type RetryPolicy struct {
-	// Attempts is the total number of attempts. The default of 8 hides an outage of about six seconds. Callers that can
-	// wait longer have their own loop.
+	// Attempts is the total number of attempts. The default of 8 rides out an outage of about six seconds. Callers that
+	// can wait longer use their own retry loop.
 	Attempts int
 	// AttemptTimeout is how long one attempt may make no progress. Default 30 s.
 	AttemptTimeout time.Duration
-	// MinBytesPerSecond is the rate at which the store is assumed to process a request's data, which shows no
-	// progress. That time is added to AttemptTimeout. Default 1 MiB/s.
+	// MinBytesPerSecond is the slowest rate at which the store is assumed to process a request's data. No progress is
+	// visible during that processing, so its duration is added to AttemptTimeout. The default is 1 MiB/s.
 	MinBytesPerSecond int64
-	// BackoffBase and BackoffMax bound the wait before attempt n+1: it is drawn from [0, min(max, base·2ⁿ)), so that
-	// clients that failed together do not come back together. Defaults 100 ms and 20 s.
+	// BackoffBase and BackoffMax bound the wait after the nth failed attempt. The wait is drawn at random from [0,
+	// min(BackoffMax, BackoffBase·2ⁿ⁻¹)], so that clients that failed together do not retry together. The defaults are 100
+	// ms and 20 s.
 	BackoffBase time.Duration
 	BackoffMax  time.Duration
 }
 
-// DefaultRetryPolicy is the policy of a node.
+// DefaultRetryPolicy returns the retry policy that a node uses.
 func DefaultRetryPolicy() RetryPolicy {
 	return RetryPolicy{Attempts: 8, AttemptTimeout: 30 * time.Second, MinBytesPerSecond: 1 << 20,
 		BackoffBase: 100 * time.Millisecond, BackoffMax: 20 * time.Second}
@@ -54,16 +55,16 @@ func NewRetrier(logger *slog.Logger, rng *rand.Rand, policy RetryPolicy) *Retrie
 type Attempt struct {
 	Operation Operation
 	Key       string
-	Bytes     int64 // that the request carries in either direction
-	untimed   bool  // several requests, each with its own deadline below
+	Bytes     int64 // payload size that the request uploads or downloads
+	untimed   bool  // true to skip the attempt timeout, for an operation whose individual requests have their own
 	// patience is added to the timeouts of the attempt.
 	patience time.Duration
 }
 
 const (
-	// A proxy hides the progress of the bytes that it has buffered. So each time that an upload of more than
-	// patientBytes stalls, its patience doubles and grows by patienceStep. With the idle timeout, maxPatience stays below
-	// the default upload deadline.
+	// A buffering proxy can make a slow upload look stalled. So each time an upload larger than patientBytes stalls or
+	// times out, the extra timeout for its next attempt (Attempt.patience) is doubled and increased by patienceStep, up to
+	// maxPatience. maxPatience plus the idle timeout is less than the default upload deadline.
 	patientBytes = 256 << 10
 	patienceStep = 15 * time.Second
 	maxPatience  = 225 * time.Second
@@ -71,20 +72,22 @@ const (
 
 type patienceKey struct{}
 
-// ExtraTimeout returns the time that is added to the timeouts of the context's attempt.
+// ExtraTimeout returns the extra time that a Retrier has granted the current attempt because earlier attempts stalled.
+// Add it to the request's timeouts.
 func ExtraTimeout(ctx context.Context) time.Duration {
 	patience, _ := ctx.Value(patienceKey{}).(time.Duration)
 	return patience
 }
 
-// noteFailure gives the next attempt more time if this one may have been too slow.
+// noteFailure extends the timeouts of the next attempt if a large upload has stalled or timed out.
 func (a *Attempt) noteFailure(failure *Error) {
 	if a.Operation == OpPut && a.Bytes > patientBytes && (failure.Status == "stalled" || failure.Status == "timeout") {
 		a.patience = min(2*a.patience+patienceStep, maxPatience)
 	}
 }
 
-// Do runs attempt, which returns an *Error, and retries it after ErrUnavailable.
+// Do calls attempt, and retries it with backoff while it returns an *Error of kind ErrUnavailable, up to the policy's
+// limit. An error that a nested Do has already retried is not retried again.
 func (r *Retrier) Do(ctx context.Context, what Attempt, attempt func(ctx context.Context) error) error {
 	for n := 1; ; n++ {
 		err := r.try(ctx, what, attempt)
@@ -142,7 +145,7 @@ func (r *Retrier) Random() uint64 {
 
 func (r *Retrier) backoff(attempt int) time.Duration {
 	bound := r.policy.BackoffMax
-	if attempt < 32 { // beyond that the shift would overflow; the bound is long reached
+	if attempt < 32 { // the shift could overflow for later attempts, which use BackoffMax anyway
 		bound = min(bound, r.policy.BackoffBase<<(attempt-1))
 	}
 	r.mu.Lock()

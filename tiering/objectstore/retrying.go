@@ -28,8 +28,8 @@ func (r *Retrying) Put(ctx context.Context, key string, body io.ReaderAt, size i
 	})
 }
 
-// PutIfAbsent implements Bucket. A failed attempt may only have lost its response. So if a retry finds the key, its
-// content decides whether this call has created it.
+// PutIfAbsent implements Bucket. An attempt that failed may have created the object and only lost its response. So if a
+// retry finds that the key exists, it reports created if the object's contents equal data.
 func (r *Retrying) PutIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error) {
 	attempts := 0
 	what := Attempt{Operation: OpPutIfAbsent, Key: key, Bytes: int64(len(data))}
@@ -85,7 +85,8 @@ func (r *Retrying) Stat(ctx context.Context, key string) (info ObjectInfo, err e
 	return info, err
 }
 
-// List implements Bucket. It has no deadline of its own, since visit may take its time: the store's pages have theirs.
+// List implements Bucket. It sets no overall timeout, because visit may be slow. The backend applies a timeout to each
+// page request.
 func (r *Retrying) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
 	var visitErr error
 	what := Attempt{Operation: OpList, Key: prefix, untimed: true}
@@ -106,7 +107,8 @@ func (r *Retrying) List(ctx context.Context, prefix, startAfter string, visit fu
 	return err
 }
 
-// Delete implements Bucket. The store's requests, of which it may make many, have deadlines of their own.
+// Delete implements Bucket. It sets no overall timeout, because the backend may send many requests, each with its own
+// timeout.
 func (r *Retrying) Delete(ctx context.Context, keys ...string) error {
 	return r.retrier.Do(ctx, Attempt{Operation: OpDelete, untimed: true}, func(ctx context.Context) error {
 		return r.bucket.Delete(ctx, keys...)

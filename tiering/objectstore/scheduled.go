@@ -9,15 +9,15 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// Scheduled is a bucket whose reads wait for a slot of a Limiter. It repeats a read or a listing whose first byte is
-// unusually late, uses the request that responds first, and cancels the other.
+// Scheduled is a bucket whose reads wait for a slot of a Limiter. It also hedges reads and listings: if the first byte
+// is unusually late, it sends a second request (a repeat), uses whichever responds first, and cancels the other.
 type Scheduled struct {
 	Bucket
-	// OnRepeat is called before each second request.
+	// OnRepeat is called before each hedged request is sent.
 	OnRepeat func()
 
 	limiter         *Limiter
-	reads, listings *repeats // nil repeats nothing
+	reads, listings *repeats // hedging policies; nil disables hedging
 }
 
 // NewScheduled wraps a bucket.
@@ -30,7 +30,7 @@ func (s *Scheduled) Unwrap() Bucket { return s.Bucket }
 
 type noRepeatsKey struct{}
 
-// WithoutRepeats returns a context whose reads never have a second request in flight.
+// WithoutRepeats returns a context in which Scheduled.Get never hedges a slow read with a second request.
 func WithoutRepeats(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noRepeatsKey{}, true)
 }
@@ -52,7 +52,8 @@ func (s *Scheduled) Get(ctx context.Context, key string, offset int64, dst []byt
 	return s.getOrRepeat(ctx, key, offset, dst)
 }
 
-// getOrRepeat reads into memory of its own for the second request.
+// getOrRepeat performs a Get, and hedges it with a second request if it is slow. The second request reads into a
+// separate buffer, which is copied to dst if that request wins.
 func (s *Scheduled) getOrRepeat(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
 	var n [2]int
 	var data []byte
@@ -71,7 +72,8 @@ func (s *Scheduled) getOrRepeat(ctx context.Context, key string, offset int64, d
 	return n[winner.index], winner.err
 }
 
-// List implements Bucket. Its requests take their slots in the transport, because visit may call the bucket.
+// List implements Bucket. It does not hold a Limiter slot for the whole listing, because visit may call the bucket.
+// Instead, each page request acquires a slot in the HTTP transport.
 func (s *Scheduled) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
 	if s.listings == nil {
 		return s.Bucket.List(ctx, prefix, startAfter, visit)
@@ -86,7 +88,8 @@ func (s *Scheduled) List(ctx context.Context, prefix, startAfter string, visit f
 	}).err
 }
 
-// race makes a request, and a second one if the first is unusually slow. It returns when both have ended.
+// race runs request, and runs it a second time concurrently if the first is unusually slow. It waits for both to end,
+// and returns the one that responded first.
 func (s *Scheduled) race(ctx context.Context, budget *repeats, bytes int, request func(*contender) error) *contender {
 	began := time.Now()
 	r := &race{request: request, decided: func() { budget.observe(time.Since(began)) }}
@@ -118,7 +121,7 @@ func (s *Scheduled) repeat(second *contender, budget *repeats, bytes int) {
 	if slot == nil {
 		return
 	}
-	if bytes == 0 { // a listing takes a slot for each page
+	if bytes == 0 { // a listing acquires a slot for each page in the transport, so it does not keep this one
 		slot.Release()
 	} else {
 		defer slot.Release()
@@ -130,7 +133,7 @@ func (s *Scheduled) repeat(second *contender, budget *repeats, bytes int) {
 	}
 }
 
-// race is won by the first request that reports progress or returns.
+// race coordinates a request and its hedged duplicate. The first to report progress or return wins.
 type race struct {
 	request    func(*contender) error
 	decided    func()
@@ -158,7 +161,8 @@ func (c *contender) run() {
 	c.wins()
 }
 
-// wins takes the race if it is still open, and reports whether this request is the winner.
+// wins makes c the winner and cancels the other request, unless the race is already decided. It reports whether c is
+// the winner.
 func (c *contender) wins() bool {
 	if c.race.winner.CompareAndSwap(nil, c) {
 		c.race.decided()

@@ -26,7 +26,8 @@ const (
 	staleAge = 6 * time.Hour
 )
 
-// Store is a Backend as a node uses it: below the prefix of its URL, and with metrics, scheduling and retries.
+// Store wraps a Backend for use by a node. It adds the key prefix from the store's URL, metrics, scheduling and
+// retries.
 type Store struct {
 	Bucket
 	backend Backend
@@ -37,7 +38,7 @@ type Store struct {
 	probed  atomic.Bool
 }
 
-// String says where the store is.
+// String returns the store's location, without secrets.
 func (s *Store) String() string { return s.place }
 
 // Unwrap returns the bucket, for VersionsOf.
@@ -45,7 +46,8 @@ func (s *Store) Unwrap() Bucket { return s.Bucket }
 
 // Run repeats a failed probe until it passes. It then aborts stale uploads, at once and every hour, until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
-	p := s.newProbe(probeInterval) // only one, because a failed probe leaves its objects behind
+	// Reuse the same keys for all attempts, because a failed probe leaves its objects behind.
+	p := s.newProbe(probeInterval)
 	for wait := askInterval; !s.probed.Load(); {
 		if retry.Sleep(ctx, wait) != nil {
 			return nil
@@ -90,7 +92,8 @@ func (s *Store) Probed() bool { return s.probed.Load() }
 // CreatesAtomically reports whether PutIfAbsent is safe against concurrent writers, as far as the probe has found.
 func (s *Store) CreatesAtomically() bool { return s.backend.Traits().CreatesAtomically }
 
-// KeptCopies reads the bucket's settings again, because they may have changed since the probe.
+// KeptCopies describes where the store may keep data after Delete and Purge. It reads the bucket's settings on each
+// call, because they may have changed since the probe.
 func (s *Store) KeptCopies(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
 	defer cancel()
@@ -103,13 +106,15 @@ type Replaceable interface {
 	ForgetReplaced() error
 }
 
-// Replaced reports whether an operator has declared the objects lost. Only a store opened with Reopen notices that.
+// Replaced reports whether an operator has declared the store's objects lost. The declaration is detected only if the
+// store was opened with Dependencies.Reopen.
 func (s *Store) Replaced() bool {
 	backend, ok := s.backend.(Replaceable)
 	return ok && backend.Replaced()
 }
 
-// ForgetReplaced withdraws the declaration, so that it does not cover a later loss.
+// ForgetReplaced clears the operator's declaration that the objects are lost (see Replaced), so that it does not also
+// apply to a later loss.
 func (s *Store) ForgetReplaced() error {
 	if !s.Replaced() {
 		return nil

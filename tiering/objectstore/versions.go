@@ -13,36 +13,38 @@ import (
 // Versions is implemented by a Bucket whose store can keep data that List does not show. It is optional. A wrapper that
 // neither changes keys nor restricts access can instead have a method Unwrap() Bucket.
 type Versions interface {
-	// ListVersions visits, in any order, all that the store keeps under a prefix except the current objects. An error
-	// from visit ends the listing and is returned as it is. visit must not block.
+	// ListVersions visits, in any order, the noncurrent versions, delete markers and unfinished uploads under a prefix. An
+	// error from visit ends the listing and is returned unchanged. visit must not block.
 	ListVersions(ctx context.Context, prefix string, visit func(Version) error) error
-	// DeleteVersion permanently deletes a version. One that does not exist is no error.
+	// DeleteVersion permanently deletes a version. Deleting a missing version is not an error.
 	DeleteVersion(ctx context.Context, version Version) error
 }
 
-// Version is something that a store keeps for a key besides the current object.
+// Version identifies a noncurrent version, a delete marker or an unfinished upload of a key.
 type Version struct {
 	Key, ID string
 	Kind    VersionKind
-	// Generation says that ID is a generation of Google Cloud Storage.
+	// Generation is true if ID is a Google Cloud Storage generation number.
 	Generation bool
 }
 
-// VersionKind says what a Version is.
+// VersionKind classifies a Version.
 type VersionKind int
 
 // The kinds of versions.
 const (
-	// Noncurrent is a version that a newer one hides. That includes older delete markers: they must go before the newest,
-	// because a store may bring the object back if a marker is deleted while it becomes current.
+	// Noncurrent is a version that a newer one hides. Older delete markers count as Noncurrent, so that they are deleted
+	// before the newest marker. Otherwise a store might resurrect the object when a marker is deleted just as it becomes
+	// current.
 	Noncurrent VersionKind = iota
-	// DeleteMarker hides the older versions of its key. Deleting it first would bring the object back.
+	// DeleteMarker hides the older versions of its key. Deleting it before those versions would bring the object back.
 	DeleteMarker
-	// UnfinishedUpload is the parts of a multipart upload.
+	// UnfinishedUpload is a multipart upload that was neither completed nor aborted.
 	UnfinishedUpload
 )
 
-// VersionsOf returns the versions of a bucket. One that does not implement Versions has none.
+// VersionsOf returns the Versions implementation of bucket, following Unwrap methods. It returns NoVersions if there is
+// none.
 func VersionsOf(bucket Bucket) Versions {
 	switch b := bucket.(type) {
 	case Versions:
@@ -62,11 +64,13 @@ func (NoVersions) ListVersions(context.Context, string, func(Version) error) err
 // DeleteVersion implements Versions.
 func (NoVersions) DeleteVersion(context.Context, Version) error { return nil }
 
-// maxPurgeBatch bounds the memory of a purge to about 50 MB. More versions take more listings.
+// maxPurgeBatch limits the versions that Purge collects from one listing, which bounds its memory to about 50 MB. Purge
+// lists again for the rest.
 const maxPurgeBatch = 100_000
 
-// Purge permanently deletes the versions that exist under a prefix when it is called, and returns their number. If
-// match is not nil, it selects the keys. Current objects stay, and an upload in progress starts again.
+// Purge permanently deletes the noncurrent versions, delete markers and unfinished uploads that exist under a prefix
+// when it is called, and returns their number. If match is not nil, it selects the keys. Current objects are kept. A
+// multipart upload in progress is aborted and must start again.
 func Purge(ctx context.Context, bucket Bucket, prefix string, match func(key string) bool) (deleted int, err error) {
 	return purge(ctx, VersionsOf(bucket), prefix, match, maxPurgeBatch)
 }
@@ -75,7 +79,8 @@ func purge(ctx context.Context, store Versions, prefix string, match func(string
 	deleted, previous := 0, map[Version]bool{}
 	window := limit.Window[Version]{Items: MaxRequests}
 	remove := func(ctx context.Context, v Version) (Version, error) { return v, store.DeleteVersion(ctx, v) }
-	// The first complete listing finds the data. The second proves that it is gone, so that its markers can be deleted.
+	// Two complete listings are needed. The first finds the old versions. The second confirms that they are gone, so that
+	// their delete markers can be removed safely.
 	for complete := 0; complete < 2; {
 		batch, more, err := purgeBatch(ctx, store, prefix, match, batchSize)
 		if err != nil || len(batch) == 0 {
@@ -125,8 +130,8 @@ func purgeBatch(ctx context.Context, store Versions, prefix string, match func(s
 	return append(batch, slices.DeleteFunc(markers, func(v Version) bool { return hasData[v.Key] })...), more, nil
 }
 
-// CheckPurge returns why Purge would fail in a bucket, such as ErrDenied or ErrLocked. It writes and deletes one small
-// object.
+// CheckPurge tests whether Purge works in a bucket, by writing, deleting and purging one small object. It returns the
+// failure, such as ErrDenied or ErrLocked.
 func CheckPurge(ctx context.Context, bucket Bucket) error {
 	const key = "probe/purge"
 	err := putProbe(ctx, bucket, key, PutOptions{})
@@ -136,7 +141,8 @@ func CheckPurge(ctx context.Context, bucket Bucket) error {
 	return err
 }
 
-// CopyKeeper is implemented by Store, and by the wrappers that an erasure uses.
+// CopyKeeper describes where a store may keep data after Delete and Purge. Backends and Store implement it, as do the
+// bucket wrappers that an erasure uses.
 type CopyKeeper interface {
 	KeptCopies(ctx context.Context) []string
 }

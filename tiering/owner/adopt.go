@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// offline returns a checker for a stopped node's metadata, which does not catch up with a quorum.
+// offline returns a checker for a stopped node. It uses the metadata as it is, without catching up with a quorum.
 func offline(bucket objectstore.Bucket, metadata Metadata) *checker {
 	return &checker{
 		bucket: bucket, cluster: metadata.Image().ClusterID, metadata: metadata,
@@ -33,8 +33,9 @@ func Check(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) er
 	return v.err()
 }
 
-// Inherit returns the newest checkpoint and generation in the bucket if the metadata lacks them. A quorum recovery,
-// which continues from what the bucket has, records them as its own. It fails with a wrong store.
+// Inherit returns the bucket's newest checkpoint and generation, if the metadata lacks them. A quorum recovery
+// continues from the contents of the bucket, and records them as its own. Inherit fails if the check reports WrongStore
+// and the bucket contains no checkpoint newer than the metadata's.
 func Inherit(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) (command.BucketRecord, error) {
 	var missed command.BucketRecord
 	v, err := offline(bucket, metadata).check(ctx)
@@ -57,14 +58,16 @@ func Inherit(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) 
 type Adoption struct {
 	// Stop is why the bucket fails the check. It is nil if there is nothing to adopt.
 	Stop *StopError
-	// Pending says that the bucket is already adopted, and that the controller has not written its checkpoint yet.
+	// Pending is true if an adoption is already recorded in the bucket, but the controller has not yet completed it by
+	// writing a checkpoint.
 	Pending bool
 
 	checker *checker
 	verdict *verdict
 }
 
-// PlanAdoption checks a bucket against the metadata of a stopped node. It fails if another cluster owns the objects.
+// PlanAdoption checks a bucket against the metadata of a stopped node, and returns an Adoption that the caller can
+// inspect and execute. It fails if another cluster owns the objects.
 func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) (*Adoption, error) {
 	record, err := metadata.BucketRecord()
 	if err != nil {
@@ -85,12 +88,13 @@ func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metad
 	return &Adoption{Stop: v.stop, Pending: v.adopted, checker: c, verdict: v}, nil
 }
 
-// Reclaims returns the predecessors that the adoption would take over, and that have checkpoints and so may be running.
+// Reclaims returns the predecessor clusters whose objects the adoption would take over and that may still be running,
+// because the bucket contains checkpoints of theirs.
 func (a *Adoption) Reclaims() []kafka.UUID { return a.verdict.returned }
 
-// Execute records the adoption in the bucket, and deletes nothing. The controller carries it out with its next
-// checkpoint, but only if its newest recorded checkpoint is the same as this node's. Running it on an outdated node of
-// a healthy cluster is therefore harmless.
+// Execute records the adoption in the bucket, and deletes nothing. The controller carries out the adoption with its
+// next checkpoint, but only if its newest recorded checkpoint is the same as this node's. Calling Execute on an
+// outdated node of a healthy cluster is therefore harmless.
 func (a *Adoption) Execute(ctx context.Context, writer string, now time.Time) error {
 	if a.Stop == nil {
 		return nil
@@ -118,8 +122,8 @@ func (c *checker) adopt(ctx context.Context, v *verdict, writer string, now time
 	return err
 }
 
-// AdoptedAt returns when the cluster last adopted the bucket, accepting the loss of any missing objects, in Unix
-// milliseconds, or 0.
+// AdoptedAt returns the time of the cluster's last adoption of the bucket in Unix milliseconds, or 0 if there was none.
+// With an adoption, an operator accepts the loss of any objects that are missing at that time.
 func (g *Guard) AdoptedAt(ctx context.Context) (int64, error) {
 	return readAdoptedAt(ctx, g.options.Bucket, g.checker.cluster)
 }
@@ -169,7 +173,8 @@ func (c *checker) abandonSegments(ctx context.Context) error {
 	return errors.Join(group.Wait(), err)
 }
 
-// listSegments visits the segments of a topic under the cluster's own id, in the order of their offsets.
+// listSegments calls visit for each of a topic's remote segments under this cluster's prefix. The segments of a
+// partition are visited in offset order.
 func (c *checker) listSegments(ctx context.Context, topic *image.Topic, visit func(segment.Key)) error {
 	return c.bucket.List(ctx, segment.TopicPrefix(c.cluster, topic.ID), "", func(object objectstore.ObjectInfo) error {
 		if key, err := segment.ParseKey(object.Key); err == nil && key.Kind == segment.KindSegment {

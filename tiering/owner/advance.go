@@ -9,9 +9,10 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// Advance implements checkpoint.Ownership. From feature level 9, it creates the next generation. It records the
-// generation in the metadata first, so that no controller of this cluster mistakes it for a clone's, and then in the
-// bucket, where a clone may have taken the number first.
+// Advance implements checkpoint.Ownership. If an adoption is pending, it carries it out. Otherwise, from feature level
+// 9, it creates the next generation. It records the generation in the metadata first, so that no controller of this
+// cluster mistakes it for a clone's. It then writes it to the bucket, and fails if a clone has already used that
+// number.
 func (g *Guard) Advance(ctx context.Context) error {
 	g.mu.Lock()
 	v := g.decided.verdict
@@ -81,7 +82,8 @@ func (g *Guard) take(ctx context.Context, v *verdict) (uint64, error) {
 	object := generation{
 		number: next.Number, Token: next.Token.Hex(), Writer: g.options.Writer, WrittenAt: g.options.Now().UnixMilli(),
 	}
-	_, err = object.create(ctx, g.options.Bucket, g.checker.cluster) // the next check detects a lost race
+	// The next check detects if a clone took the number first.
+	_, err = object.create(ctx, g.options.Bucket, g.checker.cluster)
 	return next.Number, err
 }
 

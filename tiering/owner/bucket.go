@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Bucket returns the bucket behind the guard: every write and deletion calls Allow before its first request.
+// Bucket returns a wrapper of the bucket in which every write and deletion first calls Allow.
 func (g *Guard) Bucket() objectstore.Bucket { return guarded{g.options.Bucket, g} }
 
 type guarded struct {
@@ -42,8 +42,8 @@ func (b guarded) Put(
 	return err
 }
 
-// awaitStop rechecks ownership until ctx ends, and returns the error if it is lost. That cancels a slow upload, which
-// could otherwise complete after a successor has erased the same records.
+// awaitStop rechecks ownership periodically until ctx is done, and returns an error if the cluster loses the bucket.
+// Put then cancels its upload: a slow upload could otherwise complete after the new owner has erased the same records.
 func (b guarded) awaitStop(ctx context.Context) error {
 	for retry.Sleep(ctx, maxValidity/2) == nil {
 		if err := b.guard.Allow(ctx); errors.Is(err, checkpoint.ErrNotOwner) {

@@ -17,7 +17,7 @@ import (
 // Metadata is the metadata of a running or a stopped node.
 type Metadata interface {
 	Image() *image.Image
-	// Items returns a partition's tier state and the top level of its manifest, also in a deleted topic.
+	// Items returns a partition's tier state and the top level of its manifest, even if the topic is deleted.
 	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
 	BucketRecord() (command.BucketRecord, error)
 }
@@ -27,38 +27,39 @@ type checker struct {
 	bucket   objectstore.Bucket
 	cluster  kafka.UUID
 	metadata Metadata
-	// catchUp returns once the metadata has every committed command.
+	// catchUp blocks until every committed command has been applied to the metadata.
 	catchUp func(context.Context) error
 	// suspect is a checkpoint whose index was beyond the metadata log when it was first seen, or zero. It is remembered
 	// because the log may grow past that index.
 	suspect command.CheckpointID
-	// carrying is the number of the adoption that this node has started to carry out, or 0.
+	// carrying is the generation number of the adoption that this node has started to carry out, or 0.
 	carrying uint64
-	// moved is true if the store's URL differs from the last one that passed the check, so it may be an incomplete copy.
-	// unproved is then the newest checkpoint at the time of the change. Finding it does not prove that later segments were
-	// copied.
+	// moved is true if the store's URL differs from the last one that passed the check, so the store may be an incomplete
+	// copy. unproved is then the cluster's newest checkpoint at the time of the change. Its presence in the new store does
+	// not prove that segments uploaded after it were copied.
 	moved    bool
 	unproved command.CheckpointID
-	// logEnds holds the log end offsets of a single node at its start after a crash, until a check has passed.
-	// Otherwise it is nil.
+	// logEnds holds the log end offsets with which a single-node cluster started after a crash, for checkUploads. It is
+	// nil once a check has passed, and in all other cases.
 	logEnds map[kafka.TopicIDPartition]int64
-	// missing is the key of the segment whose absence last showed that the store is wrong, or "". It is checked even after
-	// retention removes it from the log, because it cannot have been deleted from the right store yet.
+	// missing is the key of the segment whose absence last showed that the store is wrong, or "". Checks keep looking for
+	// it even after retention removes it from the log: deletions are blocked in the meantime, so the right store must
+	// still contain it.
 	missing string
 	// owned is true if the last completed check passed, even if that was before a restart.
 	owned bool
 
 	read   map[listed]known
-	oldest uint64 // the number of the oldest generation that the last check has listed, or 0
+	oldest uint64 // number of the oldest generation that the last check listed, or 0
 }
 
-// verdict is the result of a check that reached the store.
+// verdict is the result of a completed ownership check.
 type verdict struct {
 	*evidence
 	record command.BucketRecord
 	stop   *StopError // nil if the cluster owns the bucket
-	// lost is true if a checkpoint must be written before anything else, because the last one is missing or the bucket was
-	// adopted.
+	// lost is true if all other writes must wait for a new checkpoint, because the latest one is missing from the bucket
+	// or the bucket was adopted.
 	lost bool
 	// adopted is true if the next checkpoint carries out an operator's adoption of the bucket.
 	adopted bool
@@ -69,16 +70,18 @@ type verdict struct {
 func (v *verdict) newest() command.CheckpointID { return newestOf(v.record.Checkpoints) }
 
 const (
-	// maxAttempts bounds how often a check is repeated because the cluster has written a checkpoint meanwhile.
+	// maxAttempts is the number of times that a check is tried if the cluster keeps changing the bucket while it runs.
 	maxAttempts = 3
-	// gatherTimeout allows for a few small requests with retries. catchUpTimeout allows for two controller elections.
+	// gatherTimeout limits reading the ownership records, which takes a few small requests with retries. catchUpTimeout
+	// limits a wait for the metadata quorum, and allows for two controller elections.
 	gatherTimeout  = time.Minute
 	catchUpTimeout = 15 * time.Second
-	// indexesOfOneHistory is half the gap that a quorum recovery leaves in the metadata log.
+	// indexesOfOneHistory is half the gap that a quorum recovery leaves in metadata log indexes. Two indexes that differ
+	// by more are taken to lie on opposite sides of a recovery.
 	indexesOfOneHistory = 1 << 31
 )
 
-// outageError ends a check that has not reached the store, and so has seen nothing suspicious.
+// outageError wraps the error of a check that could not reach the store. It is no evidence against ownership.
 type outageError struct{ error }
 
 func (e outageError) Unwrap() error { return e.error }
@@ -111,8 +114,8 @@ func (c *checker) checkOnce(ctx context.Context) (*verdict, error) {
 	}
 	v := c.judge(e, before)
 	if e.takenOver == nil && (v.stop != nil || v.lost) {
-		// This node's metadata may be behind. After catching up, it includes everything that the cluster wrote before the
-		// listings.
+		// The mismatch may only mean that this node's metadata is behind. Catch up, so that the metadata includes everything
+		// that the cluster wrote before the bucket was listed, and judge again.
 		now, err := c.current(ctx)
 		if err != nil {
 			return nil, err
@@ -140,7 +143,7 @@ func (c *checker) current(ctx context.Context) (command.BucketRecord, error) {
 	return c.metadata.BucketRecord()
 }
 
-// judge makes the checks that do not need to look at segments.
+// judge compares the bucket's ownership records with those in the metadata. It does not look at segments.
 func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 	v := &verdict{evidence: e, record: record}
 	own, theirs := v.newest(), newestOf(e.checkpoints)
@@ -151,7 +154,8 @@ func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 		v.stop = e.takenOver
 	case adopts && len(e.unclaimed) == 0 && (c.carrying == e.adoption.number || c.allFound(e, e.checkpoints)):
 		v.lost, v.adopted = true, true
-	case e.adoption != nil && !adopts && v.lost && c.allFound(e, record.Checkpoints): // no checkpoint since the adoption
+	case e.adoption != nil && !adopts && v.lost && c.allFound(e, record.Checkpoints):
+		// This cluster has written no checkpoint since the adoption.
 		v.stop = stop(Ahead, "another copy of the metadata has adopted it: %s", e.adoption.origin())
 	case e.generation != nil && e.generation.standingIn(record.Generations) == foreign:
 		v.stop = stop(Ahead, "%s, which the metadata lacks", e.generation.origin())
@@ -169,8 +173,8 @@ func (c *checker) judge(e *evidence, record command.BucketRecord) *verdict {
 	return v
 }
 
-// judgeUnclaimed returns the error for a bucket that lacks this cluster's claims on its predecessors. It returns nil if
-// they are missing only because the predecessors' prefixes were deleted.
+// judgeUnclaimed returns the error for a bucket that lacks this cluster's claims on its predecessors, the clusters it
+// was restored from. It returns nil if the claims are missing only because the predecessors' prefixes were deleted.
 func (v *verdict) judgeUnclaimed() *StopError {
 	switch {
 	case v.lost:
@@ -183,9 +187,9 @@ func (v *verdict) judgeUnclaimed() *StopError {
 	return nil
 }
 
-// isBeyond reports whether a checkpoint is ahead of this cluster's metadata log, and so was written by another copy. A
-// checkpoint that is merely unrecorded may be this cluster's own, because a controller can fail between writing and
-// recording it.
+// isBeyond reports whether a checkpoint is ahead of this cluster's metadata log, or was when first seen, and so was
+// written by another copy of the cluster. Being absent from the metadata is not enough, because a controller can fail
+// between writing a checkpoint and recording it.
 func (c *checker) isBeyond(id command.CheckpointID) bool {
 	return id.Index > c.metadata.Image().Index || c.suspect != command.CheckpointID{} && id.Compare(c.suspect) >= 0
 }

@@ -17,8 +17,8 @@ import (
 // evidence holds the ownership records read from a bucket.
 type evidence struct {
 	claims
-	checkpoints []command.CheckpointID // oldest first, from the start of the listing
-	generations []listed               // oldest first, from the start of the listing
+	checkpoints []command.CheckpointID // oldest first; the listing may skip old ones
+	generations []listed               // oldest first; the listing may skip old ones
 	adoption    *generation            // the newest generation, if it is an adoption
 	generation  *generation            // the newest generation that is not an adoption, or nil
 	returned    []kafka.UUID           // unclaimed predecessors that have a checkpoint, and so can be restored again
@@ -28,7 +28,7 @@ type evidence struct {
 // claims summarizes the claims on a cluster and its predecessors.
 type claims struct {
 	takenOver *StopError   // nil unless a claim names another cluster
-	unclaimed []kafka.UUID // predecessors without the claim that their restore has written
+	unclaimed []kafka.UUID // predecessors for which the claim written by the restore is missing
 }
 
 func readClaims(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, predecessors []kafka.UUID) (
@@ -52,16 +52,18 @@ func ownedBy(owner, cluster kafka.UUID) *StopError {
 	return stop(TakenOver, "cluster %s owns the data of cluster %s in the bucket", owner.Hex(), cluster.Hex())
 }
 
-// start is where the listings of a check start. The zero value lists everything.
+// start holds the checkpoint and generation at which a check begins its listings. The zero value lists everything.
 type start struct {
 	checkpoint command.CheckpointID
 	generation uint64
 }
 
-// gather reads the bucket's ownership records. It starts listing at known keys, because a versioned bucket has a delete
-// marker for each earlier key, and a verdict depends only on the cluster's last checkpoint, later checkpoints and the
-// newest generation. It lists everything if that checkpoint or generation is missing, if there is an adoption (which
-// names all checkpoints), or if the store's URL has changed (it may be adopted next).
+// gather reads the bucket's ownership records. A verdict depends only on the cluster's last checkpoint, any later
+// checkpoints and the newest generation, so the listings start at known keys. In a versioned bucket, this avoids
+// scanning a delete marker for each earlier key.
+//
+// It lists everything if that checkpoint or generation is missing. It also does so if there is an adoption, or if the
+// store's URL has changed and an adoption may follow, because an adoption names all checkpoints in the bucket.
 func (c *checker) gather(ctx context.Context, record command.BucketRecord) (*evidence, error) {
 	var from start
 	if !c.moved {
@@ -84,8 +86,8 @@ func (c *checker) gather(ctx context.Context, record command.BucketRecord) (*evi
 	return e, nil
 }
 
-// gatherFrom reads the claims, and lists the checkpoints and generations. It downloads a generation only until it has
-// been read readsBeforeTrust times.
+// gatherFrom reads the claims, and lists the checkpoints and generations starting at from. It downloads the newest
+// generation, or uses the cached copy once that has been read readsBeforeTrust times.
 func (c *checker) gatherFrom(ctx context.Context, predecessors []kafka.UUID, from start) (*evidence, error) {
 	e := &evidence{}
 	var group errgroup.Group
@@ -126,14 +128,14 @@ func withCheckpoints(ctx context.Context, bucket objectstore.Bucket, clusters []
 	return found, nil
 }
 
-// known is a generation that earlier checks have read.
+// known is a cached generation, with the number of checks that have downloaded it.
 type known struct {
 	*generation
 	reads int
 }
 
-// readsBeforeTrust is how many checks read a generation before it is cached. One is not enough, because a store without
-// conditional writes lets a clone overwrite a new generation.
+// readsBeforeTrust is the number of checks that download a generation before the cached copy is used instead. One is
+// not enough, because a store without conditional writes lets a clone overwrite a new generation.
 const readsBeforeTrust = 2
 
 func (c *checker) readNewest(ctx context.Context, e *evidence) error {
@@ -158,7 +160,8 @@ func (c *checker) readNewest(ctx context.Context, e *evidence) error {
 	return nil
 }
 
-// has reports whether the bucket has a checkpoint. It returns true for the zero id, which means no checkpoint.
+// has reports whether the checkpoint id was found in the bucket. It returns true for the zero id, which means no
+// checkpoint.
 func (e *evidence) has(id command.CheckpointID) bool {
 	return id == command.CheckpointID{} || slices.Contains(e.checkpoints, id)
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// generation is the object <cluster id>/owner/<number>. The controller creates the next one before each checkpoint,
-// which reveals a clone that writes to the same bucket. It is JSON so that operators can read it. It has either a token
-// or an adoption.
+// generation is the content of the object <cluster id>/owner/<number>. The controller creates the next one before each
+// checkpoint, so a generation that the metadata lacks reveals a clone writing to the same bucket. It is stored as JSON
+// so that operators can read it. Either Token or Adoption is set.
 type generation struct {
 	number uint64
 
-	Token     string    `json:"token,omitempty"` // in hexadecimal
+	Token     string    `json:"token,omitempty"` // random id in hexadecimal, also recorded in the metadata
 	Adoption  *adoption `json:"adoption,omitempty"`
 	Writer    string    `json:"writer"`
 	WrittenAt int64     `json:"written_at"` // Unix milliseconds
@@ -41,7 +41,7 @@ type adoption struct {
 
 const (
 	numberDigits = 20
-	// maxGenerationBytes is far above the size of a generation with an adoption.
+	// maxGenerationBytes limits how much of a generation object is read. Even one with an adoption is far smaller.
 	maxGenerationBytes = 1 << 20
 	// keptObjects is the minimum number of generations kept in the bucket. Older ones are deleted once there are twice as
 	// many.
@@ -54,13 +54,13 @@ func generationKey(cluster kafka.UUID, number uint64) string {
 	return fmt.Sprintf("%s%0*d", generationPrefix(cluster), numberDigits, number)
 }
 
-// listed is a generation in a listing.
+// listed is a generation object found in a listing, with the number parsed from its key.
 type listed struct {
 	number uint64
 	objectstore.ObjectInfo
 }
 
-// listGenerations returns the generations in the bucket from a number on, oldest first.
+// listGenerations returns the generations in the bucket whose number is at least from, oldest first.
 func listGenerations(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, from uint64) (
 	all []listed, err error,
 ) {
@@ -97,7 +97,7 @@ func readGeneration(ctx context.Context, bucket objectstore.Bucket, object liste
 	return read, nil
 }
 
-// create stores the generation unless its number is taken.
+// create writes the generation to the bucket unless one with its number exists, and reports whether it did.
 func (g *generation) create(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	data, err := json.Marshal(g)
 	if err != nil {
@@ -110,8 +110,8 @@ func (g *generation) create(ctx context.Context, bucket objectstore.Bucket, clus
 	return created, nil
 }
 
-// adoptedKey returns the key of the object with the time of the last adoption, in Unix milliseconds. It outlives the
-// generation.
+// adoptedKey returns the key of the object that holds the time of the last adoption, in Unix milliseconds. That object
+// remains after the adoption's generation has been deleted.
 func adoptedKey(cluster kafka.UUID) string { return generationPrefix(cluster) + "adopted" }
 
 func writeAdoptedAt(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, now time.Time) error {
@@ -149,7 +149,7 @@ func (g *generation) token() kafka.UUID {
 	return token
 }
 
-// standing is how a generation in the bucket relates to those in the metadata.
+// standing classifies a generation in the bucket by comparing it with the generations recorded in the metadata.
 type standing int
 
 const (
@@ -158,7 +158,8 @@ const (
 	forgotten // older than every generation in the metadata
 )
 
-// standingIn classifies the generation. A corrupt object counts as the cluster's own if the metadata has its number.
+// standingIn classifies g against known, the generations recorded in the metadata. A corrupt object counts as the
+// cluster's own if known contains its number.
 func (g *generation) standingIn(known []command.Generation) standing {
 	for _, own := range known {
 		if own.Number == g.number && (own.Token == g.token() || g.token().IsZero()) {
@@ -171,7 +172,8 @@ func (g *generation) standingIn(known []command.Generation) standing {
 	return foreign
 }
 
-// nextNumber returns a number above all in the metadata and in the bucket.
+// nextNumber returns the next generation number: one more than the highest in the metadata (known) or the bucket
+// (objects).
 func nextNumber(known []command.Generation, objects []listed) uint64 {
 	var number uint64
 	if len(known) > 0 {

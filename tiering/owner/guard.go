@@ -22,7 +22,7 @@ type Quorum interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 }
 
-// Notes are the node's own state, which survives a restart.
+// Notes is a key-value store for node-local state that survives a restart.
 type Notes interface {
 	Get(key []byte) ([]byte, error)
 	Set(key, value []byte) error
@@ -49,25 +49,26 @@ type Options struct {
 	LogEnd func(kafka.TopicPartition) (end int64, known bool)
 	// Replaced reports whether an operator has declared the objects of a directory store lost.
 	Replaced func() bool
-	// Lost is called when the check starts to wait for a new checkpoint. It must not block.
+	// Lost is called when a check finds that writes must wait for a new checkpoint. It must not block.
 	Lost func()
-	// Doubted is called before Lost: the store is adopted or has lost a checkpoint, so it may lack other objects too. It
-	// may be nil.
+	// Doubted is called before Lost if the store may be missing objects, because it was adopted or lacks the latest
+	// checkpoint. It is not called if the cluster has never written a checkpoint, and may be nil.
 	Doubted func()
 	// DiscardBackup deletes the continuous backup when an adoption abandons the copy of the cluster that wrote it.
 	DiscardBackup func(context.Context) error
 	// Passed is called when the bucket first passes the check, and when it passes again after a failure.
 	Passed func() error
-	// Interval is the checkpoint interval. A result is valid that long, but at most maxValidity.
+	// Interval is the checkpoint interval. The result of a check is valid for that long, but at most for maxValidity.
 	Interval time.Duration
 	Now      func() time.Time // the wall clock
 }
 
-// maxValidity bounds for how long a cluster that has lost the bucket can still start writes.
+// maxValidity is the longest time for which Allow reuses the result of a check. It limits how long a cluster that has
+// lost the bucket can still start writes.
 const maxValidity = time.Minute
 
-// note is the checker state that is persisted across restarts. Without Suspect, repeated starts would advance an
-// outdated metadata log past that checkpoint's index.
+// note is the checker state that is persisted across restarts. Suspect must be included: each start appends to the
+// metadata log, so an outdated log would eventually pass the suspect checkpoint's index, and the check would succeed.
 type note struct {
 	Suspect  command.CheckpointID
 	Carrying uint64
@@ -77,19 +78,19 @@ type note struct {
 
 var noteKey = []byte("owner")
 
-// Guard runs the ownership check of a node and keeps its result. It has no goroutine: the checkpoint writer checks once
-// an interval, and a write that finds the result outdated checks first.
+// Guard runs a node's ownership checks and caches the latest result. It has no goroutine of its own: the checkpoint
+// writer triggers a check once per interval, and so does any write that finds the result expired.
 type Guard struct {
 	options Options
 	turn    chan struct{} // a lock, held while a check runs; guards checker
 	checker checker
-	// ownedBefore says that this store passed the last check before the node started.
+	// ownedBefore is true if this store passed the last check before the node started.
 	ownedBefore bool
 
 	mu      sync.Mutex // guards the fields below
-	started int        // the number of checks
+	started int        // the number of checks started
 	last    result     // the result of the last check that was not canceled
-	decided result     // the result of the last check that reached the store
+	decided result     // the result of the last check that produced a verdict
 }
 
 type result struct {
@@ -142,11 +143,11 @@ func (g *Guard) Inspect(ctx context.Context) (lost bool, err error) {
 	return v.lost, nil
 }
 
-// Check verifies in the bucket whether the cluster may change it now. The error is a *StopError if it is not the
-// owner.
+// Check runs a new ownership check, and returns nil if the cluster may modify the bucket now. The error is a *StopError
+// if the cluster is not the owner.
 func (g *Guard) Check(ctx context.Context) error { return mayWrite(g.fresh(ctx)) }
 
-// Allow is Check, but accepts a result that is still valid.
+// Allow is like Check, but reuses the result of the last check while it is still valid.
 func (g *Guard) Allow(ctx context.Context) error {
 	g.mu.Lock()
 	decided, finished := g.decided, g.last.number
@@ -158,7 +159,8 @@ func (g *Guard) Allow(ctx context.Context) error {
 	return mayWrite(g.after(ctx, finished))
 }
 
-// hasReplaced reports whether the controller has written a checkpoint since a check found the last one lost.
+// hasReplaced reports whether v is out of date because the controller has since written the checkpoint that v was
+// waiting for. It assumes so if the metadata cannot be read.
 func (g *Guard) hasReplaced(v *verdict) bool {
 	if !v.lost {
 		return false
@@ -196,7 +198,8 @@ func (g *Guard) Ping(ctx context.Context) error {
 	return err
 }
 
-// Stopped returns why the cluster does not own the bucket, or nil. An outage of the store does not change that.
+// Stopped returns the reason why the last completed check denied ownership of the bucket, or nil. An outage of the
+// store does not change the result.
 func (g *Guard) Stopped() *StopError {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -206,8 +209,9 @@ func (g *Guard) Stopped() *StopError {
 	return g.decided.verdict.stop
 }
 
-// Owns reports whether a check has passed, and no later one has failed. An outage of the store does not change that,
-// even across a restart. The earlier result then counts only once a check has failed to reach the store.
+// Owns reports whether the last completed check passed, so an outage of the store does not change the result. If no
+// check has completed since the node started, Owns uses the result from before the restart, but only after a check has
+// failed to reach the store.
 func (g *Guard) Owns() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -266,7 +270,8 @@ func (g *Guard) keep(ctx context.Context, r result) {
 	}
 }
 
-// run checks the bucket, and records what has changed since the verdict before, which may be nil.
+// run performs one check, persists its result, and announces a passing verdict if it differs from the previous one,
+// before, which may be nil. It adopts a wrong store if an operator has declared the objects lost.
 func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	v, err := g.checker.check(ctx)
 	if err == nil && v.stop != nil && v.stop.Cause == WrongStore && g.options.Replaced() {
@@ -286,7 +291,8 @@ func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	return v, nil
 }
 
-// announce acts on a new verdict in favour of the cluster.
+// announce invokes the callbacks for a new verdict in the cluster's favor: Passed if writes may proceed, and otherwise
+// Lost, possibly preceded by Doubted.
 func (g *Guard) announce(v *verdict) {
 	switch {
 	case !v.lost:
@@ -298,7 +304,8 @@ func (g *Guard) announce(v *verdict) {
 	case !v.adopted:
 		g.options.Logger.Warn("the latest checkpoint is missing from the object store, so the controller writes a new "+
 			"one, and the bucket is verified", "checkpoint", v.newest().ID.Hex())
-	case !v.newest().ID.IsZero(): // without a checkpoint, this is only a repeated restore
+	case !v.newest().ID.IsZero():
+		// Warn only if the cluster has written a checkpoint. Otherwise the adoption merely comes from a repeated restore.
 		g.options.Logger.Warn("adopting the object store as an operator has requested; the remote segments that it " +
 			"lacks are uploaded again if a replica has them")
 	}
@@ -308,8 +315,8 @@ func (g *Guard) announce(v *verdict) {
 	g.options.Lost()
 }
 
-// remember persists a verdict. It keeps the first checkpoint found ahead of the metadata log, and clears it and the
-// crash state once a check passes.
+// remember updates the checker's state from a verdict, and persists any change. A failed check sets the suspect
+// checkpoint, unless one is already set. A passed check clears it, along with the log end offsets saved after a crash.
 func (g *Guard) remember(v *verdict) error {
 	c, before := &g.checker, g.checker.note()
 	c.owned = v.stop == nil

@@ -17,7 +17,8 @@ import (
 type Losses struct {
 	// Missing are the offsets whose remote segments the metadata lists and the bucket lacks.
 	Missing []Range `json:"missing"`
-	// Abandoned are the offsets that another copy of the cluster has uploaded. It may have merely rewritten some.
+	// Abandoned are the offsets that another copy of the cluster has uploaded. They may include records that this cluster
+	// also has, if the other copy merely rewrote their segments.
 	Abandoned []Range `json:"abandoned"`
 }
 
@@ -29,7 +30,8 @@ type Range struct {
 	End       int64  `json:"end_offset"`
 }
 
-// Losses compares the objects of every topic with its manifests.
+// Losses returns the records that the adoption gives up. It finds them by comparing each topic's objects with its
+// manifests.
 func (a *Adoption) Losses(ctx context.Context) (Losses, error) {
 	losses, c := Losses{Missing: []Range{}, Abandoned: []Range{}}, a.checker
 	if a.Stop == nil && !a.Pending {
@@ -85,7 +87,7 @@ func (c *checker) abandonedRanges(ctx context.Context, topics []*image.Topic) (a
 	if err != nil {
 		return nil, err
 	}
-	theirs := map[kafka.UUID]bool{} // by upload id
+	theirs := map[kafka.UUID]bool{} // upload ids listed in the bucket's newest checkpoint
 	for _, topic := range newest.Topics {
 		if !slices.ContainsFunc(topics, func(own *image.Topic) bool { return own.ID == topic.ID }) {
 			topics = append(topics, &image.Topic{ID: topic.ID, Name: topic.Name})
@@ -106,7 +108,9 @@ func (c *checker) abandonedRanges(ctx context.Context, topics []*image.Topic) (a
 	return abandoned, nil
 }
 
-// foreignRanges returns the span of each partition's segments that are not in its manifest and cannot be its garbage.
+// foreignRanges returns, for each partition of topic, the offset range spanned by segments that another copy of the
+// cluster uploaded. A segment that the manifest does not list could be this cluster's own garbage, so it counts only if
+// it ends beyond the remote end, has a newer leader epoch than any in the manifest, or has its upload id in theirs.
 func (c *checker) foreignRanges(ctx context.Context, topic *image.Topic, theirs map[kafka.UUID]bool) ([]Range, error) {
 	own, lastEpochs, manifests := map[kafka.UUID]bool{}, map[int32]kafka.LeaderEpoch{}, c.manifests()
 	for i, partition := range topic.Partitions {

@@ -16,10 +16,12 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// workers is how many requests are in flight. At 30 ms each, 10,000 partitions take ten seconds.
+// workers is the number of concurrent requests to the bucket. At 30 ms each, checking 10,000 partitions takes ten
+// seconds.
 const workers = 32
 
-// ownTopics returns the topics whose objects belong to the cluster, with the deleted ones that can be brought back.
+// ownTopics returns the topics whose objects belong to this cluster: all but the attached ones, including deleted
+// topics that can still be restored.
 func ownTopics(img *image.Image) []*image.Topic {
 	topics := slices.Collect(img.Topics())
 	for deleted := range img.DeletedTopics() {
@@ -28,9 +30,9 @@ func ownTopics(img *image.Image) []*image.Topic {
 	return slices.DeleteFunc(topics, (*image.Topic).Attached)
 }
 
-// checkSegments distinguishes a lost checkpoint from a wrong store by each partition's newest remote segment. A store
-// with a new URL and without the checkpoint may be the former one or an unfinished copy, so it must have all
-// segments.
+// checkSegments distinguishes a wrong store from one that has merely lost a checkpoint, by checking that each
+// partition's newest remote segment exists. If the URL has changed and the checkpoint is missing too, it checks all
+// segments, because the store may be an outdated one or an unfinished copy.
 func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, error) {
 	topics := ownTopics(c.metadata.Image())
 	if c.missing == "" && !slices.ContainsFunc(topics, (*image.Topic).HasRemoteSegments) {
@@ -60,7 +62,7 @@ func (c *checker) checkSegments(ctx context.Context, v *verdict) (*StopError, er
 	return stop(WrongStore, "it lacks the remote segment %s", missing), nil
 }
 
-// search looks for an object that the right store has, and this one does not.
+// search looks for an object that the metadata lists but the bucket lacks, which indicates a wrong store.
 type search struct {
 	*checker
 	whole bool // whether to check all objects, instead of each partition's newest
@@ -80,7 +82,8 @@ func (s search) find(ctx context.Context, topics []*image.Topic) (string, error)
 	return findMissing(ctx, s.bucket, keys)
 }
 
-// confirm returns errChanged if retention or a rewrite has removed the object from its log.
+// confirm checks that the current metadata still lists the missing object, and returns errChanged if retention or a
+// rewrite has removed it. A key that an earlier check already found missing needs no confirmation.
 func (s search) confirm(ctx context.Context, missing string) error {
 	key, err := segment.ParseKey(missing)
 	if err != nil || missing == s.missing {
@@ -103,7 +106,7 @@ func (s search) candidates(ctx context.Context, topics []*image.Topic) (keys []s
 	}
 	for _, topic := range topics {
 		byPartition, err := pick(ctx, topic)
-		if errors.Is(err, kafka.UnknownTopicID) { // it was deleted just now
+		if errors.Is(err, kafka.UnknownTopicID) { // the topic has just been deleted
 			continue
 		} else if err != nil {
 			return nil, err
@@ -176,7 +179,8 @@ func (c *checker) missingItems(ctx context.Context, topic *image.Topic) ([][]com
 	return missing, nil
 }
 
-// allItems returns the items of a manifest in order. It does not open the sealed parts of a deleted topic.
+// allItems returns the items of a partition's manifest in order, skipping the contents of missing or corrupt manifest
+// objects. For a deleted topic, it returns only the top level, which is stored in the metadata.
 func (c *checker) allItems(ctx context.Context, manifests *manifest.Manifests, tp kafka.TopicIDPartition) (
 	items []command.Item, err error,
 ) {
@@ -199,7 +203,7 @@ func (c *checker) allItems(ctx context.Context, manifests *manifest.Manifests, t
 	return items, nil
 }
 
-// missingError ends a search at the first object that does not exist.
+// missingError is the key of a missing object. findMissing returns it from a worker to cancel the remaining requests.
 type missingError string
 
 func (e missingError) Error() string { return string(e) + " is missing" }

@@ -11,7 +11,7 @@ import (
 // Cause is why a cluster must not change a bucket.
 type Cause string
 
-// The causes. They appear in JSON output.
+// The values of Cause. They appear in JSON output.
 const (
 	// WrongStore means that the bucket lacks what the cluster has written.
 	WrongStore Cause = "wrong_store"
@@ -21,16 +21,16 @@ const (
 	TakenOver Cause = "taken_over"
 )
 
-// StopError says that the cluster is not the current owner of the bucket.
+// StopError indicates that the cluster is not the current owner of the bucket.
 type StopError struct {
 	Cause Cause
-	// Evidence is what the check has found. It names no topic, because health shows it to any caller.
+	// Evidence describes what the check found. It must not name a topic, because health reports show it to any caller.
 	Evidence string
 
 	lostVoters bool // the newer writes came from voters that a quorum recovery replaced
 }
 
-// Error names the cause and the command that helps.
+// Error describes the cause and the command that resolves it.
 func (e *StopError) Error() string {
 	switch {
 	case e.lostVoters:
@@ -60,13 +60,13 @@ func stop(cause Cause, format string, args ...any) *StopError {
 	return &StopError{Cause: cause, Evidence: fmt.Sprintf(format, args...)}
 }
 
-// ErrNotShared says that a cluster of several nodes has no object store.
+// ErrNotShared indicates that the nodes of a cluster do not have an object store in common.
 var ErrNotShared = fmt.Errorf("the nodes do not share a bucket: see `firn cluster health`: %w", kafka.PolicyViolation)
 
-// errNoCheckpoint holds writes back until the controller has replaced a missing checkpoint. It lasts if this node and
-// the controller have different stores.
+// errNoCheckpoint rejects writes until the controller has replaced a missing checkpoint. The error persists if this
+// node and the controller use different stores.
 var errNoCheckpoint = errors.New("waiting for the controller to write a checkpoint to this node's object store; if " +
 	"this continues, check that firn.object.store is the same on all nodes")
 
-// errChanged says that the cluster has changed the bucket during a check, which is then repeated.
+// errChanged indicates that the cluster modified the bucket during a check, which must then be repeated.
 var errChanged = errors.New("the cluster changed the bucket during the ownership check")

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// epochsOfOneHistory is half the leader epoch gap that a quorum recovery leaves. Uploads that are more epochs old
-// predate a recovery, and need not be in this node's logs.
+// epochsOfOneHistory is half the gap that a quorum recovery leaves in leader epochs. A segment whose epoch is further
+// behind than this predates a recovery, so its records need not be in this node's logs.
 const epochsOfOneHistory = 500
 
 // checkUploads detects a node that runs from a disk snapshot taken after the last checkpoint: the bucket then has
@@ -46,7 +46,7 @@ func (c *checker) checkUploads(ctx context.Context) (*StopError, error) {
 }
 
 // uploadingPartitions returns the tiered partitions, except those of attached and linked topics. A linked topic's log
-// is truncated whenever its source's is.
+// is truncated whenever its source's is, so it may legitimately end before its remote segments do.
 func uploadingPartitions(img *image.Image) map[kafka.TopicIDPartition]*image.Partition {
 	all := map[kafka.TopicIDPartition]*image.Partition{}
 	for topic := range img.Topics() {
@@ -59,8 +59,8 @@ func uploadingPartitions(img *image.Image) map[kafka.TopicIDPartition]*image.Par
 	return all
 }
 
-// logEndsOf returns the higher of the log end offset and the remote end for each of the uploadingPartitions that logEnd
-// knows.
+// logEndsOf returns the higher of the log end offset and the remote end for each of uploadingPartitions(img). It omits
+// partitions for which logEnd returns false.
 func logEndsOf(img *image.Image, logEnd func(kafka.TopicPartition) (int64, bool)) map[kafka.TopicIDPartition]int64 {
 	ends := map[kafka.TopicIDPartition]int64{}
 	for tp, partition := range uploadingPartitions(img) {

@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// lifetime estimates how long compaction and retention leave an object in the bucket, from a time in Unix milliseconds.
+// lifetime estimates how long after now (Unix milliseconds) a segment will stay in the bucket before retention deletes
+// it. It returns 0 for a compacted topic, whose segments may be rewritten at any time.
 func lifetime(cfg *settings.TopicConfig, entry command.SegmentEntry, now int64) time.Duration {
 	if cfg.CleanupCompact {
 		return 0

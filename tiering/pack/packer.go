@@ -32,12 +32,13 @@ type Options struct {
 	Now       func() time.Time // the wall clock
 	Heavy     *heavy.Budget    // paces compression; it may be nil
 	FS        vfs.FS
-	Dir       string // for temporary files; its owner empties it at startup
+	Dir       string // directory for temporary files; the caller empties it at startup
 	// LeaveBytes is the space that must stay free on the disk of Dir.
 	LeaveBytes int64
 }
 
-// Packer prepares segment objects for their upload. It is safe for concurrent use. A nil Packer leaves them plain.
+// Packer prepares segment objects for upload, compressing them where allowed. It is safe for concurrent use. A nil
+// Packer leaves them uncompressed.
 type Packer struct {
 	options  Options
 	codec    *segment.Codec
@@ -47,7 +48,7 @@ type Packer struct {
 	postponed Postponed
 }
 
-// The reasons for which an object is stored plain although its topic is packed.
+// Metric labels for the reason why an object is stored uncompressed although packing is enabled for its topic.
 const (
 	reasonBehind = "behind"
 	reasonFailed = "failed"
@@ -70,7 +71,7 @@ func New(options Options) *Packer {
 	return p
 }
 
-// Postponed returns the list of uploads that are still to be packed.
+// Postponed returns the offset ranges that were uploaded uncompressed and still need packing.
 func (p *Packer) Postponed() *Postponed { return &p.postponed }
 
 // Hints are the uploader's inputs to the decision whether to compress an object.
@@ -79,20 +80,22 @@ type Hints struct {
 	Incompressible bool // the partition's previous object did not compress
 }
 
-// Prepared is an object in the form in which it is uploaded. The caller calls Release after the upload.
+// Prepared is an object that is ready for upload, packed or not. The caller must call Release after the upload.
 type Prepared struct {
 	*segment.Object
 	Options objectstore.PutOptions
-	// Incompressible reports that the object did not compress, and is large enough to predict the next one.
+	// Incompressible is true if the object did not compress, and is large enough to suggest that the partition's next
+	// object will not either.
 	Incompressible bool
-	// Skipped reports that the object is plain although its topic is packed, and that packing may still shrink it.
+	// Skipped is true if packing is enabled for the topic but was skipped or failed, so packing the object later may still
+	// shrink it.
 	Skipped bool
 	// Failure is the error that prevented packing, or nil.
 	Failure error
 	scratch *scratch
 }
 
-// Release removes the temporary file.
+// Release removes the temporary file that holds the compressed chunks, if there is one.
 func (p *Prepared) Release() {
 	if p.scratch != nil {
 		p.scratch.remove()
@@ -123,7 +126,8 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 		return // the uploader reports invalid settings
 	}
 	prepared.Options.Segment = true
-	// Unless its objects are kept, a deleted topic is expected to be collected within days.
+	// Leave Lifetime zero for an object that will soon be deleted: one that a merge will replace, or one of a deleted
+	// topic whose objects are not kept.
 	if entry := prepared.Tail.Entry(); (!isLast || deleted.Kept) && !p.options.WillMerge(&cfg, entry) {
 		prepared.Options.Lifetime = lifetime(&cfg, entry, p.options.Now().UnixMilli())
 	}

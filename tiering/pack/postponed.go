@@ -11,15 +11,16 @@ import (
 // Range is the offsets [BaseOffset, EndOffset).
 type Range struct{ BaseOffset, EndOffset int64 }
 
-// Postponed has one range for each partition, which covers the uploads whose packing was skipped. It is not stored: a
-// manifest cannot tell such an object from one that does not compress. It is safe for concurrent use.
+// Postponed tracks, for each partition, one offset range that covers the uploads whose packing was skipped. It is kept
+// only in memory and cannot be rebuilt, because a manifest does not distinguish such an object from an incompressible
+// one. It is safe for concurrent use.
 type Postponed struct {
 	mu      sync.Mutex // guards the fields below
 	ranges  map[kafka.TopicIDPartition]Range
 	addedAt time.Time
 }
 
-// Add notes a segment, which need not be committed yet.
+// Add extends a partition's range to cover a segment whose packing was skipped. The segment need not be committed yet.
 func (p *Postponed) Add(tp kafka.TopicIDPartition, baseOffset, endOffset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -32,7 +33,7 @@ func (p *Postponed) Add(tp kafka.TopicIDPartition, baseOffset, endOffset int64) 
 	p.ranges[tp], p.addedAt = Range{baseOffset, endOffset}, time.Now()
 }
 
-// Remove forgets the offsets of a partition below endOffset.
+// Remove drops the offsets below endOffset from a partition's range.
 func (p *Postponed) Remove(tp kafka.TopicIDPartition, endOffset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -36,7 +36,7 @@ func (s *scratch) remove() {
 	if s.file == nil {
 		return
 	}
-	_ = s.file.Close() // its content is no longer needed
+	_ = s.file.Close() // ignore the error: the content is no longer needed
 	if err := s.options.FS.Remove(s.name); err != nil {
 		s.options.Logger.Warn("failed to remove temporary file; retrying at the next start", "file", s.name, "err", err)
 	}

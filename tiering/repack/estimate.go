@@ -38,7 +38,7 @@ func (r *Repacker) Estimate(ctx context.Context, topic *image.Topic) (estimate E
 			estimate.Bytes += partition.Tier.Bytes
 		}
 	}
-	saved := make([]float64, samples) // the share of its bytes that each sample saves
+	saved := make([]float64, samples) // fraction of bytes that packing saves, per sample
 	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, flow{}))
 	group.SetLimit(sampleRequests)
 	next, passed := 0, 0.0
@@ -82,7 +82,7 @@ func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at flo
 	chunk := make([]byte, min(segment.DefaultChunkBytes, entry.DataBytes-position))
 	_, err = r.options.Bucket.Get(ctx, tree.Key(entry).String(), position, chunk)
 	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived) {
-		return 0, nil // a run skips and reports such an object
+		return 0, nil // no saving: packing skips and reports such an object
 	}
 	if err != nil {
 		return 0, err
@@ -91,8 +91,8 @@ func (r *Repacker) sample(ctx context.Context, tp kafka.TopicIDPartition, at flo
 	return (1 - float64(stored)/float64(len(chunk))) * float64(entry.DataBytes) / float64(entry.ObjectBytes), err
 }
 
-// locate returns the segment at a fraction of a manifest's stored bytes, and the fraction within that segment. The
-// entry is zero if the manifest is empty.
+// locate returns the segment at relative position at (0 to 1) in a manifest's stored bytes, and the corresponding
+// relative position within that segment. The entry is zero if the manifest is empty.
 func locate(ctx context.Context, tree *manifest.Tree, at float64) (command.SegmentEntry, float64, error) {
 	for items := tree.Items(); ; {
 		first := slices.IndexFunc(items, func(item command.Item) bool { return item.Summary().EndOffset > tree.Start })

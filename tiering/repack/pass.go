@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// maxAttempts is how often an object is tried before its partition is given up. The store retries each request, too.
+	// maxAttempts is the number of attempts to pack an object before the rest of its partition is abandoned. The store
+	// also retries each request.
 	maxAttempts = 5
-	// pause is the time between two attempts, and between two checks while the run waits.
+	// pause is the delay between attempts to pack an object, and the polling interval while packing is blocked.
 	pause = 2 * time.Second
 	// lookTimeout bounds reading the manifest and waiting for a checkpoint.
 	lookTimeout = 5 * time.Minute
@@ -41,7 +42,7 @@ func (r *Repacker) newPass(run *run, pace *pace) *pass {
 	return &pass{Repacker: r, run: run, pace: pace, backlog: rewrite.NewBacklog(r.options.Metadata.GarbageFrom)}
 }
 
-// flow is the objectstore.WithFlow key of the requests of a run.
+// flow is the key with which objectstore.WithFlow groups this package's requests.
 type flow struct{}
 
 func (p *pass) note(change func(*Progress)) {
@@ -66,7 +67,7 @@ func (p *pass) packTopic(ctx context.Context) {
 				return nil
 			})
 		}
-		_ = group.Wait() // ended has handled the errors
+		_ = group.Wait() // p.ended has handled the errors
 	}
 	var last Progress
 	p.note(func(progress *Progress) {
@@ -107,7 +108,8 @@ func (p *pass) failed(partition merge.Partition, err error) {
 	p.note(func(progress *Progress) { progress.Err = cmp.Or(progress.Err, fmt.Sprintf("%s: %v", name, err)) })
 }
 
-// packPartition packs the objects that a partition has when it starts, oldest first. Hidden ones are left alone.
+// packPartition packs the objects that a partition has at the time of the call, oldest first. It skips objects that
+// contain only hidden records.
 func (p *pass) packPartition(ctx context.Context, partition merge.Partition) error {
 	known, found := p.options.Metadata.Image().PartitionByID(partition.ID())
 	if !found || known.Tier == nil {
@@ -135,25 +137,27 @@ func (p *pass) packPartition(ctx context.Context, partition merge.Partition) err
 	return nil
 }
 
-// await returns when the next object may be rewritten.
+// await blocks until the partition's next object may be rewritten, and shows the reason for the wait in the run's
+// progress.
 func (p *pass) await(ctx context.Context, partition merge.Partition) error {
 	shown := ""
 	for ctx.Err() == nil {
 		reason, err := p.obstacle(ctx, partition)
 		p.note(func(progress *Progress) {
-			if reason != "" || progress.Waiting == shown { // keep another partition's reason
+			if reason != "" || progress.Waiting == shown { // do not clear a reason set by another partition
 				progress.Waiting = reason
 			}
 		})
 		if shown = reason; reason == "" {
 			return err
 		}
-		_ = retry.Sleep(ctx, pause) // its error ends the loop
+		_ = retry.Sleep(ctx, pause) // the loop condition checks ctx
 	}
 	return ctx.Err()
 }
 
-// obstacle returns why no object of a partition may be rewritten now: a reason to wait, or an error.
+// obstacle checks whether a partition's objects may be rewritten now. It returns a reason if the caller should wait, an
+// error if it should give up, and neither if it may proceed.
 func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason string, err error) {
 	if err := CheckSettings(partition.Config()); err != nil {
 		return "", err
@@ -169,7 +173,7 @@ func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason 
 	return "", err
 }
 
-// hindered reports whether packing must pause, because uploads are busy or obstacle reports a reason.
+// hindered reports whether packing must pause, because uploads are busy or obstacle returns a reason or an error.
 func (p *pass) hindered(ctx context.Context, partition merge.Partition) bool {
 	if p.busy != nil && p.busy() {
 		return true
@@ -178,7 +182,8 @@ func (p *pass) hindered(ctx context.Context, partition merge.Partition) bool {
 	return reason != "" || err != nil
 }
 
-// packNext packs the first plain objects in a range. It returns the offset at which to continue, also after an error.
+// packNext packs the next batch of unpacked objects in [from, to). It returns the offset at which to continue, even if
+// it also returns an error.
 func (p *pass) packNext(ctx context.Context, partition merge.Partition, from, to int64) (next int64, err error) {
 	var log *rewrite.Log
 	var plain batch
@@ -231,7 +236,8 @@ func (p *pass) count(partition merge.Partition, old, packed command.SegmentEntry
 	case err != nil:
 		return err
 	default:
-		const replaced = 3 // the object, and at most a leaf and a node of the manifest
+		// Packing turns up to three objects into garbage: the old segment, and a leaf and a node of the manifest.
+		const replaced = 3
 		p.backlog.Add(replaced)
 		p.note(func(progress *Progress) {
 			progress.Packed++
@@ -242,7 +248,7 @@ func (p *pass) count(partition merge.Partition, old, packed command.SegmentEntry
 	return nil
 }
 
-// batch is the objects of a partition that are packed at the same time.
+// batch is a group of one partition's objects that are packed concurrently.
 type batch struct {
 	entries       []command.SegmentEntry
 	bytes, weight int64

@@ -21,12 +21,13 @@ const (
 	// quietFor is how long RunPostponed waits after an upload last skipped packing, so that packing old objects does not
 	// delay new uploads. It is also the time between two rounds.
 	quietFor = 10 * time.Minute
-	// maxRest bounds the wait after a round with a failure, which doubles each time: each attempt downloads an object.
+	// maxRest caps the delay between rounds, which doubles after each round with a failure because every attempt downloads
+	// an object.
 	maxRest = 6 * time.Hour
 )
 
-// RunPostponed packs the objects whose uploads have skipped packing, until ctx ends. It examines each object once, and
-// reads at most bytesPerSecond (0 is unlimited).
+// RunPostponed packs the objects whose uploads skipped packing, until ctx is done. It does not return to objects that
+// prove incompressible or unreadable. It reads at most bytesPerSecond (0 is unlimited).
 func (r *Repacker) RunPostponed(ctx context.Context, postponed *pack.Postponed, bytesPerSecond func() int64) error {
 	ctx = objectstore.WithFlow(ctx, flow{})
 	rest := retry.Backoff{Min: quietFor, Max: maxRest}
@@ -41,8 +42,8 @@ func (r *Repacker) RunPostponed(ctx context.Context, postponed *pack.Postponed, 
 	return nil
 }
 
-// packPostponed makes one round, and reports whether nothing has failed. A range stays while its partition has another
-// leader, because leadership usually returns.
+// packPostponed makes one pass over the postponed ranges, and reports whether there were no failures. It keeps the
+// range of a partition that another broker currently leads, because leadership usually returns.
 func (p *pass) packPostponed(ctx context.Context, postponed *pack.Postponed) bool {
 	ranges := postponed.Ranges()
 	if len(ranges) == 0 {
@@ -68,7 +69,7 @@ func (p *pass) packPostponed(ctx context.Context, postponed *pack.Postponed) boo
 			return nil
 		})
 	}
-	_ = group.Wait() // each partition has handled its error
+	_ = group.Wait() // the goroutines handle their own errors
 	for tp := range ranges {
 		postponed.Remove(tp, math.MaxInt64) // the partition is no longer on this broker
 	}
@@ -79,7 +80,8 @@ func (p *pass) packPostponed(ctx context.Context, postponed *pack.Postponed) boo
 	return !failed.Load()
 }
 
-// packRange packs the committed objects of a range until something hinders it, and returns where to continue.
+// packRange packs the committed objects in an offset range, stopping early if p.hindered returns true. It returns the
+// offset at which to continue.
 func (p *pass) packRange(ctx context.Context, partition merge.Partition, offsets pack.Range) (next int64, err error) {
 	next = offsets.BaseOffset
 	known, found := p.options.Metadata.Image().PartitionByID(partition.ID())

@@ -32,17 +32,17 @@ type Options struct {
 	Partitions func() []merge.Partition
 }
 
-// Progress is the state of a broker's current or last run.
+// Progress is the state of a broker's current or most recent run of `firn tier pack`.
 type Progress struct {
 	Topic   kafka.TopicID
 	Running bool
 	Done    []int32 // partitions whose objects have all been examined
 	Packed  int64   // number of objects packed
-	// BytesBefore and BytesAfter are the total sizes of those objects before and after packing.
+	// BytesBefore and BytesAfter are the total sizes of the packed objects before and after packing.
 	BytesBefore, BytesAfter int64
-	NoGain                  int64  // objects that stay plain because they do not compress
+	NoGain                  int64  // objects left unpacked because they do not compress
 	Unreadable              int64  // objects that are corrupt, missing or archived
-	Waiting                 string // the reason for a pause
+	Waiting                 string // why the run is paused, or ""
 	Err                     string // the first failure
 }
 
@@ -53,7 +53,7 @@ var ErrBusy = errors.New("another topic is being packed: wait for it, or run `fi
 type Repacker struct {
 	options Options
 	codec   *segment.Codec
-	room    *rewrite.Room // shared by runs and postponed objects
+	room    *rewrite.Room // limits concurrent rewrites across Run and RunPostponed
 	rate    *pace         // the rate limit set by Start
 	wake    chan struct{} // capacity 1; signals that a run was started
 
@@ -65,10 +65,10 @@ type Repacker struct {
 type run struct {
 	topic    kafka.TopicID
 	progress Progress
-	cancel   context.CancelFunc // nil until Run has taken it
+	cancel   context.CancelFunc // nil until Repacker.Run begins to execute this run
 }
 
-// pace limits the reads of a pass.
+// pace limits the rate at which a pass reads objects.
 type pace struct {
 	budget         *limit.Bytes
 	bytesPerSecond atomic.Int64 // the rate of budget
@@ -102,8 +102,8 @@ func CheckSettings(cfg *settings.TopicConfig) error {
 	return nil
 }
 
-// Start starts packing a topic, reading at most bytesPerSecond (0 is unlimited). If that topic is being packed, it only
-// changes the rate.
+// Start starts packing a topic, reading at most bytesPerSecond (0 is unlimited). If that topic is already being packed,
+// Start only changes the rate. If another topic is, it returns ErrBusy.
 func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,7 +118,7 @@ func (r *Repacker) Start(topic kafka.TopicID, bytesPerSecond int64) error {
 	return nil
 }
 
-// Stop ends the run over a topic, if there is one. The objects that it has packed stay packed.
+// Stop cancels the packing of a topic, if it is in progress. Objects that are already packed stay packed.
 func (r *Repacker) Stop(topic kafka.TopicID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +142,7 @@ func (r *Repacker) Progress() Progress {
 	return progress
 }
 
-// Run executes the runs that are started until ctx ends.
+// Run packs the topics passed to Start, one at a time, until ctx is done.
 func (r *Repacker) Run(ctx context.Context) error {
 	for {
 		select {
@@ -158,7 +158,7 @@ func (r *Repacker) Run(ctx context.Context) error {
 	}
 }
 
-// take returns the run that is waiting to start, or nil.
+// take returns the run that is waiting to start, after storing cancel in it. It returns nil if no run is waiting.
 func (r *Repacker) take(cancel context.CancelFunc) *run {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// requestTimeout ends a check that makes no progress.
+	// requestTimeout is the time without progress after which a check of objects is canceled.
 	requestTimeout = 30 * time.Second
 	// retryInterval is the wait after a failed check.
 	retryInterval = 5 * time.Second
-	// Each recheckInterval, at most recheckObjects damaged objects of a partition are checked again. A corrupt one waits
-	// another interval for each recheckBytes, because it has to be downloaded.
+	// Every recheckInterval, up to recheckObjects damaged objects per partition are checked again. Checking a corrupt
+	// object means downloading it, so it waits one extra interval per recheckBytes of its size.
 	recheckInterval, recheckObjects, recheckBytes = time.Minute, 8, 1 << 20
 )
 
@@ -48,7 +48,8 @@ func sizeOf(item command.Item) int64 {
 	return item.Summary().ObjectBytes
 }
 
-// examine checks that an object exists with its size, and optionally its content. It bypasses all caches.
+// examine checks that an object exists and has the expected size. If content is true, it also verifies the content. It
+// bypasses all caches.
 func (t *Tracker) examine(ctx context.Context, tree *manifest.Tree, item command.Item, content bool) error {
 	defer watchdog.Progress(ctx)
 	key := tree.Key(item)
@@ -68,8 +69,8 @@ func (t *Tracker) examine(ctx context.Context, tree *manifest.Tree, item command
 	return nil
 }
 
-// Confirm checks the objects of the offsets [from, to): their sizes, and optionally their content. It returns the
-// offset up to which they are intact. If that is below to, the error says why.
+// Confirm checks the sizes of the objects that hold the offsets [from, to), and also their data if content is true. It
+// returns the offset up to which they are intact. If that is below to, the error explains why.
 func (t *Tracker) Confirm(ctx context.Context, id kafka.TopicIDPartition, from, to int64, content bool) (int64, error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -89,8 +90,8 @@ func (t *Tracker) Confirm(ctx context.Context, id kafka.TopicIDPartition, from, 
 	return end, fmt.Errorf("the object at offset %d is missing or corrupt: %w", end, objectstore.ErrNotFound)
 }
 
-// examineRange is Confirm without regard to previously recorded damage. It continues past damage, to report all of
-// it.
+// examineRange is like Confirm, but ignores previously recorded damage. It continues past a damaged object, so that all
+// damage in the range is reported to the tracker.
 func (t *Tracker) examineRange(ctx context.Context, tree *manifest.Tree, from, to int64, content bool) (
 	end int64, first error,
 ) {
@@ -139,7 +140,8 @@ func (t *Tracker) check(ctx context.Context, id kafka.TopicIDPartition) {
 		return
 	}
 	next := recheckInterval
-	if t.options.WrongStore() { // the objects may be intact in the right store; cluster health reports this
+	// Skip the check: the objects may be intact in the right store, and cluster health already reports the wrong one.
+	if t.options.WrongStore() {
 		next = retryInterval
 	} else if err := t.checkObjects(ctx, id, objects); err != nil {
 		t.options.Logger.Debug("failed to check suspected objects, retrying", "partition", id.String(), "err", err)
@@ -148,7 +150,7 @@ func (t *Tracker) check(ctx context.Context, id kafka.TopicIDPartition) {
 	t.checks.add(id, next)
 }
 
-// listed is an object with its item in the manifest, and the result of its check.
+// listed is a tracked object that the manifest still lists, with its manifest item and the result of its check.
 type listed struct {
 	Object
 	item   command.Item
@@ -158,7 +160,7 @@ type listed struct {
 func (t *Tracker) checkObjects(ctx context.Context, id kafka.TopicIDPartition, objects []Object) error {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	// The node that has reported an object may have newer metadata.
+	// Catch up first: the node that reported an object may have newer metadata than this one.
 	if slices.ContainsFunc(objects, func(object Object) bool { return !object.confirmed }) {
 		if err := t.options.Metadata.WaitReady(ctx); err != nil {
 			return err
@@ -190,7 +192,7 @@ func (t *Tracker) checkObjects(ctx context.Context, id kafka.TopicIDPartition, o
 	return cmp.Or(t.record(ctx, id, damaged), failure)
 }
 
-// dueAt returns the objects to check: the urgent ones, and a few of those that have waited longest.
+// dueAt returns the objects to check at time now: all urgent ones, and up to recheckObjects of the most overdue.
 func dueAt(objects []listed, now time.Time) (due []listed) {
 	slices.SortStableFunc(objects, func(a, b listed) int { return a.checkAt.Compare(b.checkAt) })
 	for _, object := range objects {
@@ -201,7 +203,8 @@ func dueAt(objects []listed, now time.Time) (due []listed) {
 	return due
 }
 
-// record confirms the damage of those objects that the log still needs. Garbage collection may have deleted the others.
+// record marks objects as confirmed damaged and schedules their next check. It first drops newly found ones that the
+// manifest no longer lists, because garbage collection may have deleted them.
 func (t *Tracker) record(ctx context.Context, id kafka.TopicIDPartition, damaged []listed) error {
 	var fresh []Object
 	for _, object := range damaged {

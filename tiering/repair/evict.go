@@ -10,21 +10,22 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Eviction is a replica's intention to delete the local segments of uploaded records.
+// Eviction describes local segments that a replica wants to delete because their records have been uploaded.
 type Eviction struct {
 	Partition kafka.TopicIDPartition
 	Range
 	// DiskShort is true if disk space is low, so the segments may be deleted even if the store cannot confirm their
 	// objects.
 	DiskShort bool
-	// Retry is called when Evictable may return more. It must not block.
+	// Retry is called when Evictable may return a higher offset than before. It must not block.
 	Retry func()
 }
 
-// confirmationLife is how long the store's response, or its failure, remains valid.
+// confirmationLife is how long the result of checking an eviction's objects stays valid, whether the check succeeded or
+// failed.
 const confirmationLife = time.Minute
 
-// confirmation is the check of an eviction's objects.
+// confirmation is a pending or finished check that the bucket holds the records of the local segments to be evicted.
 type confirmation struct {
 	Eviction
 	at  time.Time // when the check ended; zero while it is pending
@@ -41,7 +42,8 @@ type evictions struct {
 	known map[kafka.TopicIDPartition]*confirmation
 	// outageAt is when the last confirmation ended, if it did not reach the store. Otherwise it is zero.
 	outageAt time.Time
-	// failed has the partitions whose last confirmation has failed, and failedAt is the time of the last failure.
+	// failed is the set of partitions whose last confirmation hit a store failure. failedAt is the time of the latest such
+	// failure.
 	failed   map[kafka.TopicIDPartition]bool
 	failedAt time.Time
 }
@@ -57,9 +59,9 @@ func (t *Tracker) Unconfirmed(id kafka.TopicIDPartition) bool {
 	return e.failed[id] && time.Since(e.failedAt) < failureLife
 }
 
-// Evictable returns the offset below which the segments of an eviction may be deleted now. It never waits: it has
-// their objects confirmed in the background, and the caller then decides again. Known damage keeps a segment even
-// when disk space is low.
+// Evictable returns the offset below which the local segments in wanted may be deleted now. It never blocks: if their
+// objects are not yet confirmed, it schedules a background check, which calls wanted.Retry when it is done. A segment
+// whose object is suspected of damage is kept even when disk space is low.
 func (t *Tracker) Evictable(wanted Eviction) (end int64) {
 	id, e := wanted.Partition, &t.evictions
 	wanted.EndOffset = t.UnsuspectedEnd(id, wanted.BaseOffset, wanted.EndOffset)
@@ -82,14 +84,15 @@ func (t *Tracker) Evictable(wanted Eviction) (end int64) {
 		e.known[id] = &confirmation{Eviction: wanted}
 		e.queue.add(id, 0)
 	}
-	if wanted.DiskShort && time.Since(e.outageAt) < confirmationLife { // each partition need not wait for a timeout
+	// The store was recently unreachable, so do not make every partition wait for its own timeout.
+	if wanted.DiskShort && time.Since(e.outageAt) < confirmationLife {
 		return wanted.EndOffset
 	}
 	return end
 }
 
-// confirmEviction checks the objects of a partition's pending eviction. If the check has already run, it drops the
-// unused result.
+// confirmEviction checks the objects of a partition's pending eviction. It runs again after confirmationLife, to
+// discard the result if Evictable has not used it.
 func (t *Tracker) confirmEviction(ctx context.Context, id kafka.TopicIDPartition) {
 	e := &t.evictions
 	c := e.pending(id)

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// replacement describes the batches of a replica that are to replace an object.
+// replacement describes a replica's batches that are about to replace a damaged object.
 type replacement struct {
 	old  command.Summary
 	from int64 // the first offset of the replica's batches
@@ -26,20 +26,24 @@ var (
 	errOtherRecords  = errors.New("the replica has other records than the object had")
 )
 
-// check returns nil if the replacement neither loses records nor brings any back.
+// check returns nil if the replacement neither loses records nor brings back erased or compacted ones.
 func (r replacement) check() error {
-	// An erasure reads all new objects again after ErasureDropping, and rewrites those with a match.
+	// Up to ErasureDropping a replacement is safe, because the erasure will still scan all new objects and rewrite those
+	// with matching records.
 	if len(r.erasures) > 0 && slices.Max(r.erasures) > image.ErasureDropping {
 		return errErased
 	}
-	givenUp := r.old.ObjectBytes == segment.TrailerSize // a partial repair's placeholder, of unknown size
+	// An object of this size is the placeholder that a partial repair leaves for lost records, whose real size is unknown.
+	givenUp := r.old.ObjectBytes == segment.TrailerSize
 	whole, hadLost := r.from == r.old.BaseOffset, givenUp || r.old.Flags&command.HasLostOffsets != 0
 	switch {
-	case hadLost && r.size <= r.old.DataBytes: // lost offsets must not become a gap
+	case hadLost && r.size <= r.old.DataBytes:
+		// Reject a replacement that recovers nothing: it would turn offsets marked as lost into an ordinary gap.
 	case whole && r.size == r.old.DataBytes:
 		return nil
 	case r.remoteCleaned > max(r.from, r.replicaCleaned):
-		// The cleaner would not remove the outdated values again, and they would outlast their tombstones.
+		// The replacement would bring back outdated values. The cleaner would not remove them again, so they would outlast
+		// their tombstones.
 		return errLessCompacted
 	case !whole, hadLost, r.replicaCleaned > r.from, len(r.erasures) > 0:
 		return nil

@@ -26,7 +26,7 @@ func newQueue() *queue {
 	}
 }
 
-// add schedules a partition after a delay, unless it is due earlier.
+// add schedules work on a partition after a delay, unless it is already scheduled for an earlier time.
 func (q *queue) add(id kafka.TopicIDPartition, delay time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -37,7 +37,7 @@ func (q *queue) add(id kafka.TopicIDPartition, delay time.Duration) {
 	}
 }
 
-// take returns the due partitions and marks them busy. next is when the next partition is due.
+// take returns the partitions that are due and not busy, and marks them busy. next is when the next partition is due.
 func (q *queue) take() (ids []kafka.TopicIDPartition, next time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -76,7 +76,7 @@ func (q *queue) run(ctx context.Context, workers int, work func(context.Context,
 				return nil
 			})
 		}
-		_ = retry.SleepUntil(ctx, time.Until(next), q.wake) // its error is that of ctx
+		_ = retry.SleepUntil(ctx, time.Until(next), q.wake) // the loop condition checks ctx
 	}
-	_ = group.Wait() // work has no error
+	_ = group.Wait() // the goroutines always return nil
 }

@@ -43,7 +43,8 @@ type Options struct {
 	Brokers    rpc.Brokers
 	// Log returns the log of this broker's replica.
 	Log func(kafka.TopicIDPartition) (*storage.Log, error)
-	// AdoptedAt returns when an operator last gave up the objects that the store lacks, in Unix milliseconds, or 0.
+	// AdoptedAt returns when an operator last accepted the loss of missing objects by adopting the bucket, in Unix
+	// milliseconds, or 0.
 	AdoptedAt func(context.Context) (int64, error)
 	// Compacted returns the offset below which local compaction may have run, or 0 if the backup is off.
 	Compacted func(id kafka.TopicIDPartition, cleaned int64) int64
@@ -51,7 +52,8 @@ type Options struct {
 	Repaired func(kafka.TopicPartition)
 }
 
-// Repairer reports damaged objects to their replicas, and replaces those of the partitions that the broker leads.
+// Repairer reports damaged objects to the other replicas of their partitions, and replaces the objects if this broker
+// is the leader.
 type Repairer struct {
 	options  Options
 	tracker  *Tracker
@@ -70,9 +72,10 @@ func New(options Options) *Repairer {
 }
 
 const (
-	// repairsAtOnce is the number of partitions that are repaired at a time. Each has one temporary segment.
+	// repairsAtOnce is the number of partitions that are repaired concurrently. Each uses one temporary segment file.
 	repairsAtOnce = 4
-	// The wait after a failed repair is half the age of the newest damage, within these bounds.
+	// minWait and maxWait bound the delay before a repair or report is repeated. Within them, the delay is half the age of
+	// the newest damage.
 	minWait, maxWait = 2 * time.Second, 5 * time.Minute
 	// maxFailures is the number of store failures that ends a partition's repair pass, so that an outage does not cost a
 	// timeout per object.
@@ -102,7 +105,7 @@ func (r *Repairer) work(ctx context.Context, id kafka.TopicIDPartition) {
 	img := r.options.Metadata.Image()
 	partition, found := img.PartitionByID(id)
 	log, err := r.options.Rewriter.Log(id)
-	if !found || err != nil { // another broker leads it
+	if !found || err != nil { // this broker does not lead the partition
 		return
 	}
 	topic, _ := img.TopicInfoByID(id.ID)
@@ -114,7 +117,8 @@ func (r *Repairer) work(ctx context.Context, id kafka.TopicIDPartition) {
 		return
 	}
 	if r.options.Cleaner.SetAside()[p.name] != nil {
-		_ = r.options.Cleaner.Compact(p.name) // retry compaction; on failure, health still reports the log
+		// Retry the compaction that the damage may have stopped. If that fails, cluster health keeps reporting the log.
+		_ = r.options.Cleaner.Compact(p.name)
 	}
 	r.options.Repaired(p.name)
 }
@@ -125,8 +129,8 @@ type pass struct {
 	id      kafka.TopicIDPartition
 	name    kafka.TopicPartition
 	log     *rewrite.Log
-	sources []*source // the in-sync replicas that have responded, the leader first
-	silent  error     // the error of a replica that has not responded
+	sources []*source // the in-sync replicas that responded, this broker first
+	silent  error     // the error from an in-sync replica that could not be queried, if any
 }
 
 // run tries to repair each object, and reports whether it replaced any.
@@ -209,9 +213,9 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 	return "", cmp.Or(err, errNoCopy)
 }
 
-// recoverableFrom returns the offset from which to upload an object's records again, normally base. A higher offset (a
-// partial repair) is allowed only if `firn tier adopt` has accepted the object's loss, because it changes the manifest
-// so that an operator can no longer put the original object back.
+// recoverableFrom returns the offset from which to upload an object's records again, normally base. A higher offset
+// means a partial repair, which changes the manifest so that an operator can no longer put the original object back. It
+// is therefore allowed only if `firn tier adopt` has accepted the object's loss.
 func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, old command.Item, base int64) (int64, error) {
 	summary := old.Summary()
 	start := summary.EndOffset
@@ -237,7 +241,7 @@ func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, old com
 	return start, nil
 }
 
-// upload replaces an object with a replica's records from an offset on.
+// upload replaces the object old with the records of replica s, starting at offset from.
 func (p *pass) upload(ctx context.Context, old command.Item, s *source, from int64) error {
 	state, err := s.call(ctx, recordsRequest{Ask: askState, Range: Range{from, old.Summary().EndOffset}})
 	if err != nil {

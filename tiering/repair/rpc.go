@@ -20,9 +20,9 @@ const (
 )
 
 const (
-	// reportObjects keeps a request at about 1 MB.
+	// reportObjects is the maximum number of keys in a damagedRequest, which keeps it at about 1 MB.
 	reportObjects = 4096
-	// readBytes is the size of a response with batches, unless one batch is larger.
+	// readBytes limits the batches in one recordsResponse. A single larger batch is still returned.
 	readBytes = 4 << 20
 )
 
@@ -61,7 +61,8 @@ func (r *Repairer) report(ctx context.Context, id kafka.TopicIDPartition) {
 	}
 }
 
-// Recheck has all brokers check their damaged objects now. One that misses the request does so later.
+// Recheck asks all brokers to check their damaged objects now. A broker that misses the request checks them on its
+// regular schedule.
 func (r *Repairer) Recheck(ctx context.Context) {
 	r.options.Brokers.CallAll(ctx, rpc.DamagedObjects, damagedRPC.Encode(damagedRequest{Recheck: true}))
 }
@@ -80,7 +81,7 @@ func (r *Repairer) serveDamaged(_ context.Context, request damagedRequest) (none
 	return none, nil
 }
 
-// What a recordsRequest asks for. The numbers are part of the protocol.
+// The values of recordsRequest.Ask. The numbers are part of the wire protocol.
 const (
 	askStart      = iota // returns Start
 	askCompaction        // requests a pass of the log cleaner
@@ -166,7 +167,7 @@ func readBatches(log *storage.Log, from, to int64) ([]byte, error) {
 	})
 }
 
-// source is an in-sync replica.
+// source is an in-sync replica from which a repair can read records.
 type source struct {
 	*pass
 	broker kafka.BrokerID
@@ -182,7 +183,7 @@ func (p *pass) findSources(ctx context.Context, partition *image.Partition) {
 	for _, result := range recordsRPC.CallEach(ctx, p.options.Brokers, requests) {
 		s := &source{pass: p, broker: result.Broker, epoch: partition.Epoch, start: result.Response.Start}
 		switch {
-		case result.Err != nil: // drop the cause, which is not an object store failure
+		case result.Err != nil: // Do not wrap the error, so that it is not mistaken for an object store failure.
 			p.silent = fmt.Errorf("read the replica on broker %d: %s", s.broker, result.Err.Error())
 		case s.broker == p.options.BrokerID:
 			p.sources = slices.Insert(p.sources, 0, s)

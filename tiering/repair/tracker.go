@@ -24,11 +24,11 @@ import (
 // Metadata is the cluster's metadata.
 type Metadata interface {
 	Image() *image.Image
-	// WaitReady returns once Image has all that the controller had acknowledged before the call.
+	// WaitReady blocks until Image reflects every command that the controller acknowledged before the call.
 	WaitReady(ctx context.Context) error
 }
 
-// Store is the node's own state, which survives a restart.
+// Store is a key-value store for node-local state that survives a restart.
 type Store interface {
 	Set(key, value []byte) error
 	Delete(key []byte) error
@@ -42,12 +42,13 @@ type TrackerOptions struct {
 	Metadata  Metadata
 	Manifests *manifest.Manifests
 	Heavy     *heavy.Budget // may be nil
-	Store     Store         // nil forgets everything at a restart
-	// WrongStore reports whether the bucket has failed the ownership check, or is not that of the other nodes.
+	Store     Store         // persists the tracked objects across restarts; may be nil
+	// WrongStore reports whether the bucket has failed the ownership check, or differs from the one that the other nodes
+	// use.
 	WrongStore func() bool
 }
 
-// Object is a segment or a manifest object that is damaged, or suspected of that.
+// Object is a remote segment or manifest object that is known or suspected to be damaged.
 type Object struct {
 	Key segment.Key
 	// Corrupt is true if the damage shows only when the content is read. Otherwise the object is missing or has the wrong
@@ -56,20 +57,22 @@ type Object struct {
 
 	since     time.Time // when it was first suspected
 	confirmed bool      // this node has verified the damage
-	urgent    bool      // it is to be checked now
-	checkAt   time.Time // when it is checked again, because an operator may have restored it
+	urgent    bool      // check it at once, regardless of checkAt
+	checkAt   time.Time // when to check it again, in case an operator has restored it
 	failure   string    // why the last repair on this node failed
 }
 
-// maxObjects bounds a tracker to about 60 MB. Missing objects beyond the limit are found again by the next
-// verification, or before their local segments are deleted. Corrupt objects would not be, so they may fill twice the
-// limit.
+// maxObjects limits the number of tracked objects, and so a Tracker's memory to about 60 MB. A missing object that is
+// dropped at the limit is found again by the next verification, or before its local segments are deleted. A corrupt one
+// would not be, so corrupt objects are accepted up to twice the limit.
 const maxObjects = 1 << 17
 
-// storePrefix precedes the key of an object in the Store. The value is 1 if it is corrupt, and otherwise 0.
+// storePrefix is prepended to an object's key to form its key in the Store. The value is one byte: 1 if the object is
+// corrupt, and otherwise 0.
 const storePrefix = "damaged/"
 
-// Tracker holds the damaged objects that a node knows of. Its methods may be called concurrently.
+// Tracker keeps a node's list of damaged and suspect objects, and checks them in the background. It is safe for
+// concurrent use.
 type Tracker struct {
 	options   TrackerOptions
 	examiner  *verify.Examiner
@@ -84,7 +87,8 @@ type Tracker struct {
 	count   int
 }
 
-// NewTracker returns a tracker that suspects the objects which were damaged before the restart.
+// NewTracker returns a Tracker. It loads the objects that were tracked before a restart from options.Store, and
+// schedules their checks.
 func NewTracker(options TrackerOptions) *Tracker {
 	t := &Tracker{
 		options: options, examiner: verify.NewExaminer(options.Bucket, 0, options.Heavy),
@@ -107,13 +111,13 @@ func NewTracker(options TrackerOptions) *Tracker {
 	return t
 }
 
-// flow is the objectstore.WithFlow key of this package's requests.
+// flow is the key with which objectstore.WithFlow groups this package's requests.
 type flow struct{}
 
 // checksAtOnce is the number of partitions whose objects are checked at a time, each with several requests.
 const checksAtOnce = 8
 
-// Run checks objects until ctx ends.
+// Run checks suspect objects, and the objects of local segments that are about to be deleted, until ctx is done.
 func (t *Tracker) Run(ctx context.Context) {
 	ctx = objectstore.WithFlow(ctx, flow{})
 	var group sync.WaitGroup
@@ -122,14 +126,15 @@ func (t *Tracker) Run(ctx context.Context) {
 	group.Wait()
 }
 
-// ReadFailed suspects an object if the error of a read points to damage.
+// ReadFailed calls Suspect if err, the result of reading an object, indicates that the object is damaged.
 func (t *Tracker) ReadFailed(key segment.Key, err error) {
 	if isDamage(err) {
 		t.Suspect(key, isCorrupt(err))
 	}
 }
 
-// Suspect schedules a check of an object. Until it proves intact or leaves its log, its local segments are kept.
+// Suspect schedules a check of an object that may be damaged. The corresponding local segments are kept until the
+// object proves intact or is removed from its manifest. Objects of attached topics are ignored.
 func (t *Tracker) Suspect(key segment.Key, corrupt bool) {
 	// An attached topic's manifest may be outdated, so only the source cluster can tell whether an object is damaged.
 	if topic, _ := t.options.Metadata.Image().TopicInfoByID(key.Partition.ID); topic.Attached() {
@@ -169,7 +174,7 @@ func (t *Tracker) add(key segment.Key, corrupt bool) bool {
 	return true
 }
 
-// forget drops an object, unless further damage has been reported since it was listed.
+// forget stops tracking an object, unless it has been reported as corrupt since the caller took the copy in listed.
 func (t *Tracker) forget(listed Object) {
 	key, dropped := listed.Key, false
 	t.update(key, func(object *Object) {
@@ -192,7 +197,7 @@ func (t *Tracker) warnUnsaved(err error) {
 	}
 }
 
-// update calls change under the lock, if the object is known.
+// update calls change with t.mu held, if the object is tracked.
 func (t *Tracker) update(key segment.Key, change func(*Object)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -201,14 +206,16 @@ func (t *Tracker) update(key segment.Key, change func(*Object)) {
 	}
 }
 
-// Cleared reports whether an object that was suspected has proved intact or left its log since.
+// Cleared reports whether a previously suspected object has since proved intact or been removed from its manifest. It
+// returns false while the tracker is full, because the object may never have been tracked.
 func (t *Tracker) Cleared(key segment.Key) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.objects[key.Partition][key] == nil && t.count < maxObjects
 }
 
-// list returns the objects of a partition by offset, each manifest object before its segments.
+// list returns copies of a partition's tracked objects, sorted by base offset. A manifest object precedes the segments
+// that it lists.
 func (t *Tracker) list(id kafka.TopicIDPartition) (objects []Object) {
 	t.mu.Lock()
 	for _, object := range t.objects[id] {
@@ -243,7 +250,8 @@ func (t *Tracker) recheck() {
 	}
 }
 
-// Apply notes a change of the metadata, which may have removed an object or elected a leader that can repair it.
+// Apply schedules checks and repairs after a metadata change, which may have removed a tracked object from its manifest
+// or elected a leader that can repair it.
 func (t *Tracker) Apply(delta image.Delta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -251,7 +259,9 @@ func (t *Tracker) Apply(delta image.Delta) {
 		return
 	}
 	for _, id := range delta.TierChanged {
-		if objects := t.objects[id]; objects != nil { // the delay lets many repairs share one check
+		// Delay the check, so that a series of repairs, each of which changes the tier state, does not trigger one check per
+		// repair.
+		if objects := t.objects[id]; objects != nil {
 			t.checks.add(id, time.Duration(len(objects)-1)*time.Millisecond)
 		}
 	}
@@ -268,18 +278,19 @@ func (t *Tracker) schedule(id kafka.TopicIDPartition) {
 	t.repairs.add(id, 0)
 }
 
-// Range is a range of offsets.
+// Range is the offsets [BaseOffset, EndOffset).
 type Range struct{ BaseOffset, EndOffset int64 }
 
 // Damage describes a partition's missing or corrupt objects.
 type Damage struct {
 	Partition kafka.TopicPartition
 	Objects   int
-	Ranges    []Range // ascending
+	Ranges    []Range // the affected offsets, in ascending order
 	Failure   string  // why a repair on this node has failed, or empty
 }
 
-// Damage returns the partitions with objects that this node has found damaged. It makes no request.
+// Damage returns the damage that this node has confirmed, by partition, or nil if the node has the wrong store. It does
+// not access the bucket.
 func (t *Tracker) Damage() (all []Damage) {
 	if t.options.WrongStore() {
 		return nil

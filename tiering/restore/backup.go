@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// Backup is what a plan takes from the continuous backup.
+// Backup is the part of a Plan that comes from the continuous backup.
 type Backup struct {
 	Point *backup.Point // nil if every restore point is corrupt
 	// Groups are the committed offsets and share group states at the restore point, without the groups' settings.
@@ -25,13 +25,13 @@ type Backup struct {
 	// lists the remaining work, and the plan shows those partitions as if it were done.
 	Converted   bool
 	Conversions []Conversion
-	Passed      int      // as in backup.Choice
+	Passed      int      // newer restore points skipped because objects are missing
 	Damaged     []string // missing or corrupt objects
 	// Blocked lists the conversions that are impossible because the segments between RemoteEnd and From are damaged.
 	Blocked []Conversion
 	// Inexact lists the backed-up partitions that cannot be restored exactly as they were at the restore point.
 	Inexact []Inexact
-	// Uncovered are the tiered topics that the backup leaves out. They come back with their remote segments.
+	// Uncovered lists the tiered topics that the backup excludes. They are restored from their remote segments only.
 	Uncovered []string
 }
 
@@ -39,18 +39,20 @@ type Backup struct {
 // nil.
 func (b *Backup) Exact() bool { return b != nil && b.Point != nil && len(b.Inexact) == 0 }
 
-// Inexact is a partition that differs from the restore point.
+// Inexact identifies a partition that cannot be restored exactly as it was at the restore point.
 type Inexact struct {
 	Topic     string
 	Partition int32
 	Reason    string
 }
 
-// Conversion is a partition whose newest records are only in backup objects.
+// Conversion describes a partition whose newest records exist only in backup objects, and must be turned into remote
+// segments.
 type Conversion struct {
 	Topic *Topic
 	Entry *backup.Entry
-	// RemoteEnd is where its remote segments end. From is higher if the records in between were removed.
+	// RemoteEnd is the end of the partition's remote segments, and From is the first offset to convert. From is higher if
+	// the records in between were deleted.
 	RemoteEnd, From int64
 	// StableOnly converts only up to the last stable offset, and adds no transaction markers. A quorum recovery sets it,
 	// because the cluster and its producers keep running.
@@ -71,7 +73,7 @@ type atPoint struct {
 	// transaction markers that the restore adds.
 	converted bool
 	end       int64
-	at        int64 // the time up to which the restore point has every record, or 0
+	at        int64 // the restore point holds every record up to this time, or 0
 }
 
 // addBackup applies the newest restore point to the plan's topics, and replaces the checkpoint's committed offsets with
@@ -106,14 +108,15 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 	return nil
 }
 
-// isDisabled reports whether the dynamic default disables the backup. Checkpoints do not have its static setting.
+// isDisabled reports whether the dynamic cluster default in a checkpoint disables the backup. Checkpoints do not record
+// the static value of that setting.
 func isDisabled(root *checkpoint.Root) bool {
 	intervalMs, err := settings.ParseLong(root.BrokerConfigs[settings.BackupIntervalMs])
 	return err == nil && intervalMs == 0
 }
 
-// noteAbsent adds an entry's partition to Inexact if the checkpoint lacks it or has it as deleted. index is the
-// checkpoint's metadata log index.
+// noteAbsent adds a backup entry's partition to b.Inexact if the checkpoint omits it or lists its topic as deleted. An
+// empty partition that was deleted after the restore point is ignored. index is the checkpoint's metadata log index.
 func (b *Backup) noteAbsent(e *backup.Entry, topic plannedTopic, index uint64) {
 	name, partition := "topic with id "+e.Partition.ID.String(), e.Partition.Partition
 	if topic.Topic != nil {
@@ -162,7 +165,8 @@ func (b *Backup) NoteDamage(damage *backup.DamageError) {
 	}
 }
 
-// withConfigs adds the settings from a second list of groups, including the groups that have only settings.
+// withConfigs returns groups, sorted by name, with their settings taken from others. A group that has settings in
+// others but is missing from groups is added.
 func withConfigs(groups, others []checkpoint.Group) []checkpoint.Group {
 	joined := map[string]checkpoint.Group{}
 	for _, group := range groups {
@@ -177,7 +181,7 @@ func withConfigs(groups, others []checkpoint.Group) []checkpoint.Group {
 	return slices.SortedFunc(maps.Values(joined), func(a, b checkpoint.Group) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Layers returns the broker settings of the plan's cluster, as far as its checkpoint has them.
+// Layers returns the lost cluster's broker settings, to the extent that its checkpoint records them.
 func (p *Plan) Layers() settings.BrokerLayers {
 	return settings.BrokerLayers{DynamicDefault: p.Checkpoint.BrokerConfigs, Static: func(name string) (string, bool) {
 		value, found := p.Checkpoint.StaticConfigs[name]
@@ -292,9 +296,9 @@ func (p *Partition) followRemoval(e *backup.Entry) {
 	}
 }
 
-// showFrom unhides the records from start on, which were visible at the restore point. If hides is true, it also hides
-// those below start. The caller sets that only if the checkpoint is older than the restore point, because a newer
-// checkpoint may reflect an undo.
+// showFrom unhides the records from offset start on, which were visible at the restore point. If hides is true, it also
+// hides the records below start, with waitMs left to undo their deletion. The caller sets hides only if the checkpoint
+// is older than the restore point, because a newer checkpoint may reflect an undo.
 func (p *Partition) showFrom(start int64, hides bool, waitMs int64) {
 	start = min(start, p.End)
 	p.Undo = p.Undo.Within(p.Start, start)
@@ -303,7 +307,7 @@ func (p *Partition) showFrom(start int64, hides bool, waitMs int64) {
 	}
 }
 
-// recordsEnd returns End without the markers that a restore has added.
+// recordsEnd returns End, excluding the transaction markers that a restore has appended.
 func (p *Partition) recordsEnd() int64 {
 	if p.point.converted {
 		return p.point.end

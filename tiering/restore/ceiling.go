@@ -12,8 +12,8 @@ import (
 // Range is the offsets from Start (inclusive) to End (exclusive).
 type Range struct{ Start, End int64 }
 
-// FirstLost returns the first offset at or after the remote end that held a record. That is the ceiling if the log had
-// already skipped ahead to it.
+// FirstLost returns the offset at which the records beyond a partition's remote segments begin. This is remoteEnd,
+// unless the log, which ends at logEnd, had already skipped ahead to a higher ceiling after an earlier loss.
 func FirstLost(remoteEnd, ceiling, logEnd int64) int64 {
 	if ceiling <= logEnd {
 		return max(remoteEnd, ceiling)
@@ -21,10 +21,12 @@ func FirstLost(remoteEnd, ceiling, logEnd int64) int64 {
 	return remoteEnd
 }
 
-// appendUnrestored adds the offsets that a log had committed after its remote end, if it has reported any.
+// appendUnrestored appends the ranges of committed offsets between remoteEnd and the reported high watermark to ranges.
+// It omits the offsets that the log skipped to reach its ceiling.
 func appendUnrestored(ranges []Range, remoteEnd, ceiling int64, report checkpoint.Watermark) []Range {
 	first := FirstLost(remoteEnd, ceiling, report.Offset)
-	if end := min(report.GapStart, first); remoteEnd < end { // records that a quorum recovery had kept
+	// Records before the skipped offsets, kept by a quorum recovery.
+	if end := min(report.GapStart, first); remoteEnd < end {
 		ranges = append(ranges, Range{remoteEnd, end})
 	}
 	if report.Known && first < report.Offset {
@@ -42,18 +44,20 @@ func (p *Partition) Unrestored() []Range {
 // SetCeilings sets the offset at which each partition's new records start, so that they do not reuse the offsets of
 // lost records. It requires feature level 9.
 func (p *Plan) SetCeilings() {
-	// The reported margin only covers the time until the next checkpoint, and older levels report none.
+	// A watermark's margin covers only the writes until the next checkpoint. It is no bound if a later checkpoint is
+	// unreadable, and older feature levels record no margin at all.
 	unbounded := len(p.Damaged) > 0 || p.unreadableSuccessor || p.Checkpoint.FeatureLevel < feature.Watermarks ||
 		p.salvaged != nil && p.salvaged.LostWatermarks
 	for topic := range p.allTopics() {
-		// The registry is the only writer of its topic, and compares leader epochs. A linked topic needs a ceiling too,
-		// because it may be promoted without its source.
+		// The schema registry's topic needs no ceiling: the registry is its only writer, and detects a loss by comparing
+		// leader epochs. A linked topic does need one, because it may be promoted while its source is unavailable.
 		if !topic.Tiered || settings.IsRegistryManaged(topic.Configs) {
 			continue
 		}
 		for i := range topic.Partitions {
 			partition := &topic.Partitions[i]
-			if !partition.Tiered && !settings.IsTiered(topic.Configs) { // a new partition has no tier state yet
+			// Check the settings too: a new partition has no tier state yet.
+			if !partition.Tiered && !settings.IsTiered(topic.Configs) {
 				continue
 			}
 			widened := *partition
@@ -62,7 +66,8 @@ func (p *Plan) SetCeilings() {
 				widened.Watermark.Margin = checkpoint.MaxMargin
 			}
 			partition.Ceiling = widened.NextCeiling(partition.Seen)
-			if p.unreadableSuccessor { // that successor's records began at its own ceiling
+			// The unreadable successor cluster started writing at a ceiling of its own, so add a second margin.
+			if p.unreadableSuccessor {
 				partition.Ceiling = widened.NextCeiling(partition.NextCeiling(partition.Seen))
 			}
 			margin := min(max(widened.Watermark.Margin, checkpoint.MinMargin), checkpoint.MaxMargin)
@@ -71,7 +76,7 @@ func (p *Plan) SetCeilings() {
 	}
 }
 
-// allTopics visits the topics of a plan, including the deleted ones.
+// allTopics iterates over the plan's topics, including the deleted ones.
 func (p *Plan) allTopics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for i := range p.Topics {
@@ -99,7 +104,8 @@ func topicsOf(read *checkpoint.Checkpoint) map[kafka.TopicID]*checkpoint.Topic {
 	return topics
 }
 
-// noteCommitted raises Seen to the committed offsets and share states of a checkpoint.
+// noteCommitted raises each partition's Seen to the highest offset that a consumer or share group has reached in a
+// checkpoint.
 func (p *Plan) noteCommitted(read *checkpoint.Checkpoint) {
 	highest := highestCommitted(read)
 	for topic := range p.allTopics() {
@@ -110,8 +116,8 @@ func (p *Plan) noteCommitted(read *checkpoint.Checkpoint) {
 	}
 }
 
-// highestCommitted returns how far groups have read each partition. A client may commit any number, so an offset that
-// the log cannot have reached does not count.
+// highestCommitted returns the highest offset that any group has reached in each partition. A client can commit an
+// arbitrary number, so offsets that the log cannot have reached are ignored.
 func highestCommitted(read *checkpoint.Checkpoint) map[kafka.TopicIDPartition]int64 {
 	highest, topics := map[kafka.TopicIDPartition]int64{}, topicsOf(read)
 	note := func(id kafka.TopicID, index int32, offset int64) {
@@ -129,7 +135,7 @@ func highestCommitted(read *checkpoint.Checkpoint) map[kafka.TopicIDPartition]in
 		ids[read.Topics[i].Name] = read.Topics[i].ID
 	}
 	for _, group := range read.Groups {
-		if kafka.IsImportPosition(group.Name) { // a row of a file, not an offset
+		if kafka.IsImportPosition(group.Name) { // an import commits row numbers of a file, not offsets
 			continue
 		}
 		for _, offset := range group.Offsets {

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// commitDelay is how long a record may be in a changelog before a checkpoint has the offset of its input. It is twice
-// the default commit.interval.ms of Kafka Streams.
+// commitDelay is the longest expected time between a write to a changelog topic and the commit of the input offset that
+// caused it. It is twice the default commit.interval.ms of Kafka Streams.
 const commitDelay = time.Minute
 
 // Kafka Streams names its internal topics GROUP-NAME-SUFFIX.
@@ -21,8 +21,8 @@ const (
 	repartitionSuffix = "-repartition"
 )
 
-// ChangelogAhead is a Kafka Streams application whose restored state may include input that its rewound group reads
-// again.
+// ChangelogAhead describes a Kafka Streams application whose restored state may already reflect input that it will
+// process again, because its group was rewound.
 type ChangelogAhead struct {
 	Group      string
 	Changelogs []string // the changelog topics with records newer than the rewound offsets
@@ -31,7 +31,7 @@ type ChangelogAhead struct {
 	Intact bool
 }
 
-// Advice says what goes wrong, and what the operator can do.
+// Advice returns a message that explains the problem and what the operator can do about it.
 func (c *ChangelogAhead) Advice() string {
 	reset := "kafka-streams-application-reset"
 	if len(c.Inputs) > 0 {
@@ -47,8 +47,8 @@ func (c *ChangelogAhead) Advice() string {
 		"delete its state directories."
 }
 
-// internalTopics returns the changelog and repartition topics by group. A topic belongs to the longest group id that
-// fits, because one application id may be a prefix of another.
+// internalTopics returns the Kafka Streams changelog and repartition topics of each group. A topic is assigned to the
+// longest group id that its name starts with, because one application id may be a prefix of another.
 func (p *Plan) internalTopics() map[string][]*Topic {
 	groups, topics := map[string]bool{}, map[string][]*Topic{}
 	for _, group := range p.Groups {
@@ -100,8 +100,8 @@ func (p *Plan) ChangelogsAhead() (ahead []ChangelogAhead) {
 	return ahead
 }
 
-// rewoundSince returns, for each rewound group, the time from which it may repeat its work. It is 0 for a group that
-// goes back to a log start.
+// rewoundSince returns, for each rewound group, the time in Unix milliseconds from which it may repeat its work. The
+// time is 0 if any of the group's offsets is rewound to the log start offset.
 func (p *Plan) rewoundSince() map[string]int64 {
 	since, topics := map[string]int64{}, (&planner{plan: p}).topicsByName()
 	for _, rewind := range slices.Concat(p.Rewinds, p.earlierRewinds) {

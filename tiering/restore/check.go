@@ -18,20 +18,21 @@ import (
 )
 
 const (
-	// checkWindow is how many segments of a partition are compared with a listing at a time. With the key that ends
-	// the listing, they fit into one response of a store.
+	// checkWindow is how many of a partition's segments are checked against one bucket listing. The listing stops at the
+	// first object key after these segments, so their keys and that extra one fit into one page of 1,000 keys.
 	checkWindow = 990
-	// maxChecks bounds how often a partition is checked because a running cluster has replaced some of its objects.
+	// maxChecks limits the number of times that a partition is checked. A check is repeated if a running cluster has
+	// replaced some of the objects in the meantime.
 	maxChecks = 3
 )
 
-// defect is an object of a manifest that the bucket does not have as it was written.
+// defect is an object that a manifest lists, but that is missing, unreadable or of the wrong size.
 type defect struct {
 	key    segment.Key
 	reason string
 }
 
-// checked is a partition during CheckObjects.
+// checked is a partition with the defects that CheckObjects has found in it.
 type checked struct {
 	*Partition
 	tp      kafka.TopicIDPartition
@@ -39,9 +40,9 @@ type checked struct {
 	defects []defect
 }
 
-// CheckObjects compares all manifests of the plan with listings, and adds what is missing or has the wrong size to the
-// partitions' Damaged. It only reads, and the cluster may be running: an object counts only if the newest checkpoint
-// still names it afterwards. progress, which may be nil, is called after each partition.
+// CheckObjects compares the plan's manifests with listings of the bucket, and adds objects that are missing or have the
+// wrong size to their partitions' Damaged. It only reads, and the cluster may be running: a defect is reported only if
+// the newest checkpoint still lists the object afterwards. progress, if not nil, is called after each partition.
 func (p *Plan) CheckObjects(ctx context.Context, bucket objectstore.Bucket, progress func(done, total int)) error {
 	ctx = objectstore.WithFlow(ctx, planning{})
 	var all []*checked
@@ -136,7 +137,7 @@ func (c *objectChecker) pass(ctx context.Context, todo []*checked, progress func
 	return changed, nil
 }
 
-// start returns where a partition's log starts in the checkpoint, and false if it has no remote segments there.
+// start returns a partition's log start offset in the checkpoint, or false if the partition has no tier state there.
 func (c *objectChecker) start(tp kafka.TopicIDPartition) (int64, bool) {
 	if partition, found := c.source.Image().PartitionByID(tp); found && partition.Tier != nil {
 		return partition.Tier.Start, true
@@ -161,7 +162,7 @@ func (c *objectChecker) stillNamed(ctx context.Context, one *checked) (named []d
 	return named, nil
 }
 
-// wanted is a segment of a manifest.
+// wanted is a segment that a manifest lists, with its expected size.
 type wanted struct {
 	key   segment.Key
 	bytes int64
@@ -224,7 +225,8 @@ func (c *objectChecker) compare(ctx context.Context, one *checked, window []want
 	return nil
 }
 
-// list adds the sizes of the segments under a key's prefix, from that key to the base offset last.
+// list lists the segments of first's cluster and partition whose base offsets range from first.BaseOffset to last, and
+// stores their sizes in sizes.
 func (c *objectChecker) list(ctx context.Context, first segment.Key, last int64, sizes map[segment.Key]int64) error {
 	prefix := segment.KindPrefix(first.ClusterID, first.Partition, segment.KindSegment)
 	return c.bucket.List(ctx, prefix, segment.StartAfterIn(prefix, first.BaseOffset),

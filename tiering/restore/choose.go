@@ -60,13 +60,13 @@ func isCurrent(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUI
 	return claim != nil, err
 }
 
-// ErrNoTopic says that a checkpoint does not have a topic.
+// ErrNoTopic indicates that a requested topic is not in the checkpoint.
 var ErrNoTopic = errors.New("it is not in the latest checkpoint; `firn restore --dry-run` lists the available topics")
 
-// missingTopicError is an ErrNoTopic for a topic that is not deleted either.
+// missingTopicError wraps ErrNoTopic for a topic that is not among the checkpoint's deleted topics either.
 type missingTopicError struct {
 	topic       string
-	predecessor kafka.UUID // a cluster that had the topic before it was taken over; zero for none
+	predecessor kafka.UUID // a taken-over cluster that had the topic, or zero
 }
 
 func (e *missingTopicError) Error() string {
@@ -102,8 +102,8 @@ func selectTopics(read *checkpoint.Checkpoint, names []string) ([]checkpoint.Top
 	return selected, nil
 }
 
-// findInPredecessor returns the latest cluster that had a topic and now belongs to owner, or zero. It only improves an
-// error message, so it skips what it cannot read.
+// findInPredecessor returns the most recent of owner's predecessor clusters whose checkpoint contains topic, or zero.
+// The result is only used in an error message, so read errors are ignored.
 func findInPredecessor(ctx context.Context, bucket objectstore.Bucket, owner kafka.UUID, topic string) kafka.UUID {
 	var found kafka.UUID
 	all, _ := checkpoint.Clusters(ctx, bucket)

@@ -23,13 +23,13 @@ type Continued struct {
 	// offsets back.
 	Plan
 	Newer bool // whether the checkpoint is newer than the surviving node's metadata
-	// Outdated says that the lost nodes are known to have continued without the survivor.
+	// Outdated is true if the lost nodes are known to have made progress that the surviving node missed.
 	Outdated bool
-	Dropped  []kafka.TopicID // deleted topics that a newer checkpoint no longer has
-	// Warnings describe what the operator may not expect.
+	Dropped  []kafka.TopicID // the survivor's deleted topics that a newer checkpoint omits
+	// Warnings describe effects of the recovery that may surprise the operator.
 	Warnings []string
 
-	skipped bool            // the newest checkpoint cannot be read
+	skipped bool            // true if the newest checkpoint is unreadable
 	root    checkpoint.Root // the root of the newest readable checkpoint
 }
 
@@ -84,7 +84,8 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.
 	return c, nil
 }
 
-// readCheckpoint returns the newest checkpoint that can be read, or an empty one.
+// readCheckpoint returns the newest readable checkpoint, or an empty one. It sets c.Newer and c.Outdated by comparing
+// the bucket's checkpoints with the survivor's metadata.
 func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image, term uint64) (
 	*checkpoint.Checkpoint, error,
 ) {
@@ -152,11 +153,11 @@ func (c *Continued) review(topic *Topic, metadata *checkpoint.Topic) {
 	}
 }
 
-// Linked reports whether a link will copy the records that a topic has lost, with their offsets.
+// Linked reports whether a link will copy a topic's lost records again, at their original offsets.
 func (c *Continued) Linked(topic kafka.TopicID) bool { return (&planner{plan: &c.Plan}).linked(topic) }
 
-// addLimits gives each partition the checkpoint's watermark, and the higher of the checkpoint's and the survivor's
-// pending ceilings.
+// addLimits sets each partition's Watermark from the checkpoint, and its PendingCeiling to the higher of the
+// checkpoint's and the survivor's.
 func (c *Continued) addLimits(read *checkpoint.Checkpoint, survivor *image.Image) {
 	listed := partitionsByID(read)
 	add := func(topic *Topic) {
@@ -165,7 +166,8 @@ func (c *Continued) addLimits(read *checkpoint.Checkpoint, survivor *image.Image
 			if from := listed[topic.ID]; i < len(from) {
 				p.Watermark, p.PendingCeiling = from[i].Watermark, from[i].Ceiling
 			}
-			// The watermark may be hours old or missing, and uploads may have continued after an unreadable segment.
+			// Use the largest margin, because the watermark may be hours old or missing, or uploads may have continued past an
+			// unreadable segment.
 			if c.skipped || read.Root.FeatureLevel < feature.Watermarks || len(p.Damaged) > 0 {
 				p.Watermark.Margin = checkpoint.MaxMargin
 			}
@@ -186,8 +188,8 @@ func (c *Continued) addLimits(read *checkpoint.Checkpoint, survivor *image.Image
 	}
 }
 
-// withTopicIDs returns a checkpoint's groups, with missing topic ids filled in by name from that checkpoint. The
-// survivor may have a newer topic with the same name.
+// withTopicIDs returns a checkpoint's groups, with missing topic ids looked up by name in the same checkpoint. The
+// survivor's metadata cannot be used for that, because it may contain a newer topic with the same name.
 func withTopicIDs(read *checkpoint.Checkpoint) []checkpoint.Group {
 	ids := (&planner{plan: &Plan{Attachments: read.Attachments}}).attachedByName()
 	for i := range read.Topics {
@@ -229,7 +231,8 @@ func fences(img *image.Image, lost []kafka.BrokerID) map[kafka.TopicIDPartition]
 	return epochs
 }
 
-// describeAll returns the survivor's topics as a checkpoint would have them.
+// describeAll converts the surviving node's topics, except attached and internal ones, to their checkpoint
+// representation.
 func describeAll(survivor manifest.Source) (topics []checkpoint.Topic, err error) {
 	for topic := range survivor.Image().Topics() {
 		if topic.Attached() || kafka.IsInternalTopic(topic.Name) {

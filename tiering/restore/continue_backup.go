@@ -14,9 +14,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// PlanConversions returns a plan to convert the stable records that the newest restore point has beyond the remote
-// segments, or nil if there is no usable restore point. It also raises c's leader epochs to the restore point's, and
-// updates Outdated.
+// PlanConversions returns a plan for turning the newest restore point's records between the remote end and the last
+// stable offset into remote segments, or nil if there is no usable restore point. It also raises c's leader epochs to
+// the restore point's, and updates c.Outdated.
 func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image,
 	lost []kafka.BrokerID,
 ) (*Plan, error) {
@@ -26,7 +26,7 @@ func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Buck
 		return nil, nil
 	}
 	if claims, err := checkpoint.Claims(ctx, bucket, plan.Cluster); err != nil || len(claims) > 0 {
-		return nil, err // a successor owns the prefix
+		return nil, err // another cluster has taken over this cluster's objects
 	}
 	choice, err := backup.Location{Bucket: bucket, Cluster: plan.Cluster}.Choose(ctx)
 	if err != nil {
@@ -59,7 +59,7 @@ func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Buck
 }
 
 // continuesWith reports whether, and from which offset, a backup entry adds stable records to the remote segments. It
-// rejects an entry from before the leader epoch lowest or from before an earlier recovery, because its records may have
+// rejects an entry whose leader epoch is below lowest or predates an earlier recovery, because its records may have
 // been truncated since.
 func (p *Partition) continuesWith(e *backup.Entry, lowest kafka.LeaderEpoch) (from int64, adds bool) {
 	epoch := e.LeaderEpoch

@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// DeletedTopic is a deleted topic that stays deleted, and can still be brought back after the restore.
+// DeletedTopic is a topic that is restored in its deleted state, so that the deletion can still be undone after the
+// restore.
 type DeletedTopic struct {
 	Topic    Topic
 	Deletion checkpoint.DeletedTopic
@@ -79,9 +80,9 @@ func uploadedSince(known *image.DeletedTopic, newer *checkpoint.DeletedTopic) bo
 	return false
 }
 
-// neededTail is like lastTail, but usually returns nil for a deleted topic, which gets no log and whose objects may be
-// archived or moved until an undo. It reads the tail only if the topic's last upload will resume, to compare leader
-// epochs, and then tolerates an unreadable object.
+// neededTail is like lastTail, but usually returns nil for a deleted topic, which gets no local log and whose objects
+// may be archived or moved until an undo. For a deleted topic it reads the segment tail only if the upload of the
+// remaining records will resume, in order to compare leader epochs, and then tolerates an unreadable object.
 func (p *planner) neededTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {
@@ -98,8 +99,8 @@ func (p *planner) neededTail(ctx context.Context, topic *Topic, tp kafka.TopicID
 // isDeleted reports whether this planner is planning a deleted topic.
 func (p *planner) isDeleted() bool { return len(p.uploads) > 0 }
 
-// isDone reports whether a deleted partition's last upload has finished. Any objects beyond its end then come from a
-// replica that uploaded too late.
+// isDone reports whether a deleted partition's remaining records have all been uploaded. If so, any objects beyond its
+// remote end come from a replica that uploaded too late.
 func isDone(uploads []image.LastUpload, partition int32) bool {
 	return int(partition) < len(uploads) && uploads[partition].Done
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// cancelDisabling enables tiered storage again if the topic still has remote segments. The operator disabled it while
-// the disks had a copy, and those disks may be lost.
+// cancelDisabling re-enables tiered storage for a topic that has it disabled but still has remote segments. The
+// operator disabled it while the brokers' disks held a copy of the records, and those disks may now be lost.
 func (t *Topic) cancelDisabling() {
 	remote := slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Segments > 0 })
 	if !remote || settings.IsTiered(t.Configs) {

@@ -12,8 +12,9 @@ func (p *Plan) LimitGaps(gap int64) {
 	}
 }
 
-// NarrowGaps returns how many partitions have a smaller gap than SetCeilings has chosen, and the smallest of those
-// gaps. An interrupted restore may have set them, with other options.
+// NarrowGaps returns the number of partitions whose ceiling is below the safe one chosen by SetCeilings, and the
+// smallest gap between such a ceiling and the highest known offset. The lower ceilings may come from an interrupted
+// restore that used different options.
 func (p *Plan) NarrowGaps() (partitions int, smallest int64) {
 	for topic := range p.allTopics() {
 		for i := range topic.Partitions {

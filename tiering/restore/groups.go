@@ -17,7 +17,7 @@ func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 		restored := checkpoint.Group{Name: group.Name, Configs: group.Configs, Shares: p.cutShares(group, byID)}
 		for _, offset := range group.Offsets {
 			if id, found := attached[offset.Topic]; found && (offset.TopicID == id || offset.TopicID.IsZero()) {
-				restored.Offsets = append(restored.Offsets, offset) // the source has lost nothing
+				restored.Offsets = append(restored.Offsets, offset) // an attached topic's source has lost nothing
 				continue
 			}
 			topic := topics[offset.Topic]
@@ -66,7 +66,8 @@ func (p *planner) attachedByName() map[string]kafka.TopicID {
 	return ids
 }
 
-// linked reports whether a link will copy the records that a topic has lost, so that its groups need not move back.
+// linked reports whether a link will copy a topic's lost records again, so that its committed offsets need not move
+// back.
 func (p *planner) linked(topic kafka.TopicID) bool { return p.plan.linked(topic) }
 
 func (p *Plan) linked(topic kafka.TopicID) bool {
@@ -78,7 +79,8 @@ func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) ch
 	partition := &topic.Partitions[offset.Partition]
 	partition.LeaderEpoch = max(partition.LeaderEpoch, offset.LeaderEpoch)
 	if p.linked(topic.ID) {
-		offset.LeaderEpoch = min(offset.LeaderEpoch, kafka.NoLeaderEpoch) // values below −1 mark copied offsets
+		// Clear the epoch, but keep values below −1, which mark offsets copied by a link.
+		offset.LeaderEpoch = min(offset.LeaderEpoch, kafka.NoLeaderEpoch)
 		return offset
 	}
 	if !topic.Tiered || offset.LeaderEpoch < kafka.NoLeaderEpoch {
@@ -97,7 +99,7 @@ func (p *planner) clamp(group string, topic *Topic, offset checkpoint.Offset) ch
 	return offset
 }
 
-// finish moves leader epochs and producer ids above everything that was found.
+// finish raises the plan's leader epochs and next producer id by a safety margin above the highest values found.
 func (p *planner) finish() {
 	for _, a := range p.plan.Attachments {
 		for i := range a.Attached {
@@ -112,12 +114,13 @@ func (p *planner) finish() {
 			partition.LeaderEpoch += epochs.Margin
 			producers, err := storage.ParseProducerSnapshot(partition.Producers)
 			if err != nil {
-				// The tail's checksum matched, so the snapshot was written this way. The log works without it.
+				// The segment tail passed its checksum, so the snapshot is absent or was invalid when written. The log works
+				// without it.
 				partition.Producers = nil
 				continue
 			}
 			for _, producer := range producers {
-				// An id far ahead was copied by a link, and belongs to the range of another cluster.
+				// Ignore ids in higher ranges: they belong to another cluster, and were copied by a link.
 				if image.ProducerIDRange(producer.ProducerID) <=
 					image.ProducerIDRange(p.plan.NextProducerID+image.ProducerIDMargin) {
 					next = max(next, producer.ProducerID+1)

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// findLost lists the offsets of a partition that were corrupt before their upload.
+// findLost adds to to.Lost the offsets whose batches were already corrupt when they were uploaded.
 func (p *planner) findLost(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) error {
 	for _, item := range to.Items {
 		if !manifest.HasLost(item) {
@@ -44,7 +44,8 @@ func (p *Partition) noteLost(ranges []segment.Lost) {
 	}
 }
 
-// noteDamage records an error that says that an object is unreadable, and returns any other.
+// noteDamage adds err to p.Damaged and returns nil if err means that an object is missing, corrupt or archived. It
+// returns any other error unchanged.
 func (p *Partition) noteDamage(err error) error {
 	if isDamage(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived) {
 		p.Damaged = append(p.Damaged, err.Error())

@@ -41,7 +41,8 @@ func isOccupant(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	return hasInheritedSegments(ctx, bucket, cluster)
 }
 
-// hasInheritedSegments reports whether a restored cluster has segments of a predecessor, and still owns them.
+// hasInheritedSegments reports whether a restored cluster's checkpoint lists segments from a predecessor, and the
+// cluster still owns them.
 func hasInheritedSegments(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	read, err := checkpoint.Read(ctx, bucket, cluster)
 	if errors.Is(err, checkpoint.ErrNone) {

@@ -28,14 +28,16 @@ type planner struct {
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
 	uploads   []image.LastUpload // set only when planning a single deleted topic
-	resumes   bool               // surviving brokers may finish pending last uploads
-	// fences has, for some partitions, the lowest leader epoch whose uploads continue the log.
+	resumes   bool               // true if surviving brokers may finish uploading deleted topics
+	// fences maps a partition to the lowest leader epoch from which uploads newer than its manifest are accepted.
+	// Partitions without an entry have no such limit.
 	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch
-	// successors lists the restored clusters for whose group rewind this plan is made. It prevents endless recursion.
+	// successors lists the clusters whose plans led to this one through rewindToPredecessor. It prevents endless
+	// recursion.
 	successors []kafka.UUID
 }
 
-// planning is the objectstore.WithFlow key of the planner's requests.
+// planning is the key with which objectstore.WithFlow groups the planner's requests.
 type planning struct{}
 
 func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) error {
@@ -71,7 +73,8 @@ func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) erro
 	return group.Wait()
 }
 
-// addPartition rolls a partition forward from where the checkpoint has it.
+// addPartition plans a tiered partition, starting from its state in the checkpoint and adding the segments uploaded
+// since.
 func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, from *checkpoint.Partition) error {
 	to := &topic.Partitions[index]
 	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
@@ -140,7 +143,8 @@ func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint
 		return &checkpoint.Forward{Start: -1}, nil
 	}
 	forward, err := checkpoint.RollForward(ctx, p.bucket, edge)
-	if p.isDeleted() && errors.Is(err, objectstore.ErrArchived) { // the last upload is marked Unsure
+	// Tolerate an archived object in a deleted topic. The partition's final upload will be marked Unsure.
+	if p.isDeleted() && errors.Is(err, objectstore.ErrArchived) {
 		return &checkpoint.Forward{Start: -1, Damaged: []string{err.Error()}}, nil
 	}
 	return forward, err
@@ -156,8 +160,8 @@ func (p *Partition) take(forward *checkpoint.Forward, origin int) {
 	p.Version += int64(p.Found)
 }
 
-// cut advances the log start offset to the one recorded in the newest segment. No metadata tracks the objects that it
-// passes, so verification has to find that garbage.
+// cut advances the log start offset to start, which the newest segment records, and drops the manifest items below it.
+// The dropped objects are not recorded as garbage, so verification has to find them.
 func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partition, start int64) error {
 	if start <= to.Start {
 		return nil
@@ -170,7 +174,7 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 		s := item.Summary()
 		to.Segments, to.Bytes = to.Segments+s.Segments, to.Bytes+s.ObjectBytes
 	}
-	// The start may lie in a sealed part of the manifest, which lists segments that are not part of the log any more.
+	// start may fall inside a manifest object. Subtract the segments in it that are no longer part of the log.
 	for items := to.Items; len(items) > 0; {
 		s := items[0].Summary()
 		if s.EndOffset <= start {
@@ -183,7 +187,8 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 		}
 		var err error
 		items, err = p.manifests.Open(ctx, tp, reference)
-		if manifest.IsDamaged(err) { // for example, it expired too and was deleted without a checkpoint
+		// For example, the manifest object has expired too, and was deleted with no later checkpoint to record that.
+		if manifest.IsDamaged(err) {
 			to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, s.EndOffset, err))
 			to.Incomplete = true
 			return p.cut(ctx, tp, to, s.EndOffset)
@@ -195,7 +200,7 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 	return nil
 }
 
-// entries lists the segments that an item stands for.
+// entries returns the segments that a manifest item covers, reading manifest objects recursively if it is a reference.
 func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item command.Item) (
 	entries []command.SegmentEntry, err error,
 ) {
@@ -212,8 +217,8 @@ func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item c
 	return entries, err
 }
 
-// lastTail reads the tail of the manifest's newest intact segment, which has the leader epochs up to its end. It
-// skips damaged segments, which fail when they are read.
+// lastTail reads the tail of the manifest's newest intact segment, which holds the leader epochs up to that segment's
+// end. It skips damaged objects and adds them to to.Damaged. It returns nil if no segment is intact.
 func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {

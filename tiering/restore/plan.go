@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Options say what is to be restored.
+// Options specify what to restore.
 type Options struct {
 	Bucket  objectstore.Bucket
 	Cluster kafka.UUID // zero selects the only cluster in the bucket that has not been taken over
@@ -25,9 +25,10 @@ type Options struct {
 	// CompleteUntil.
 	RewindGroups bool
 	RewindTo     time.Time
-	// Salvage takes the newest checkpoint even if it has lost shards, instead of an older one that is whole.
+	// Salvage uses the newest checkpoint even if some of its shards are lost, instead of an older, complete one.
 	Salvage bool
-	// Backup has the plan continue to the newest restore point. If it is nil, the plan has only remote segments.
+	// Backup, if not nil, extends the plan to the newest restore point, and creates the Replay that rebuilds the committed
+	// offsets. If it is nil, only remote segments are restored.
 	Backup NewReplay
 
 	successors []kafka.UUID // see planner.successors
@@ -39,14 +40,14 @@ type Plan struct {
 	Checkpoint     checkpoint.Root
 	NewestKey      string         // the key of the newest checkpoint, even if it is unreadable
 	Damaged        []string       // newer checkpoints that cannot be read
-	LostShards     []string       // as in checkpoint.Checkpoint
+	LostShards     []string       // see checkpoint.Checkpoint.LostShards
 	Topics         []Topic        // sorted by name
-	Deleted        []DeletedTopic // none unless the whole cluster is restored
+	Deleted        []DeletedTopic // empty unless the whole cluster is restored
 	Erasures       []*image.Erasure
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
-	Attachments    []checkpoint.Attachment // none unless the whole cluster is restored
-	Links          []*image.Link           // none unless the whole cluster is restored
+	Attachments    []checkpoint.Attachment // empty unless the whole cluster is restored
+	Links          []*image.Link           // empty unless the whole cluster is restored
 	TopicLinks     map[kafka.TopicID]*image.TopicLink
 	Clamps         []Clamp
 	Backup         *Backup // nil if there is none, or it is not used
@@ -55,14 +56,16 @@ type Plan struct {
 	// CompleteUntil is the earliest CompleteUntil of the partitions with remote storage; 0 if there are none.
 	CompleteUntil int64
 	Rewinds       []Clamp // committed offsets that RewindGroups moves back
-	RewoundAt     int64   // time of the checkpoint that Rewinds come from; 0 means the log start
+	// RewoundAt is the time of the checkpoint from which Rewinds were taken, or 0 if groups go back to the log start
+	// offset.
+	RewoundAt int64
 
-	selected bool // only named topics are restored
+	selected bool // true if only the topics in Options.Topics are restored
 	// unreadableSuccessor is true if a cluster from an earlier restore, which this one replaces, may have assigned offsets
 	// that no readable checkpoint shows.
 	unreadableSuccessor bool
 	salvaged            *checkpoint.Checkpoint // the checkpoint, if it has lost shards; otherwise nil
-	earlierRewinds      []Clamp                // if a restore is repeated, the rewinds that it would have made
+	earlierRewinds      []Clamp                // if RepeatsRestore, the rewinds for restoring the predecessor
 }
 
 // Topic is a topic as it would be restored.
@@ -70,10 +73,10 @@ type Topic struct {
 	ID         kafka.TopicID
 	Name       string
 	Configs    map[string]string
-	Origins    []kafka.UUID // clusters that have written its objects, at least one; empty if it is not tiered
-	Tiered     bool         // false: nothing of it is in the bucket, and it comes back empty
+	Origins    []kafka.UUID // clusters that wrote its objects; empty only if it is not tiered
+	Tiered     bool         // if false, the topic is not in the bucket and is restored empty
 	Partitions []Partition
-	// ReplicationFactor is as in checkpoint.Topic.
+	// ReplicationFactor is copied from checkpoint.Topic.
 	ReplicationFactor int16
 	// TieredAgain is true if tiered storage was being disabled, and Configs enables it again.
 	TieredAgain bool
@@ -81,8 +84,8 @@ type Topic struct {
 
 // Partition is a partition as it would be restored.
 type Partition struct {
-	LeaderEpoch   kafka.LeaderEpoch // above any that the cluster is known to have had
-	Tiered        bool              // false: nothing of it is in the bucket
+	LeaderEpoch   kafka.LeaderEpoch // higher than any epoch that the lost cluster is known to have used
+	Tiered        bool              // if false, the bucket holds none of its records
 	Start         int64             // log start offset
 	CheckpointEnd int64             // remote end in the checkpoint
 	End           int64             // remote end: the log continues from here
@@ -90,25 +93,27 @@ type Partition struct {
 	Items         []command.Item // the manifest
 	Segments      int64          // number of live segments
 	Bytes         int64
-	Found         int            // segments that are newer than the checkpoint
-	Epochs        epochs.History // from the log start on
-	Producers     []byte         // Kafka's .snapshot file, as of End; nil if there are none
+	Found         int            // number of segments uploaded after the checkpoint
+	Epochs        epochs.History // leader epochs from the log start offset on
+	Producers     []byte         // producer state at End in Kafka's .snapshot format, or nil
 	Damaged       []string       // objects that cannot be read
 	Lost          []segment.Lost // offsets that were corrupt before their upload
-	// Incomplete says that CheckObjects has found unreadable records between Start and End, or that the manifest is lost.
+	// Incomplete is true if CheckObjects has found unreadable records between Start and End, or if all or part of the
+	// manifest is lost.
 	Incomplete bool
-	// SharedProducerIDs says that the newest segment has producers that WithoutSharedIDs removes.
+	// SharedProducerIDs is true if the newest segment's producer state contains ids that another cluster may also use. See
+	// WithoutSharedIDs.
 	SharedProducerIDs bool
 	// CompleteUntil is the time, in ms since 1970, before which no record is lost. It is 0 if there is no such time.
 	CompleteUntil int64
-	Undo          image.Undo // its deadlines hold the remaining time
-	// LocalUndo also has the hidden ranges beyond End, for a cluster that keeps its local logs.
+	Undo          image.Undo // hidden records; deadlines are stored as time remaining
+	// LocalUndo is like Undo, but includes the hidden ranges beyond End, for a cluster that keeps its local logs.
 	LocalUndo image.Undo
 	// EndEpoch is the leader epoch of the last record before End, or kafka.NoLeaderEpoch if that is unknown.
 	EndEpoch  kafka.LeaderEpoch
 	Watermark checkpoint.Watermark
-	// PendingCeiling is the lowest offset for new records that an earlier loss has set. Ceiling is the one that this
-	// restore sets. 0 means none.
+	// PendingCeiling is the lowest offset for new records, as set after an earlier loss. Ceiling is the same limit as set
+	// by this restore. 0 means no limit.
 	PendingCeiling, Ceiling int64
 	// Seen is the highest offset known from a group's commit, the restore point, or an earlier restore that this one
 	// replaces.
@@ -120,8 +125,9 @@ type Partition struct {
 	// CompactedEnd is the segment.Tail.CompactedEnd of the last segment.
 	CompactedEnd int64
 
-	ancestor *checkpoint.Partition // for LastReport, if a restore is repeated
-	// safeCeiling is what SetCeilings has chosen: a margin above highestKnown.
+	ancestor *checkpoint.Partition // state in an earlier cluster's checkpoint, or nil; see LastReport
+	// safeCeiling is the ceiling chosen by SetCeilings. It lies a safety margin above highestKnown, the highest offset
+	// known to have been used.
 	safeCeiling, highestKnown int64
 	point                     atPoint
 }
@@ -144,7 +150,7 @@ type Clamp struct {
 	Restored  int64
 }
 
-// cacheBytes is the cache size for sealed parts of manifests. Hardly any is read, and none twice.
+// cacheBytes is the cache size for manifest objects. Planning reads few of them.
 const cacheBytes = 16 << 20
 
 // MakePlan reads the bucket and plans a restore.

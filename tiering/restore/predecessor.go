@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// rewindToPredecessor rewinds groups as a restore of the predecessor would, if this cluster was itself restored from
-// one. Its own checkpoints do not reach back that far, and do not show whether its groups were rewound. It returns
-// false if there is no predecessor.
+// rewindToPredecessor handles a cluster that was itself restored from another, by rewinding its groups as a restore of
+// that predecessor would. The cluster's own checkpoints do not reach back that far, and do not show whether its groups
+// were rewound. It returns false if there is no single predecessor.
 func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 	predecessor := p.plan.predecessor()
 	if predecessor.IsZero() || slices.Contains(p.successors, predecessor) {
@@ -38,8 +38,8 @@ func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// repeatLosses lists the losses of earlier restores again, in the partitions that have had no record since. If such a
-// restore was interrupted after its checkpoint, nobody has seen its report.
+// repeatLosses adds the losses of earlier restores to the plan, for partitions that have received no records since. If
+// such a restore was interrupted after writing its checkpoint, its losses were never reported.
 func (p *planner) repeatLosses(ctx context.Context) error {
 	if !p.plan.RepeatsRestore() {
 		return nil

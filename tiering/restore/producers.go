@@ -11,9 +11,10 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// producersOf returns a segment's producer snapshot. If the partition's leader epoch is epochs.Margin ahead of the
-// segment's, a restore or recovery has happened since, and the topic may have moved to another cluster. The result is
-// then filtered by WithoutSharedIDs. Rewritten segments keep their epoch, so this holds for them too.
+// producersOf returns the producer snapshot in a segment's tail. If epoch, the partition's leader epoch, is
+// epochs.Margin or more ahead of the segment's, a restore or recovery has happened since the upload, and the topic may
+// have moved to another cluster. The snapshot is then filtered by WithoutSharedIDs. This also works for rewritten
+// segments, which keep their epoch.
 func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
 	if !epochs.SkipsMargin(tail.LeaderEpoch, epoch) {
 		return tail.ProducerSnapshot
@@ -47,7 +48,8 @@ func hasSharedIDs(snapshot []byte) bool {
 	return err == nil && slices.ContainsFunc(entries, isSharedID)
 }
 
-// MayForgetProducers reports whether the restored topic, or a new replica of it, may not recognize some retries.
+// MayForgetProducers reports whether the restored topic, or a new replica of it, may drop some producers' state, and so
+// fail to detect their retries as duplicates.
 func (t *Topic) MayForgetProducers() bool {
 	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SharedProducerIDs })
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// recallBytes bounds the tails that one Recall reads at a time. A larger tail is read alone.
+// recallBytes limits the total size of the segment tails that one Recall reads concurrently. A tail above the limit is
+// read on its own.
 const recallBytes = 32 << 20
 
 type recallFlow struct{}

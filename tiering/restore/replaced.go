@@ -13,9 +13,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// PassReplaced raises a plan's offsets, leader epochs, producer ids and schema ids above those assigned by earlier
-// restores of the same cluster. It examines every cluster in the bucket, because the claim names only the latest
-// restore.
+// PassReplaced raises a plan's offsets, leader epochs, producer ids and schema ids above those used by clusters that
+// were restored earlier from the same cluster. It examines every cluster in the bucket, because the takeover claim
+// names only the latest of them.
 func (s Succession) PassReplaced(ctx context.Context, bucket objectstore.Bucket, plan *Plan) error {
 	claims, err := checkpoint.Claims(ctx, bucket, plan.Cluster)
 	if err != nil || len(claims) == 0 {
@@ -77,7 +77,7 @@ func (p *Partition) pass(theirs *checkpoint.Partition) {
 	p.LeaderEpoch = max(p.LeaderEpoch, theirs.LeaderEpoch+epochs.Margin)
 	p.Seen = max(p.Seen, theirs.End, theirs.Ceiling, theirs.Watermark.Offset)
 	p.ReplacedMargin = max(p.ReplacedMargin, theirs.Watermark.Margin)
-	if theirs.Watermark.Offset > theirs.Ceiling && theirs.Watermark != p.Watermark { // the other cluster took writes
+	if theirs.Watermark.Offset > theirs.Ceiling && theirs.Watermark != p.Watermark { // the other cluster accepted writes
 		p.Replaced = appendUnrestored(p.Replaced, theirs.End, theirs.Ceiling, theirs.Watermark)
 	}
 }

@@ -13,7 +13,8 @@ import (
 
 // Replay builds the committed offsets from the backup of __consumer_offsets, as a group coordinator would.
 type Replay interface {
-	// Start begins a partition with a snapshot, which is empty if its batches start at offset 0.
+	// Start initializes a partition's state from a snapshot. The snapshot is empty if the batches to apply start at offset
+	// 0.
 	Start(partition int32, snapshot []byte) error
 	Apply(partition int32, batches []byte) error
 	// Groups commits the open transactions of the given producers, and returns the groups of a partition.
@@ -73,7 +74,8 @@ func (b *Backup) replayOffsets(ctx context.Context, location backup.Location, li
 	return nil
 }
 
-// readOffsets replays snapshots and batches, and returns how far it has got with each partition that it could start.
+// readOffsets feeds the backed-up snapshots and batches of __consumer_offsets to replay. It returns the offset reached
+// in each partition, omitting partitions whose snapshot is unreadable.
 func (b *Backup) readOffsets(ctx context.Context, location backup.Location, entries []*backup.Entry, replay Replay) (
 	map[kafka.TopicIDPartition]int64, error,
 ) {
@@ -101,7 +103,7 @@ func (b *Backup) readOffsets(ctx context.Context, location backup.Location, entr
 	}
 	return reached, location.Read(ctx, b.Point, maps.Clone(reached), backup.Reader{
 		Damage: damaged, Part: func(p backup.Part, data []byte) error {
-			if p.From != reached[p.Partition] { // an earlier part is damaged
+			if p.From != reached[p.Partition] { // skip batches that follow a damaged backup object
 				return nil
 			}
 			reached[p.Partition] = p.To

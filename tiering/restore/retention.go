@@ -10,10 +10,10 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// Target is the node that gets the topics of a plan.
+// Target describes the node into which a plan's topics are restored.
 type Target struct {
 	NodeID string
-	// Layers are its broker settings. New directories have only static ones.
+	// Layers are the node's broker settings. A node with new data directories has only static settings.
 	Layers settings.BrokerLayers
 	// Existing is true if the node already belongs to a cluster, whose defaults must not change.
 	Existing bool
@@ -25,7 +25,7 @@ type Limit struct {
 	Name         string // the broker setting's name
 	TopicSetting string // the topic setting that defaults to it
 	Value        string // the value on the restored node
-	// Safe is the lost cluster's value if Known, and otherwise one that deletes nothing.
+	// Safe is the lost cluster's value if Known is true, and otherwise a value that deletes nothing.
 	Safe  string
 	Known bool
 	// Kept is true if the restore applies the value Safe: to the topics in KeptOn or, if that is empty, as a dynamic
@@ -43,8 +43,9 @@ const (
 	unlimited      = "-1"
 )
 
-// ProtectHistory changes the settings of a plan so that no default of the target deletes what the lost cluster kept.
-// It does not override what the target's configuration sets. It returns what the operator must know.
+// ProtectHistory adjusts a plan's settings so that the target's defaults do not delete records that the lost cluster
+// retained. It does not override values set in the target's static configuration. It returns the differences to report
+// to the operator.
 func (p *Plan) ProtectHistory(target Target, nowMs int64) (limits []Limit) {
 	for _, name := range []string{
 		cleanupPolicy, retentionMs, retentionBytes, "delete.retention.ms", "min.compaction.lag.ms", settings.UndoMs,
@@ -72,7 +73,8 @@ func (p *Plan) ProtectHistory(target Target, nowMs int64) (limits []Limit) {
 		expiring := slices.DeleteFunc(p.inheriting(limit.TopicSetting), func(topic *Topic) bool {
 			return !topic.expiresBy(limit.TopicSetting, layers.Lookup, nowMs)
 		})
-		if len(expiring) > 0 && isDynamic(target.Layers, limit.Name) { // cannot be changed before the first start
+		// The operator cannot change a dynamic setting before the node starts, so apply the safe value now.
+		if len(expiring) > 0 && isDynamic(target.Layers, limit.Name) {
 			p.keep(target, limit, expiring)
 		} else {
 			limit.Expiring = namesOf(expiring)
@@ -81,7 +83,8 @@ func (p *Plan) ProtectHistory(target Target, nowMs int64) (limits []Limit) {
 	return slices.DeleteFunc(limits, func(l Limit) bool { return !l.Known && !l.Kept && len(l.Expiring) == 0 })
 }
 
-// compareLimit reports whether the target's default of a topic setting deletes more than the lost cluster's, or may.
+// compareLimit reports whether the target's default for a topic setting deletes more records than the lost cluster's
+// did. If the old default is unknown, it assumes so for retention.ms and retention.bytes.
 func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, differs bool) {
 	root := &p.Checkpoint
 	setting, _ := settings.LookupTopic(topicSetting)
@@ -94,7 +97,7 @@ func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, di
 		},
 	}
 	if target.Existing && len(p.inheriting(topicSetting)) == 0 || !target.Existing && isDynamic(old, limit.Name) {
-		return limit, false // it has no effect, or it is restored as it was
+		return limit, false // no topic inherits the default, or the restore preserves it
 	}
 	limit.Value, _ = defaultOf(target.Layers.Lookup, topicSetting)
 	old.Dynamic = nil
@@ -104,7 +107,7 @@ func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, di
 	}
 	for _, broker := range slices.Sorted(maps.Keys(root.SingleBrokerConfigs)) {
 		value, set := root.SingleBrokerConfigs[broker][limit.Name]
-		published := strings.HasPrefix(broker, "-") // the static settings of a node
+		published := strings.HasPrefix(broker, "-") // such an entry holds a node's static settings
 		if set && !published && deletesMore(topicSetting, limit.Safe, value) {
 			limit.Safe = value
 		}
@@ -112,14 +115,15 @@ func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, di
 	return limit, deletesMore(topicSetting, limit.Value, limit.Safe)
 }
 
-// defaultOf returns the value of a topic setting that a broker's settings give, and whether one of them is set.
+// defaultOf returns the default that a broker's settings define for a topic setting. explicit is true if one of the
+// setting's broker-level synonyms is set.
 func defaultOf(broker settings.BrokerLookup, topicSetting string) (value string, explicit bool) {
 	setting, _ := settings.LookupTopic(topicSetting)
 	explicit = slices.ContainsFunc(setting.Synonyms, func(name string) bool {
 		_, set := broker(name)
 		return set
 	})
-	if value, _ = broker(setting.Synonyms[0]); topicSetting == retentionMs { // its synonyms have other units
+	if value, _ = broker(setting.Synonyms[0]); topicSetting == retentionMs { // its synonyms may be in minutes or hours
 		config, _ := settings.ResolveTopic(nil, broker) // the values were validated when they were set
 		value = strconv.FormatInt(config.RetentionMs, 10)
 	}
@@ -132,7 +136,7 @@ func isDynamic(layers settings.BrokerLayers, name string) bool {
 	return own || shared
 }
 
-// deletesMore reports whether one value of a topic setting removes records that another keeps.
+// deletesMore reports whether setting topicSetting to value would delete records that setting it to other would keep.
 func deletesMore(topicSetting, value, other string) bool {
 	if topicSetting == cleanupPolicy {
 		return slices.ContainsFunc(settings.ParseList(value), func(policy string) bool {
@@ -144,7 +148,7 @@ func deletesMore(topicSetting, value, other string) bool {
 	return limit >= 0 && (otherLimit < 0 || limit < otherLimit)
 }
 
-// inheriting returns the topics that do not set a setting themselves.
+// inheriting returns the topics that do not override topicSetting.
 func (p *Plan) inheriting(topicSetting string) (topics []*Topic) {
 	for i := range p.Topics {
 		if _, set := p.Topics[i].Configs[topicSetting]; !set {
@@ -166,7 +170,7 @@ func (p *Plan) keep(target Target, limit *Limit, topics []*Topic) {
 	limit.KeptOn = namesOf(topics)
 }
 
-// with returns a copy of the settings with one entry added.
+// with returns a copy of configs in which name is set to value.
 func with(configs map[string]string, name, value string) map[string]string {
 	next := map[string]string{}
 	maps.Copy(next, configs)
@@ -181,7 +185,7 @@ func namesOf(topics []*Topic) (names []string) {
 	return names
 }
 
-// expiresBy reports whether retention would remove restored records of a topic at once, because of a setting.
+// expiresBy reports whether topicSetting would make retention delete some of the topic's restored records immediately.
 func (t *Topic) expiresBy(topicSetting string, broker settings.BrokerLookup, nowMs int64) bool {
 	config, err := settings.ResolveTopic(t.Configs, broker)
 	if err != nil || !config.CleanupDelete || config.Hold {
@@ -208,8 +212,8 @@ func (t *Topic) expiresBy(topicSetting string, broker settings.BrokerLookup, now
 	return false
 }
 
-// firstExpiresFrom returns the time from which retention counts for the first segment of an item, or -1. A sealed part
-// of the manifest is not read for that: its oldest record stands for the segment.
+// firstExpiresFrom returns the time from which retention measures the age of a manifest item's first segment, or -1 if
+// it is unknown. For a manifest object, it uses the time of the oldest record instead of reading the object.
 func firstExpiresFrom(item command.Summary) int64 {
 	written, appended := item.MaxTimestamp, item.LastAppendedAt
 	if item.Level > 0 && max(item.MinTimestamp, item.FirstAppendedAt) >= 0 {

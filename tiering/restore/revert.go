@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// RevertConversions abandons the segments that a restore has converted from a cluster's backup, whether or not it has
-// finished. A later restore would otherwise prefer those segments to the cluster's own. It can be repeated.
+// RevertConversions marks the segments that a restore, finished or not, has converted from a cluster's backup as
+// abandoned. A later restore would otherwise prefer them to the cluster's own segments. It is idempotent.
 func RevertConversions(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) error {
 	location := backup.Location{Bucket: bucket, Cluster: cluster}
 	choice, err := location.Choose(ctx)
@@ -28,7 +28,8 @@ func RevertConversions(ctx context.Context, bucket objectstore.Bucket, cluster k
 	} else if err != nil {
 		return err
 	}
-	if err := location.DeleteRestored(ctx); err != nil { // first, because that record promises the segments
+	// Delete the record of the restore first, because it tells later restores that the converted segments exist.
+	if err := location.DeleteRestored(ctx); err != nil {
 		return err
 	}
 	listed := partitionsByID(read)

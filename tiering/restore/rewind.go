@@ -23,7 +23,8 @@ func (p *planner) findCompleteUntil() error {
 	})
 }
 
-// raiseCompleteUntil raises each partition's CompleteUntil to a time for which there is further evidence, if any.
+// raiseCompleteUntil raises each tiered partition's CompleteUntil to at least the time that evidence returns for it,
+// and sets the plan's CompleteUntil to the earliest result.
 func (p *Plan) raiseCompleteUntil(evidence func(topic *Topic, index int) int64) error {
 	earliest := int64(math.MaxInt64)
 	for i := range p.Topics {
@@ -67,7 +68,8 @@ func (p *Plan) takeOlderReports(older *checkpoint.Checkpoint) error {
 	})
 }
 
-// lookBack reads older checkpoints until one precedes the time up to which every partition is complete.
+// lookBack raises CompleteUntil using the watermarks of successively older checkpoints. It stops at the first
+// checkpoint written at or before the plan's CompleteUntil.
 func (p *planner) lookBack(ctx context.Context) error {
 	for root := p.plan.Checkpoint; root.FeatureLevel >= feature.Watermarks && root.WrittenAt > p.plan.CompleteUntil; {
 		older, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, root.WrittenAt)
@@ -107,10 +109,12 @@ func keyOf(group string, offset *checkpoint.Offset) committedKey {
 	return committedKey{group, offset.Topic, offset.TopicID, offset.Partition}
 }
 
-// rewindGroups moves each committed offset back to what it was in the last checkpoint before a time, or else to the log
-// start. The timestamps of the records are of no use: a group that lags processes old records late.
+// rewindGroups moves each committed offset back to its value in the last checkpoint before the time to, or to the log
+// start offset if there is none. A zero time stands for the plan's CompleteUntil. Record timestamps cannot be used
+// instead, because a lagging group processes records long after they were written.
 func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
-	if to.IsZero() && p.plan.Backup.Exact() && !p.losesUncovered() { // offsets and records are consistent
+	// Committed offsets already match the restored records.
+	if to.IsZero() && p.plan.Backup.Exact() && !p.losesUncovered() {
 		return nil
 	}
 	before := to.UnixMilli()
@@ -121,7 +125,8 @@ func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 		before = p.plan.CompleteUntil
 	}
 	read, err := checkpoint.ReadBefore(ctx, p.bucket, p.cluster, before)
-	if errors.Is(err, checkpoint.ErrNone) || err == nil && p.plan.salvaged != nil { // checkpoints share shards
+	// Checkpoints share shards, so a shard that the newest one has lost may be missing from older ones too.
+	if errors.Is(err, checkpoint.ErrNone) || err == nil && p.plan.salvaged != nil {
 		read, err = checkpoint.SalvageGroupsBefore(ctx, p.bucket, p.cluster, before)
 	}
 	if err != nil && !errors.Is(err, checkpoint.ErrNone) {
@@ -163,7 +168,7 @@ func (p *planner) rewindTo(olderGroups []checkpoint.Group) {
 	p.rewindShares(olderGroups)
 	topics := p.topicsByName()
 	for _, group := range p.plan.Groups {
-		if kafka.IsImportPosition(group.Name) { // a row of a file, not an offset
+		if kafka.IsImportPosition(group.Name) { // an import commits row numbers of a file, not offsets
 			continue
 		}
 		for i := range group.Offsets {
@@ -173,7 +178,8 @@ func (p *planner) rewindTo(olderGroups []checkpoint.Group) {
 				start = topic.Partitions[offset.Partition].VisibleStart()
 			}
 			target, found := older[keyOf(group.Name, offset)]
-			if !found || target.Offset < start { // out of range, a consumer might reset to the end
+			// Use the log start offset: an out-of-range offset might make the consumer reset to the end.
+			if !found || target.Offset < start {
 				target = checkpoint.Offset{Offset: start, LeaderEpoch: kafka.NoLeaderEpoch}
 			}
 			if target.Offset >= offset.Offset {

@@ -11,13 +11,14 @@ import (
 // may have let the registry assign another settings.RegistryIDGap ids.
 const unknownSchemaIDs = 100 * settings.RegistryIDGap
 
-// PastUnknownSchemaIDs returns a settings.RegistryLastID for the registry's topic that allows for unreadable
-// checkpoints.
+// PastUnknownSchemaIDs returns the value of settings.RegistryLastID in a topic's overrides, raised past any schema ids
+// that unreadable checkpoints may have recorded.
 func PastUnknownSchemaIDs(overrides map[string]string) string {
 	return strconv.FormatInt(settings.RegistryID(overrides, settings.RegistryLastID)+unknownSchemaIDs, 10)
 }
 
-// SkipSchemaIDs moves a restored topic past the schema ids that the lost cluster may have assigned.
+// SkipSchemaIDs updates the settings of a restored schema registry topic, so that the registry does not reuse ids that
+// the lost cluster may have assigned.
 func (p *Plan) SkipSchemaIDs(topic *Topic) {
 	if topic.Name == settings.RegistryTopic && p.Checkpoint.FeatureLevel >= feature.SchemaRegistry &&
 		(len(p.Damaged)+len(p.LostShards) > 0 || p.unreadableSuccessor) {

@@ -30,13 +30,13 @@ func (p *planner) topicsByID() map[kafka.TopicID]plannedTopic {
 	return topics
 }
 
-// cutShares returns the states of a share group in the restored topics, cut at the restored ends. Otherwise the new
-// records at those offsets would count as done.
+// cutShares returns a share group's state for the restored partitions, truncated to their restored end offsets, except
+// in attached and linked topics. Otherwise new records at those offsets would count as already processed.
 func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]plannedTopic) []sharestate.Partition {
 	var restored []sharestate.Partition
 	for _, share := range group.Shares {
 		topic, found := topics[share.ID]
-		if topic.attached { // the source has lost nothing
+		if topic.attached { // an attached topic's source has lost nothing
 			restored = append(restored, share)
 			continue
 		}
@@ -46,7 +46,7 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 		partition := &topic.Partitions[share.Partition]
 		partition.LeaderEpoch = max(partition.LeaderEpoch, share.LeaderEpoch)
 		if p.linked(share.ID) {
-			if share.LeaderEpoch >= 0 { // leaders wait until the log has its records again
+			if share.LeaderEpoch >= 0 { // Mark the state so that leaders wait until the link has copied the lost records again.
 				share.LeaderEpoch, share.Lineage = sharestate.Claimed, nil
 			}
 			restored = append(restored, share)
@@ -58,15 +58,15 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 			})
 		}
 		if share.State = share.Cut(partition.End); partition.End == 0 {
-			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch} // its leader epochs may restart too
+			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch} // the empty log's leader epochs may restart too
 		}
 		restored = append(restored, share)
 	}
 	return restored
 }
 
-// rewindShares is rewindGroups for share groups. Each partition returns to its state in the older groups, or else to
-// the log start.
+// rewindShares resets each share partition to its state in olderGroups, or to the log start offset if it has none
+// there. It is the counterpart of rewindTo for share groups.
 func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 	type key struct {
 		group string
@@ -88,7 +88,8 @@ func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 					target = share.Cut(topic.Partitions[share.Partition].VisibleStart())
 				}
 			}
-			if target = target.Cut(share.End()); target.Start > share.Start { // the group was reset since
+			// The group was reset to an earlier offset after that checkpoint.
+			if target = target.Cut(share.End()); target.Start > share.Start {
 				target = share.Cut(share.Start)
 			}
 			if topic.deleted || target.Start == share.Start && slices.Equal(target.Ranges, share.Ranges) {

@@ -16,7 +16,7 @@ import (
 
 // Succession identifies the cluster that a plan is restored into, and the earlier restores that it may replace.
 type Succession struct {
-	// Into is the cluster that gets the topics; zero for one that does not exist yet.
+	// Into is the cluster that receives the topics, or zero if that cluster does not exist yet.
 	Into kafka.UUID
 	// TakeOver is the previously restored cluster whose ownership this restore replaces; zero for none.
 	TakeOver kafka.UUID
@@ -39,7 +39,7 @@ func UnfinishedClaim(ctx context.Context, bucket objectstore.Bucket, cluster kaf
 	return claims[0], nil
 }
 
-// HasState reports whether a cluster has a checkpoint or a remote segment.
+// HasState reports whether the bucket holds a checkpoint, a remote segment or backed-up records of a cluster.
 func HasState(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	if newest, err := checkpoint.NewestKey(ctx, bucket, cluster); newest != "" || err != nil {
 		return newest != "", err
@@ -55,8 +55,9 @@ func hasRecords(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	return backup.Location{Bucket: bucket, Cluster: cluster}.HasRecords(ctx)
 }
 
-// Check returns an error if the restore would orphan what another cluster has uploaded, or could not own what it
-// restores. Otherwise it reports whether Into is the owner already, so that no claim is needed. It only reads.
+// Check returns an error if the restore would orphan another cluster's uploads, or could not take ownership of the
+// objects that it restores. Otherwise it reports whether s.Into already owns them, so that no claim needs to be
+// written. It does not modify the bucket.
 func (s Succession) Check(ctx context.Context, bucket objectstore.Bucket, plan *Plan) (owns bool, err error) {
 	claims, err := checkpoint.Claims(ctx, bucket, plan.Cluster)
 	if err != nil {
@@ -80,7 +81,7 @@ func (s Succession) Check(ctx context.Context, bucket objectstore.Bucket, plan *
 	return false, s.checkTakeOver(ctx, bucket, plan, claims)
 }
 
-// joinAdvice is for an operator who runs the restore on every node.
+// joinAdvice is the hint for an operator who mistakenly runs the restore on more than one node.
 const joinAdvice = "if that restore ran on another node of this cluster, start this node with empty directories " +
 	"instead, and it joins"
 
@@ -115,7 +116,8 @@ func (s Succession) checkTakeOver(ctx context.Context, bucket objectstore.Bucket
 	return nil
 }
 
-// checkOrigins rejects a cluster that has lost its predecessor's objects to a restore with --take-over.
+// checkOrigins returns an error if the plan's cluster no longer owns the objects that it inherited from a predecessor,
+// because a restore with --take-over has claimed them.
 func checkOrigins(ctx context.Context, bucket objectstore.Bucket, plan *Plan, owner kafka.UUID) error {
 	checked := map[kafka.UUID]bool{plan.Cluster: true}
 	for i := range plan.Topics {
@@ -167,8 +169,9 @@ func hasTopic(read *checkpoint.Checkpoint, id kafka.TopicID) bool {
 	return found || slices.ContainsFunc(read.Deleted, func(d checkpoint.DeletedTopic) bool { return d.Topic.ID == id })
 }
 
-// adviseSuccessor returns the flags that restore the newest successor, or "" if no successor has uploaded a segment.
-// A cluster without a checkpoint does not count: its restore never finished, so no client has written to it.
+// adviseSuccessor returns the `firn restore` flags that select the newest successor cluster, or "" if no successor has
+// uploaded records, as segments or in its backup. A cluster without a checkpoint is ignored: its restore never
+// finished, so no client has written to it.
 func adviseSuccessor(ctx context.Context, bucket objectstore.Bucket, claims []*checkpoint.TakenError) (string, error) {
 	advice := ""
 	for i, claim := range slices.Backward(claims) {
@@ -192,7 +195,7 @@ func adviseSuccessor(ctx context.Context, bucket objectstore.Bucket, claims []*c
 	return "", nil
 }
 
-// hasSegments reports whether a prefix has a remote segment, whether or not a checkpoint lists it.
+// hasSegments reports whether any segment or manifest object exists under prefix, whether or not a checkpoint lists it.
 func hasSegments(ctx context.Context, bucket objectstore.Bucket, prefix string) (found bool, err error) {
 	err = bucket.List(ctx, prefix, "", func(object objectstore.ObjectInfo) error {
 		if _, err := segment.ParseKey(object.Key); err == nil {

@@ -18,7 +18,7 @@ import (
 type abortedList struct {
 	all      []segment.AbortedTransaction
 	begun    bool
-	reaching []int // indexes of the transactions that extend past the last object added
+	reaching []int // indexes in all of transactions that extend past the last object added
 }
 
 // add adds the aborted transactions of the next object, which covers [base, end). listed must be sorted by first
@@ -56,15 +56,16 @@ func (l *abortedList) byMarker() []segment.AbortedTransaction {
 	})
 }
 
-// ErrUnmarkedAbort is the cause of a DamagedError for an intact object that cannot be merged with those before it. A
-// consumer drops a producer's records until it sees an abort marker, so no single list describes them.
+// ErrUnmarkedAbort is the cause of a DamagedError for an intact object that cannot be merged with the preceding ones,
+// because its committed records follow an aborted transaction of the same producer that has no abort marker. A consumer
+// drops the producer's records until it sees that marker, so after a merge it would drop the committed records too.
 var ErrUnmarkedAbort = errors.New("committed records follow an unmarked aborted transaction of their producer")
 
-// unmarkedAborts are the producers whose aborted transaction has had no abort marker so far.
+// unmarkedAborts is the set of producer ids with an aborted transaction whose abort marker has not been seen yet.
 type unmarkedAborts map[int64]bool
 
-// check takes the next object's batches and aborted transactions, and fails if a merge would make committed records
-// look aborted.
+// check updates u with the next object's batches and aborted transactions. It returns ErrUnmarkedAbort if merging the
+// object would make committed records look aborted.
 func (u unmarkedAborts) check(batches []byte, listed []segment.AbortedTransaction) error {
 	if len(u) == 0 && len(listed) == 0 {
 		return nil

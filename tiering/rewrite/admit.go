@@ -19,19 +19,20 @@ import (
 // bucket rejects writes unless the nodes share and own it.
 type Checks struct {
 	SharedBucket bool     // the other nodes must see the same bucket
-	Cleaning     bool     // the log cleaner is compacting the partition, and has priority
+	Cleaning     bool     // reject the rewrite: the log cleaner is compacting the partition
 	Backlog      *Backlog // the garbage backlog, which must not be full; may be nil
-	Checkpoint   bool     // wait until a checkpoint has the topic, as uploads do
+	Checkpoint   bool     // wait until a checkpoint lists the topic, as uploads do
 }
 
-// The preconditions that Admit can find unmet.
+// Errors that Admit returns when a precondition is not met.
 var (
 	ErrNotShared = errors.New("the other nodes do not see this broker's bucket: see `firn cluster health`")
 	ErrCleaning  = errors.New("the log cleaner is compacting")
 	ErrBacklog   = errors.New("too many objects are pending deletion: see `firn tier gc`")
 )
 
-// Admit returns nil once objects of a topic may be rewritten. It makes the checks in the order of their fields.
+// Admit returns nil if a topic's objects may be rewritten. It tests the preconditions in the order of the fields of
+// Checks, and blocks for the Checkpoint condition.
 func (r *Rewriter) Admit(ctx context.Context, topic kafka.TopicID, checks Checks) error {
 	switch {
 	case checks.SharedBucket && !r.SharesBucket():

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// maxGarbage is how many objects may wait for their deletion before rewrites pause. Each is a metadata entry
-	// that the collector reads in every round, and a backlog would make millions within the grace time.
+	// maxGarbage is the number of objects awaiting deletion at which merges and packing pause. Each object is a metadata
+	// entry that the garbage collector reads in every round, and unthrottled rewrites could create millions within one
+	// grace period.
 	maxGarbage = 32768
 	// recountAfter is the minimum time before a full backlog is counted again.
 	recountAfter = time.Second
 )
 
-// Backlog estimates how many objects wait for their deletion. It is safe for concurrent use.
+// Backlog estimates the number of garbage objects awaiting deletion. It is safe for concurrent use.
 type Backlog struct {
 	garbage func(first command.CollectedObject) iter.Seq2[command.Garbage, error]
 	objects atomic.Int64
@@ -27,12 +28,12 @@ type Backlog struct {
 	countedAt time.Time   // zero until the first count
 }
 
-// NewBacklog returns a backlog that is counted when it is first needed.
+// NewBacklog returns a Backlog that counts the objects yielded by garbage on first use.
 func NewBacklog(garbage func(first command.CollectedObject) iter.Seq2[command.Garbage, error]) *Backlog {
 	return &Backlog{garbage: garbage, counting: limit.NewGate(1)}
 }
 
-// full reports whether rewrites must pause.
+// full reports whether the backlog has reached maxGarbage, so that rewrites must pause.
 func (b *Backlog) full(ctx context.Context) (bool, error) {
 	if err := b.counting.Enter(ctx); err != nil {
 		return false, err
@@ -54,5 +55,5 @@ func (b *Backlog) full(ctx context.Context) (bool, error) {
 	return b.objects.Load() >= maxGarbage, nil
 }
 
-// Add records objects that were replaced.
+// Add adds objects that a rewrite has replaced to the estimate.
 func (b *Backlog) Add(objects int) { b.objects.Add(int64(objects)) }

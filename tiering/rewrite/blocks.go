@@ -15,15 +15,15 @@ import (
 const (
 	// blockBytes is the size of one read. It takes about as long to transfer as a distant store takes to respond.
 	blockBytes = 2 << 20
-	// aheadBytes bounds the blocks that a rewrite has requested and not consumed.
+	// aheadBytes is the read-ahead limit of a rewrite: the total size of the blocks requested but not yet consumed.
 	aheadBytes = 32 << 20
 	// ScanBytes is the read-ahead limit of a Scan. It is below aheadBytes because several scans run at a time.
 	ScanBytes = 8 << 20
-	// tailsBytes bounds the tails that are read ahead.
+	// tailsBytes limits the total size of the segment tails that are read ahead.
 	tailsBytes = 4 << 20
 )
 
-// Stored names a segment object, which need not be in a manifest.
+// Stored identifies a segment object in the bucket. The object need not be listed in a manifest.
 type Stored struct {
 	Key   segment.Key
 	Bytes int64
@@ -32,17 +32,18 @@ type Stored struct {
 	tail *segment.Tail // nil until it is read
 }
 
-// Listed returns the object of a manifest entry.
+// Listed returns the Stored for a manifest entry whose object has the given key.
 func Listed(key segment.Key, entry command.SegmentEntry) Stored {
 	return Stored{Key: key, Bytes: entry.ObjectBytes, Entry: entry}
 }
 
-// isSmall reports whether one request reads the object with its tail.
+// isSmall reports whether the object should be read whole, data and tail, with a single request.
 func (o *Stored) isSmall() bool {
 	return o.tail == nil && o.Entry.ObjectBytes > 0 && o.Entry.UnpackedBytes() <= blockBytes
 }
 
-// block is a verified part of an object's data. Every object has at least one.
+// block is a piece of an object's data whose checksums have been verified. Every object yields at least one, even if it
+// is empty.
 type block struct {
 	tail   *segment.Tail
 	data   []byte
@@ -50,7 +51,7 @@ type block struct {
 	pooled *[]byte // the memory of data, if it is from Rewriter.buffers
 }
 
-// reading says how objects are read.
+// reading holds the options for reading objects in blocks.
 type reading struct {
 	aheadBytes int64
 	position   int64        // start position in each object's data, at a chunk boundary
@@ -151,8 +152,8 @@ func (r *Rewriter) readTail(ctx context.Context, o Stored) (*segment.Tail, error
 	return tail, r.noteRead(o.Key, err)
 }
 
-// tails reads the tails of objects concurrently, and yields them in order. It yields nil for an entry with none of the
-// wanted flags.
+// tails reads the tails of segments concurrently, and yields them in order. For an entry with none of the wanted flags,
+// it yields nil without reading anything.
 func (l *Log) tails(ctx context.Context, entries []command.SegmentEntry, wanted command.SegmentFlags,
 ) iter.Seq2[*segment.Tail, error] {
 	window := limit.Window[command.SegmentEntry]{
@@ -168,8 +169,8 @@ func (l *Log) tails(ctx context.Context, entries []command.SegmentEntry, wanted 
 		})
 }
 
-// stream gives out blocks on request. It has a goroutine, because iter.Pull does not allow calls from the log cleaner's
-// locked low-priority thread.
+// stream is a pull-style iterator over Rewriter.blocks. It uses its own goroutine, because iter.Pull does not allow
+// calls from the log cleaner's locked low-priority thread.
 type stream struct {
 	requests chan struct{}
 	results  chan streamed // closed when the reads have ended
@@ -183,7 +184,7 @@ type streamed struct {
 	err   error
 }
 
-// newStream starts to read. The caller closes the stream.
+// newStream starts reading objects in the background. The caller must close the stream.
 func (r *Rewriter) newStream(ctx context.Context, objects iter.Seq2[Stored, error], how reading) *stream {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &stream{requests: make(chan struct{}, 1), results: make(chan streamed, 1), cancel: cancel}
@@ -201,7 +202,8 @@ func (r *Rewriter) newStream(ctx context.Context, objects iter.Seq2[Stored, erro
 	return s
 }
 
-// next returns a block that is valid until the next call. It is not called after an error or the last block.
+// next returns the next block, which is valid until the following call. It must not be called after an error or after
+// the last block.
 func (s *stream) next() (block, error) {
 	if s.begun {
 		s.requests <- struct{}{}
@@ -211,7 +213,7 @@ func (s *stream) next() (block, error) {
 	return result.block, result.err
 }
 
-// close cancels the reads and waits for them. It accepts nil.
+// close cancels the reads and waits for them to end. It does nothing if s is nil.
 func (s *stream) close() {
 	if s != nil {
 		s.cancel()

@@ -9,9 +9,10 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// guardErasure returns storage.ErrSegmentsChanged if the topic has an erasure and an old segment has left the log. An
-// erasure looks for unreferenced objects one grace period after its last replacement, so it would miss a later copy of
-// the erased records. It is called after each reservation and renewal, which bring the metadata up to date.
+// guardErasure returns storage.ErrSegmentsChanged if the topic has an erasure and one of the sink's old segments has
+// been removed from the log. The sink may then hold erased records, and must not upload them: an erasure searches for
+// unreferenced objects one grace period after its last replacement, and would miss a later upload. guardErasure is
+// called after each reservation or renewal of the upload id, when the metadata is up to date.
 func (s *Sink) guardErasure(ctx context.Context) error {
 	l := s.log
 	ofTopic := func(e *image.Erasure) bool { return e.TopicID == l.tp.ID }

@@ -29,8 +29,9 @@ func classifyError(err error) error {
 	return &transientError{err}
 }
 
-// confirmMissing returns the error for a missing object only if the log still needs the object. A later leader may have
-// replaced it, or retention removed it, and then garbage collection has deleted it. Other errors are unchanged.
+// confirmMissing checks whether an ErrNotFound indicates real damage. If the leader epoch or log start offset has
+// changed, a later leader or retention may have removed the object legitimately, so it returns
+// storage.ErrSegmentsChanged instead. Other errors are returned unchanged.
 func (l *Log) confirmMissing(err error) error {
 	if !errors.Is(err, objectstore.ErrNotFound) {
 		return err
@@ -47,7 +48,7 @@ func (l *Log) confirmMissing(err error) error {
 	return err
 }
 
-// noteRead reports the error of a download, if there is one, and returns it.
+// noteRead passes a non-nil download error to Options.ReadFailed, and returns it.
 func (r *Rewriter) noteRead(key segment.Key, err error) error {
 	if err != nil && r.options.ReadFailed != nil {
 		r.options.ReadFailed(key, err)
@@ -55,7 +56,7 @@ func (r *Rewriter) noteRead(key segment.Key, err error) error {
 	return err
 }
 
-// transientError is a transient error.
+// transientError wraps an error so that it matches kafka.KafkaStorageError, which the log cleaner treats as transient.
 type transientError struct{ err error }
 
 // Error implements error.

@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Scan visits the batches of an object until visit returns an error. An unreadable object is a *DamagedError.
+// Scan calls visit for each batch of an object, and stops at the first error. It returns a *DamagedError if the object
+// is missing, corrupt or archived.
 func (r *Rewriter) Scan(ctx context.Context, object Stored, visit func(record.Batch) error) error {
 	_, err := r.scan(ctx, object, ScanBytes, visit)
 	return err
@@ -40,19 +41,20 @@ func (r *Rewriter) scan(ctx context.Context, object Stored, aheadBytes int64, vi
 
 // Filter removes records from one object.
 type Filter interface {
-	// Append appends what is kept of a batch. It must keep transaction markers.
+	// Append appends batch to dst, without the records to be removed. It must keep transaction markers.
 	Append(dst []byte, batch record.Batch) ([]byte, error)
-	// StillLost returns which of the lost offsets stay lost. The others become a gap.
+	// StillLost returns those of the object's lost offset ranges that must stay marked as lost. The rest become ordinary
+	// offset gaps.
 	StillLost(ranges []segment.Lost) []segment.Lost
 	// Command returns the command that commits the replacement.
 	Command(replace command.ReplaceRange) command.Command
 }
 
-// filterBytes is the size of the writes to the temporary segment.
+// filterBytes is the amount of filtered data that is buffered before it is written to the temporary segment.
 const filterBytes = 1 << 20
 
-// Filter replaces an object with what a filter keeps of it. If the object is no longer part of the log, the error is
-// storage.ErrSegmentsChanged.
+// Filter replaces the object old with a copy that contains only the records that filter keeps. If the object is no
+// longer part of the log, the error is storage.ErrSegmentsChanged.
 func (l *Log) Filter(ctx context.Context, old command.SegmentEntry, filter Filter) error {
 	s, err := l.replace([]command.SegmentEntry{old}, old.BaseOffset, old.EndOffset)
 	if err != nil {

@@ -16,8 +16,9 @@ func (s *Sink) isHeld() bool {
 	return s.compacts && img.Forbids(topic, image.RemoveRecords)
 }
 
-// guardHold keeps a compaction from committing under a legal hold that began during its upload. From level 9 the state
-// machine decides. Below it, only a hold that is committed between this check and the command is missed.
+// guardHold keeps a compaction from committing under a legal hold that began during its upload. From feature level 9,
+// it sets cmd.Compacted so that the metadata state machine makes the check. At lower levels it checks here, which
+// misses only a hold that is committed between this check and cmd.
 func (s *Sink) guardHold(ctx context.Context, cmd *command.ReplaceRange) error {
 	if !s.compacts {
 		return nil

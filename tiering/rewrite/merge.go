@@ -46,7 +46,8 @@ func (l *Log) Merge(ctx context.Context, base, end int64, wanted func() bool) er
 	return s.commit(ctx)
 }
 
-// between lists the segments that overlap a range.
+// between returns the segments that overlap [base, end). It fails with storage.ErrSegmentsChanged if the log start
+// offset is above base.
 func (l *Log) between(ctx context.Context, base, end int64) (entries []command.SegmentEntry, err error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
@@ -93,7 +94,7 @@ func (s *Sink) appendObjects(ctx context.Context) error {
 	return nil
 }
 
-// readWhole reads an object with one request, and checks it.
+// readWhole reads a whole object with one request, and verifies its checksums.
 func (l *Log) readWhole(ctx context.Context, entry command.SegmentEntry) (block, error) {
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -22,7 +22,8 @@ func (r *Rewriter) WasCommitted(ctx context.Context, tp kafka.TopicIDPartition, 
 ) {
 	img := r.options.Metadata.Image()
 	topic, found := img.TopicInfoByID(tp.ID)
-	if deleted, isDeleted := img.Deleted(tp.ID); isDeleted { // a deleted topic's last upload calls this too
+	// Also called while a deleted topic's remaining records are uploaded.
+	if deleted, isDeleted := img.Deleted(tp.ID); isDeleted {
 		topic = deleted.Topic.TopicInfo()
 	} else if !found {
 		return false, kafka.UnknownTopicID
@@ -76,7 +77,8 @@ func (l *Log) listsAborted(ctx context.Context, entries []command.SegmentEntry, 
 	entries, newest := slices.Clone(entries), true
 	slices.Reverse(entries)
 	for tail, err := range l.tails(ctx, entries, command.HasAbortedTransactions) {
-		// The newest object knows the outcome too, so the permanent loss of an older one does not block the partition.
+		// Skip an older object that is damaged: the newest one also records the outcome, and a permanent loss must not block
+		// the partition.
 		if err != nil && (newest || !isDamage(err)) {
 			return false, err
 		}
@@ -90,8 +92,8 @@ func (l *Log) listsAborted(ctx context.Context, entries []command.SegmentEntry, 
 	return false, nil
 }
 
-// mayHaveRecords reports whether an object has a record of a transaction, or has lost one to corruption. It reads no
-// data if the object is known to cover such a record and has no gaps.
+// mayHaveRecords reports whether an object contains a record of transaction t, or may have lost one to corruption. It
+// reads only the tail if the object's range is known to include such a record and has no offset gaps.
 func (l *Log) mayHaveRecords(ctx context.Context, entry command.SegmentEntry, t storage.OpenTransaction) (bool, error) {
 	tail, err := l.tail(ctx, entry)
 	if err != nil {

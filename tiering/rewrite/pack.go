@@ -14,7 +14,8 @@ import (
 // ErrNoGain is returned by Pack for an object that packing does not make smaller.
 var ErrNoGain = errors.New("packing does not make the object smaller")
 
-// packSamples is how many chunks of a large object are tested before all of it is downloaded.
+// packSamples is the maximum number of chunks that Pack test-compresses, so that it need not download all of an
+// incompressible object.
 const packSamples = 4
 
 // Pack replaces a plain object with its packed form, and returns the new entry. Its reads are limited by rate. If the
@@ -72,7 +73,8 @@ func (s *Sink) copyObject(ctx context.Context, old command.SegmentEntry, rate *l
 	return nil
 }
 
-// sample returns ErrNoGain if none of a few evenly spaced chunks compresses well. Usually the first one decides.
+// sample returns ErrNoGain if none of up to packSamples evenly spaced chunks compresses well. It stops at the first
+// chunk that does.
 func (l *Log) sample(ctx context.Context, tail *segment.Tail, read func(position, size int64) ([]byte, error)) error {
 	chunks := int64(len(tail.Checksums))
 	samples := min(chunks, packSamples)

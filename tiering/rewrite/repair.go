@@ -31,12 +31,13 @@ type Repair struct {
 	From    int64
 	Replica Replica
 	Aborted []storage.AbortedTransaction // the aborted transactions in the uploaded offsets
-	// Allow can veto the repair, given the size of all batches. It is called before the last upload, and before each
-	// attempt to commit.
+	// Allow can veto the repair by returning an error. size is the total size of the replacement batches. It is called
+	// before the last segment is uploaded, and before each attempt to commit.
 	Allow func(size int64) error
 }
 
-// repairBytes is the size of the segments that replace those of a lost manifest object.
+// repairBytes is the target size of the new segments when the records listed by a lost manifest object are uploaded
+// again.
 const repairBytes = 1 << 30
 
 // reupload is a Repair in progress.
@@ -48,8 +49,8 @@ type reupload struct {
 	leases []*lease.Lease
 }
 
-// Reupload carries out a repair with one commit. If the object is no longer part of the log, the error is
-// storage.ErrSegmentsChanged.
+// Reupload uploads a replica's records in place of a damaged object, and replaces it with a single metadata commit. If
+// the object is no longer part of the log, the error is storage.ErrSegmentsChanged.
 func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
 	r := &reupload{Repair: repair, plan: l.planFor(repair.Old)}
 	defer func() {
@@ -64,7 +65,8 @@ func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline) // the upload ids reserved from here on are not renewed
+	// Upload ids reserved from here on are not renewed, so finish before their reservations expire.
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
 	if err := r.finish(ctx); err != nil {
 		return err
@@ -78,7 +80,7 @@ func (l *Log) Reupload(ctx context.Context, repair Repair) (err error) {
 	return cmp.Or(rejection, err)
 }
 
-// planFor starts the plan to replace one item of any level.
+// planFor returns a plan to replace old, a segment or a manifest object. The caller adds the new items.
 func (l *Log) planFor(old command.Item) plan {
 	s := old.Summary()
 	return plan{log: l, sink: &Sink{
@@ -109,7 +111,9 @@ func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
 	if next, found, _ := tree.Find(ctx, s.EndOffset); found && s.Level > 0 {
 		r.old.LeaderEpoch = min(r.old.LeaderEpoch, next.LeaderEpoch)
 	}
-	for level := range s.Level { // only the lost manifest object listed these objects
+	// List the objects that the lost manifest object referred to, in order to mark them as garbage. Nothing else refers to
+	// them.
+	for level := range s.Level {
 		objects, err := l.listWithin(ctx, s, level)
 		if err != nil {
 			return 0, err
@@ -136,7 +140,9 @@ func (r *reupload) uploadNext(ctx context.Context, base int64) (end int64, err e
 		return 0, err
 	}
 	defer s.Abort()
-	s.leaveBytes /= 4 // the local segments that wait for this repair may be what fills the disk
+	// Accept less free space than usual: the disk may be full of local segments that cannot be deleted until this repair
+	// is done.
+	s.leaveBytes /= 4
 	if err := r.fill(ctx, s); err != nil {
 		return 0, err
 	}
@@ -201,7 +207,8 @@ func (r *reupload) fill(ctx context.Context, s *Sink) error {
 	return ctx.Err()
 }
 
-// finish turns the new segments into the items that replace the old one.
+// finish completes r.added, the items that replace the old one. It adds a placeholder for unrecovered offsets and, if
+// the old item was a manifest object, writes the entries to new leaves.
 func (r *reupload) finish(ctx context.Context) error {
 	l := r.log
 	// Offsets that no replica has get an entry without an object, so that their readers still get an error.

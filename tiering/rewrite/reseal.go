@@ -17,11 +17,12 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// ErrNotRebuilt says that the objects in the bucket are not exactly those that a lost manifest object has listed.
+// ErrNotRebuilt indicates that the objects found in the bucket cannot be shown to be exactly those that a lost manifest
+// object listed.
 var ErrNotRebuilt = errors.New("the manifest object cannot be rebuilt from the objects in its range")
 
-// Reseal replaces a damaged manifest object with one that has the same items. It takes them from memory, or else from
-// the objects in its range.
+// Reseal replaces a damaged manifest object with a new one that lists the same items. It takes the items from the
+// manifest cache, or else reconstructs them from the objects in the same offset range.
 func (l *Log) Reseal(ctx context.Context, old command.Reference) error {
 	items, err := l.recoverItems(ctx, old)
 	if err != nil {
@@ -102,8 +103,8 @@ func (l *Log) completeFirstLeaf(ctx context.Context, old command.Reference, item
 		return nil, err
 	}
 	first, sum := items[0].Summary(), command.Summarize(slices.Concat(items, later))
-	// Totals prove nothing after an erasure: an outdated copy of the bucket may hold an object from before it that has the
-	// same packed size.
+	// Matching totals prove nothing after an erasure: an outdated copy of the bucket may hold a pre-erasure object with
+	// the same packed size.
 	erased := slices.ContainsFunc(l.options.Metadata.Image().Erasures, func(e *image.Erasure) bool {
 		return e.TopicID == l.tp.ID && int(l.tp.Partition) < len(e.Partitions) &&
 			e.Partitions[l.tp.Partition].End > first.BaseOffset
@@ -145,10 +146,11 @@ func (o listedObject) item() command.Item {
 	}.WithOrigin(o.origin)
 }
 
-// maxLeafBytes is far above the size of a valid leaf.
+// maxLeafBytes caps the size assumed for a manifest leaf found in a listing. Valid leaves are far smaller.
 const maxLeafBytes = 1 << 20
 
-// listWithin lists the objects of a level that lie within the range of an item, by offset.
+// listWithin lists the objects of one manifest level (0 for segments) that lie inside the offset range of within,
+// sorted by base offset.
 func (l *Log) listWithin(ctx context.Context, within command.Summary, level int) (objects []listedObject, err error) {
 	for origin := 0; origin <= l.topic.Origin() && err == nil; origin++ {
 		prefix := segment.KindPrefix(l.topic.OriginID(l.options.ClusterID, origin), l.tp,

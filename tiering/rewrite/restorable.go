@@ -18,18 +18,18 @@ const checkpointsNeeded = 2
 type restorable struct {
 	mu      sync.Mutex // guards the fields below
 	logs    map[kafka.TopicIDPartition]*restorableLog
-	pruneAt int // size of logs at which deleted partitions are pruned
+	pruneAt int // len(logs) at which entries of deleted partitions are removed
 }
 
 type restorableLog struct {
-	offset int64  // enough checkpoints have the log compacted up to this offset
-	next   int64  // the value of offset once enough checkpoints reach index
-	index  uint64 // a metadata log index
+	offset int64  // compacted offset that checkpointsNeeded checkpoints include
+	next   int64  // the new value of offset once that many checkpoints reach index
+	index  uint64 // metadata log index that the checkpoints must reach
 }
 
-// CleanedInRestore returns how far the log would be compacted after a restore, given how far it is now. A restore
-// combines a checkpoint's segments with newer ones from the bucket. Removing a tombstone from a newer segment too
-// early would resurrect the value that a checkpointed segment still holds.
+// CleanedInRestore returns the offset up to which the log would be compacted after a restore, given that it is now
+// compacted up to cleaned. A restore combines a checkpoint's segments with newer ones from the bucket. Removing a
+// tombstone from a newer segment too early would resurrect the value that a checkpointed segment still holds.
 func (l *Log) CleanedInRestore(cleaned int64) (int64, error) {
 	checkpoints, err := l.options.Checkpoints()
 	if err != nil {
@@ -57,7 +57,8 @@ func (s *restorableLog) await(cleaned int64, uncollected uint64) {
 	s.next, s.index = cleaned, uncollected
 }
 
-// reach records that enough checkpoints have reached index.
+// reach records that checkpointsNeeded checkpoints have reached a metadata log index, and advances s.offset if it was
+// waiting for that.
 func (s *restorableLog) reach(index uint64) {
 	if s.index <= index {
 		s.offset = s.next

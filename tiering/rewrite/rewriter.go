@@ -29,7 +29,7 @@ type Metadata interface {
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
 	ElapsedMs() int64
-	// WaitReady returns once Image has all that the controller had acknowledged before the call.
+	// WaitReady blocks until Image reflects every command that the controller acknowledged before the call.
 	WaitReady(ctx context.Context) error
 }
 
@@ -41,7 +41,7 @@ type Options struct {
 	Bucket    objectstore.Bucket
 	Metadata  Metadata
 	Heavy     *heavy.Budget // paces checksums and decompression; it may be nil
-	Packer    *pack.Packer  // nil stores objects plain and without a storage class
+	Packer    *pack.Packer  // if nil, objects are stored unpacked in the default storage class
 	// Checkpoints lists the newest durable checkpoints. Uncollected returns the highest metadata log index of garbage
 	// that still waits for checkpoints, or 0.
 	Checkpoints func() ([]command.CheckpointID, error)
@@ -49,7 +49,7 @@ type Options struct {
 	Manifests   *manifest.Manifests
 	FS          vfs.FS
 	Dir         string // for temporary segments; emptied by Prepare
-	// LeaveBytes is what must stay free on the disk of Dir.
+	// LeaveBytes is the space that must stay free on the disk of Dir.
 	LeaveBytes  int64
 	Deadline    time.Duration // how long an upload may go without progress or renewal
 	Reservation time.Duration // how long an upload id is reserved; exceeds Deadline
@@ -57,11 +57,13 @@ type Options struct {
 	ReadFailed func(segment.Key, error)
 	// Shared reports whether the other nodes see the same bucket. If it is nil, they do.
 	Shared func() bool
-	// Checkpointed returns once objects of a topic may become part of its logs. It may be nil.
+	// Checkpointed blocks until a checkpoint lists the topic, after which new objects may be added to its logs. It may be
+	// nil.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 }
 
-// Rewriter opens the remote part of partitions for rewriting. Its methods may be called concurrently.
+// Rewriter replaces the remote segments of the partitions that this broker leads; see Log. It is safe for concurrent
+// use.
 type Rewriter struct {
 	options    Options
 	codec      *segment.Codec
@@ -72,7 +74,7 @@ type Rewriter struct {
 	stop    context.CancelFunc
 }
 
-// compactionFlow is the objectstore.WithFlow key of the log cleaner's requests.
+// compactionFlow is the key with which objectstore.WithFlow groups the log cleaner's requests.
 type compactionFlow struct{}
 
 // New returns a Rewriter.
@@ -84,10 +86,11 @@ func New(options Options) *Rewriter {
 	}
 }
 
-// Stop ends the transfers of the methods that take no context. A slow transfer has no other time limit.
+// Stop cancels the transfers started by methods that take no context. Without it, a slow transfer would continue for as
+// long as it makes progress.
 func (r *Rewriter) Stop() { r.stop() }
 
-// Prepare creates the directory for temporary segments, and removes those that the last run left.
+// Prepare creates the directory for temporary segments, and removes any files left in it from before a restart.
 func (r *Rewriter) Prepare() error {
 	if err := r.options.FS.RemoveAll(r.options.Dir); err != nil {
 		return fmt.Errorf("remove unfinished segments: %w", err)
@@ -98,24 +101,26 @@ func (r *Rewriter) Prepare() error {
 	return nil
 }
 
-// Log is the remote part of a partition, for one pass of the cleaner or one merge.
+// Log is a handle for rewriting a partition's remote segments in one leader epoch. It is used for one job, such as a
+// pass of the log cleaner or a merge.
 type Log struct {
 	*Rewriter
 	tp    kafka.TopicIDPartition
 	topic image.TopicInfo
 	epoch kafka.LeaderEpoch
-	start int64 // the log start offset when the pass or merge began
+	start int64 // the log start offset when the Log was created
 
 	ahead    readAhead
 	lastTail *segment.Tail // the tail of the last object read, cached for the sink
 
 	// InOrder sets the fields below.
 
-	turn   <-chan struct{}               // closed when a sink may commit; nil: it always may
+	turn   <-chan struct{}               // closed when a sink may commit; if nil, it need not wait
 	sealed map[kafka.UUID][]command.Item // items of the manifest objects that earlier commits wrote
 }
 
-// Log returns the remote part of a partition that this broker leads in its present epoch.
+// Log returns a handle for rewriting a partition's remote segments in the current leader epoch. It fails unless the
+// partition is tiered and this broker leads it.
 func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 	img := r.options.Metadata.Image()
 	topic, found := img.TopicInfoByID(tp.ID)
@@ -135,7 +140,7 @@ func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 // lookTimeout bounds manifest-only reads, so that choosing a log to compact does not hang on the object store.
 const lookTimeout = 5 * time.Second
 
-// requestTimeout ends a request of a pass that makes no progress, with all its retries.
+// requestTimeout is the time without progress after which a request is canceled, including all its retries.
 const requestTimeout = time.Minute
 
 // Segments lists the segments of the log, oldest first.
@@ -162,7 +167,7 @@ func (l *Log) segmentsIn(from, to int64) ([]command.SegmentEntry, error) {
 	return all, nil
 }
 
-// AbortedTransactions lists the aborted transactions that overlap [start, end), by their first offsets.
+// AbortedTransactions returns the aborted transactions that overlap [start, end), sorted by first offset.
 func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransaction, error) {
 	segments, err := l.Segments()
 	if err != nil {
@@ -189,7 +194,7 @@ func (l *Log) AbortedTransactions(start, end int64) ([]storage.AbortedTransactio
 	return all, nil
 }
 
-// abortedIn returns the aborted transactions of one object, by their first offsets. It accepts nil.
+// abortedIn returns the aborted transactions in a segment's tail, sorted by first offset. tail may be nil.
 func abortedIn(tail *segment.Tail) []segment.AbortedTransaction {
 	if tail == nil {
 		return nil
@@ -226,7 +231,7 @@ func (l *Log) find(base int64) (command.SegmentEntry, error) {
 	return entry, err
 }
 
-// Replace starts a new segment that will replace those in [firstBase, endBase).
+// Replace returns a Sink for the compacted segment that will replace the segments in [firstBase, endBase).
 func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 	segments, err := l.Segments()
 	if err != nil {

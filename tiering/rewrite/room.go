@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// ShareBytes is the size of a share: the most memory that the work on one partition may take from a Room. It fits one
-	// object of any size, which is read in blocks, or several small objects that total ShareBytes.
+	// ShareBytes is the most memory that the work on one partition may reserve in a Room. It suffices for one object of
+	// any size, which is read in blocks, or for several small objects that total ShareBytes.
 	ShareBytes = aheadBytes
 	// minWeight is the minimum Weight. It covers a small object's buffers, and limits a partition to 128 temporary files.
 	minWeight = 256 << 10
@@ -23,15 +23,16 @@ const (
 // Weight returns the memory to reserve in a Room for rewriting an object of the given size.
 func Weight(bytes int64) int64 { return min(max(bytes, minWeight), ShareBytes) }
 
-// Room bounds the memory and the temporary files of a job that works on several partitions at a time.
+// Room is a weighted semaphore that limits the memory and temporary files of a job that rewrites several partitions
+// concurrently.
 type Room struct{ bytes *semaphore.Weighted }
 
 // NewRoom returns a Room of shares × ShareBytes bytes.
 func NewRoom(shares int64) *Room { return &Room{semaphore.NewWeighted(shares * ShareBytes)} }
 
-// Enter waits until there is room for some work. plan decides on the work and returns the sum of its weights. It is
-// called again after a wait, so that the work never starts from an outdated decision. Unless there is an error, the
-// caller calls leave.
+// Enter reserves memory for a piece of work, waiting if necessary. plan chooses the work and returns its total Weight.
+// It is called again after each wait, so that the work never starts from an outdated decision. On success, the caller
+// must call leave when the work is done.
 func (r *Room) Enter(ctx context.Context, plan func() (weight int64, err error)) (leave func(), err error) {
 	held := int64(0)
 	leave = func() { r.bytes.Release(held) }
@@ -84,7 +85,7 @@ func InOrder[R any](ctx context.Context, l *Log, entries []command.SegmentEntry,
 	}
 }
 
-// awaitTurn returns when a replacement may commit.
+// awaitTurn blocks until InOrder allows this Log's replacement to commit. Outside InOrder, it returns at once.
 func (l *Log) awaitTurn(ctx context.Context) error {
 	if l.turn != nil {
 		select {
@@ -95,7 +96,8 @@ func (l *Log) awaitTurn(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// openSealed returns the items of a manifest object. It does not download the one that the previous commit has written.
+// openSealed returns the items of a manifest object. If an earlier commit in the same InOrder call wrote the object,
+// they come from l.sealed without a download.
 func (l *Log) openSealed(ctx context.Context, reference command.Reference) ([]command.Item, error) {
 	if items, found := l.sealed[reference.UploadID]; found {
 		delete(l.sealed, reference.UploadID)

@@ -33,14 +33,14 @@ type Sink struct {
 	leaveBytes         int64 // the disk space that must stay free
 	aborted            []segment.AbortedTransaction
 	index              segment.Indexes
-	indexBase          int64                     // the offsets in index are relative to it
-	onlyPacked         bool                      // the segment is not committed unless it is packed
-	copies             bool                      // the segment has exactly the batches of the old ones
-	compacts           bool                      // the segment is the log cleaner's, so a legal hold stops it
-	wanted             func(logStart int64) bool // checked before each commit attempt; nil means true
-	// stillLost returns which of the lost offsets stay lost; nil keeps all.
+	indexBase          int64                     // the base of the relative offsets in index
+	onlyPacked         bool                      // commit the segment only if it could be packed
+	copies             bool                      // true if the batches are exact copies of the old segments'
+	compacts           bool                      // true for log cleaner output, which a legal hold must block
+	wanted             func(logStart int64) bool // vetoes a commit attempt by returning false; may be nil
+	// stillLost selects the old segments' lost offset ranges that stay marked as lost. If it is nil, all do.
 	stillLost func([]segment.Lost) []segment.Lost
-	// command returns what is proposed instead of a ReplaceRange; it may be nil.
+	// command, if not nil, converts the ReplaceRange to the command that is actually proposed.
 	command func(command.ReplaceRange) command.Command
 }
 
@@ -89,7 +89,7 @@ func (s *Sink) Abort() {
 	if s.file == nil {
 		return
 	}
-	_ = s.file.Close() // its content is no longer needed
+	_ = s.file.Close() // ignore the error: the content is no longer needed
 	if err := s.log.options.FS.Remove(s.path); err != nil {
 		s.log.options.Logger.Warn("failed to remove temporary segment; retrying at the next start", "file",
 			path.Base(s.path), "err", err)
@@ -108,7 +108,8 @@ func (s *Sink) commit(ctx context.Context) error {
 	return nil
 }
 
-// upload puts the object under a lease, which lasts until the object has replaced the old ones.
+// upload writes the new object to the bucket and commits it in place of the old ones. It keeps the object's upload id
+// reserved throughout.
 func (s *Sink) upload(ctx context.Context) error {
 	l := s.log
 	if s.isHeld() {
@@ -137,12 +138,14 @@ func (s *Sink) upload(ctx context.Context) error {
 	if err := l.awaitTurn(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline) // the ids of the manifest objects are not renewed
+	// The upload ids of new manifest objects are not renewed, so finish before their reservations expire.
+	ctx, cancel := context.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
 	return l.swap(ctx, plan{log: l, sink: s, added: []command.Item{entry}, consumed: []kafka.UUID{id}})
 }
 
-// lease reserves the upload id of an object that starts at an offset, and keeps it reserved. wanted may be nil.
+// lease reserves an upload id for an object that starts at offset base, and keeps renewing the reservation. The upload
+// must use the returned context. wanted is passed on as lease.Options.Wanted, and may be nil.
 func (l *Log) lease(ctx context.Context, base int64, wanted func(image.TierState) error) (
 	context.Context, *lease.Lease, kafka.UUID, error,
 ) {
@@ -159,7 +162,7 @@ func (l *Log) lease(ctx context.Context, base int64, wanted func(image.TierState
 	return leased, held, ids[0], nil
 }
 
-// lastTail returns the tail of the last old segment.
+// lastTail returns the tail of the last segment being replaced.
 func (s *Sink) lastTail(ctx context.Context) (*segment.Tail, error) {
 	last := s.old[len(s.old)-1]
 	if known := s.log.lastTail; known != nil && known.UploadID == last.UploadID {
@@ -222,7 +225,8 @@ func (s *Sink) knownMinimum() record.Minimum {
 	return least
 }
 
-// lost returns the lost offsets of the old segments, which only an erasure may turn into a gap that readers skip.
+// lost returns the old segments' lost offset ranges, which the new segment inherits. Only an erasure, through
+// s.stillLost, may turn such a range into a gap that readers skip.
 func (s *Sink) lost(ctx context.Context) (lost []segment.Lost, err error) {
 	for tail, err := range s.log.tails(ctx, s.old, command.HasLostOffsets) {
 		if err != nil {

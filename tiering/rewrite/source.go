@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// Source reads the batches of a segment object, in order. It is for one goroutine, which closes it.
+// Source reads the batches of a segment object in order. It is not safe for concurrent use, and must be closed.
 type Source struct {
 	log     *Log
 	key     string
@@ -23,7 +23,7 @@ type Source struct {
 	release func()
 
 	end    int64  // position after the current block
-	last   bool   // the current block is the last one
+	last   bool   // true if the current block is the object's last
 	rest   []byte // the unread bytes of the current block
 	joined []byte // a batch that spans blocks
 	err    error  // the last error from fetch
@@ -44,8 +44,8 @@ func (r *Rewriter) source(ctx context.Context, object Stored, how reading) *Sour
 	}
 }
 
-// Next returns the next batch, valid until the next call, or io.EOF. It relies on the object's checksums, which were
-// computed from verified batches.
+// Next returns the next batch, which is valid until the next call, or io.EOF. It does not verify batch CRCs: it relies
+// on the object's chunk checksums, which were computed from verified batches.
 func (s *Source) Next() (record.Batch, error) {
 	batch, err := s.nextBatch()
 	if err != nil && err != io.EOF {
@@ -120,7 +120,7 @@ func (s *Source) advance() error {
 	return s.err
 }
 
-// Close ends the reads, and gives the memory back.
+// Close cancels pending reads and releases the buffers.
 func (s *Source) Close() {
 	if s.release != nil {
 		s.release()
@@ -150,7 +150,7 @@ func (l *Log) ReadAhead(endOffset int64) (stop func()) {
 	}
 }
 
-// Open opens the segment with a base offset.
+// Open returns a Source for the segment whose base offset is base.
 func (l *Log) Open(base int64) (*Source, error) {
 	entry, err := l.find(base)
 	if err != nil {
@@ -168,8 +168,9 @@ func (l *Log) Open(base int64) (*Source, error) {
 	return s, nil
 }
 
-// openAhead uses what was read ahead only if the manifest still lists the same object. An erasure may have replaced it,
-// and a sink that was begun after that would bring the erased records back.
+// openAhead opens a segment from the read-ahead stream, restarting the stream unless its next object is exactly entry.
+// An erasure may have replaced the prefetched object, and copying that to a new sink would bring the erased records
+// back.
 func (l *Log) openAhead(entry command.SegmentEntry) (*Source, error) {
 	a := &l.ahead
 	if len(a.entries) == 0 || a.entries[0] != entry {

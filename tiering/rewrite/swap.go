@@ -14,10 +14,11 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// swapAttempts bounds retries when a concurrent upload, seal or log start change modifies the manifest.
+// swapAttempts limits the attempts to commit a replacement while concurrent uploads, sealing or log start changes keep
+// modifying the manifest.
 const swapAttempts = 10
 
-// reserve reserves upload ids for objects that begin at an offset or above.
+// reserve reserves count new upload ids in the metadata, for objects whose base offset is at least from.
 func (l *Log) reserve(ctx context.Context, count int, from int64) ([]kafka.UUID, error) {
 	ids := make([]kafka.UUID, count)
 	for i := range ids {
@@ -31,7 +32,8 @@ func (l *Log) reserve(ctx context.Context, count int, from int64) ([]kafka.UUID,
 	return ids, err
 }
 
-// swap commits a plan's new items in place of the old ones. If the outcome is unknown, it checks the manifest.
+// swap commits a plan's new items in place of the old ones, retrying if the manifest changes concurrently. After a
+// failed proposal, it checks the manifest in case the command was applied anyway.
 func (l *Log) swap(ctx context.Context, planned plan) error {
 	s := planned.sink
 	for attempt := 1; ; attempt++ {
@@ -75,7 +77,7 @@ func (l *Log) swap(ctx context.Context, planned plan) error {
 	}
 }
 
-// isPlaced reports whether the manifest has an item.
+// isPlaced reports whether the current manifest lists item.
 func (l *Log) isPlaced(ctx context.Context, item command.Item) (bool, error) {
 	l.options.Manifests.Forget(l.tp)
 	tree, err := l.options.Manifests.Get(ctx, l.tp)
@@ -86,7 +88,7 @@ func (l *Log) isPlaced(ctx context.Context, item command.Item) (bool, error) {
 	return found != nil, err
 }
 
-// plan is how the manifest changes when a segment takes the place of others.
+// plan describes a manifest change in which the added items replace the sink's old segments.
 type plan struct {
 	log       *Log
 	sink      *Sink
@@ -97,7 +99,8 @@ type plan struct {
 	discarded []command.Garbage
 }
 
-// command builds the ReplaceRange command, and uploads the sealed objects that it references.
+// command builds the ReplaceRange command for a manifest with the given top-level items and log start offset. It
+// uploads the new manifest objects that the command refers to.
 func (p *plan) command(ctx context.Context, items []command.Item, start int64) (command.ReplaceRange, error) {
 	from := slices.IndexFunc(items, func(item command.Item) bool { return item.Summary().EndOffset > p.sink.firstBase })
 	to := slices.IndexFunc(items, func(item command.Item) bool { return item.Summary().EndOffset >= p.sink.endBase })
@@ -125,9 +128,9 @@ func (p *plan) command(ctx context.Context, items []command.Item, start int64) (
 	return cmd, err
 }
 
-// rebuild returns items with the new segment at the position of the first old one, and without the other old ones. It
-// reseals each sealed object that changes. It discards only nested items, because the command itself discards those
-// of the top level.
+// rebuild returns items with the old segments replaced by p.added, and uploads a new version of each manifest object
+// that changes. It adds replaced items to p.discarded unless top is true, because the ReplaceRange command itself
+// discards top-level items.
 func (p *plan) rebuild(ctx context.Context, items []command.Item, top bool) (rebuilt []command.Item, err error) {
 	for _, item := range items {
 		s := item.Summary()
@@ -180,7 +183,7 @@ func (p *plan) discard(item command.Item) {
 	p.discarded = append(p.discarded, garbage)
 }
 
-// seal puts a sealed object of items into the bucket.
+// seal uploads a new manifest object that lists items, and returns a reference to it.
 func (p *plan) seal(ctx context.Context, items []command.Item) (command.Reference, error) {
 	l := p.log
 	ids, err := l.reserve(ctx, 1, items[0].Summary().BaseOffset)
@@ -199,7 +202,8 @@ func (p *plan) seal(ctx context.Context, items []command.Item) (command.Referenc
 		objectstore.PutOptions{CRC32C: reference.Checksum, HasCRC32C: true})
 }
 
-// below counts the segments and bytes below start within the reference that contains start.
+// below counts the segments and bytes that items[0] lists below the log start offset, start. The result is zero unless
+// items[0] is a manifest object that spans start.
 func (p *plan) below(ctx context.Context, items []command.Item, start int64) (below command.Below, err error) {
 	inside, sealed := items[0].(command.Reference)
 	if !sealed || inside.BaseOffset >= start || inside.EndOffset <= start {

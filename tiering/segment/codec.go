@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 )
 
-// liveBlockBytes is the zstd block size used while the broker serves live traffic. A block is compressed without
-// yielding, so a live request may have to wait for one block.
+// liveBlockBytes is the zstd block size used while the broker serves live traffic. It is small because a block is
+// compressed without yielding, so a live request may have to wait for one.
 const liveBlockBytes = 16 << 10
 
 // Codec compresses and decompresses chunks. It is safe for concurrent use. It works on at most one chunk per CPU core
@@ -37,13 +37,13 @@ func NewCodec(budget *heavy.Budget) *Codec {
 	return c
 }
 
-// Compress appends the zstd frame of some data to dst. It returns false if that saves less than a tenth.
+// Compress appends plain to dst as a zstd frame. smaller reports whether the frame is at least 10% smaller than plain.
 func (c *Codec) Compress(ctx context.Context, dst, plain []byte) (frame []byte, smaller bool, err error) {
 	frame, err = c.compress(ctx, dst, plain)
 	return frame, err == nil && gains(len(plain), len(frame)-len(dst)), err
 }
 
-// Decompress fills plain from a frame of Compress.
+// Decompress decompresses a frame made by Compress into plain, which must have exactly the original length.
 func (c *Codec) Decompress(ctx context.Context, plain, frame []byte) error {
 	return c.decode(ctx, plain, frame, 0)
 }
@@ -54,7 +54,7 @@ func (c *Codec) encode(ctx context.Context, dst, plain []byte) (frame []byte, er
 	}
 	defer c.encoding.Leave()
 	encoder, pooled := c.encoders.Get().(*zstd.Encoder)
-	if !pooled { // the frame needs no checksum, because the object's tail has the plain chunk's
+	if !pooled { // Frames need no checksum, because the object's tail stores one for each uncompressed chunk.
 		encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 			zstd.WithWindowSize(maxPackedChunkBytes), zstd.WithEncoderCRC(false))
 		if err != nil {
@@ -81,15 +81,15 @@ func (c *Codec) encode(ctx context.Context, dst, plain []byte) (frame []byte, er
 	return out.Bytes(), nil
 }
 
-// decoder is the memory for decompressing one chunk.
+// decoder holds the reusable state for decompressing one chunk.
 type decoder struct {
 	zstd  *zstd.Decoder
 	frame []byte
 	input bytes.Reader
 }
 
-// decode fills plain from the frame of the chunk at a position of the object. The two may overlap. A frame that does
-// not have exactly len(plain) bytes is corrupt.
+// decode decompresses frame into plain; the two may overlap. It returns a *CorruptError unless the frame decompresses
+// to exactly len(plain) bytes. position locates the chunk in that error.
 func (c *Codec) decode(ctx context.Context, plain, frame []byte, position int64) (err error) {
 	if err := c.decoding.Enter(ctx); err != nil {
 		return err
@@ -114,7 +114,8 @@ func (c *Codec) decode(ctx context.Context, plain, frame []byte, position int64)
 	return nil
 }
 
-// fill decompresses block by block, so it stops at most one block past the end of plain.
+// fill decompresses d.input into plain, and fails if any data is left over. It works block by block, so it decodes at
+// most one block more than plain can hold.
 func (d *decoder) fill(budget *heavy.Budget, plain []byte) error {
 	if err := d.zstd.Reset(&d.input); err != nil {
 		return err

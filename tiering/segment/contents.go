@@ -11,8 +11,9 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 )
 
-// DefaultChunkBytes is the size of the unit that has its own checksum. It is small enough to verify a short read
-// cheaply, and large enough that 1 GiB of data needs only 4 KiB of checksums. Readers fetch multiples of it.
+// DefaultChunkBytes is the size of a chunk, the unit of segment data that has its own checksum. It is small enough to
+// verify a short read cheaply, and large enough that 1 GiB of data needs only 4 KiB of checksums. Readers fetch whole
+// chunks.
 const DefaultChunkBytes = 1 << 20
 
 // Contents holds the statistics and checksums computed from a segment's data.
@@ -29,7 +30,7 @@ type Contents struct {
 	dataChecksum uint32 // the CRC-32C of all data; computed by scan, and not stored
 }
 
-// chunks counts the chunks of data.
+// chunks returns the number of chunks in dataBytes of data, counting a partial last one.
 func chunks(dataBytes, chunkBytes int64) int64 { return (dataBytes + chunkBytes - 1) / chunkBytes }
 
 // VerifyChunks verifies the checksums of a range of the uncompressed data. The range must start at a chunk boundary,
@@ -44,7 +45,7 @@ func (c *Contents) VerifyChunks(position int64, data []byte) error {
 	return err
 }
 
-// checkWholeChunks checks that a range of the data starts at a chunk and ends at one, or at the end of the data.
+// checkWholeChunks checks that [position, end) starts at a chunk boundary, and ends at one or at the end of the data.
 func (c *Contents) checkWholeChunks(position, end int64) error {
 	if position < 0 || position%c.ChunkBytes != 0 || end%c.ChunkBytes != 0 && end != c.DataBytes || end > c.DataBytes {
 		return fmt.Errorf("read [%d, %d) of %d bytes: not a whole number of chunks of %d", position, end, c.DataBytes,
@@ -65,8 +66,8 @@ func (c *Contents) verifyChunk(budget *heavy.Budget, index int64, chunk []byte, 
 	return nil
 }
 
-// scan reads data once, sequentially, and calls visit with each batch and its position. Batches are valid until visit
-// returns. It checks each batch's checksum and that offsets ascend.
+// scan reads contents.DataBytes of data sequentially, fills in the rest of contents, and calls visit with each batch
+// and its position. A batch is valid until visit returns. scan checks each batch's CRC and that offsets ascend.
 func scan(ctx context.Context, data io.ReaderAt, chunkBytes int64, contents *Contents,
 	visit func(position int64, batch record.Batch) error) error {
 	s := scanner{ctx: ctx, data: data, contents: contents, chunkBytes: chunkBytes}
@@ -107,7 +108,7 @@ func (c *Contents) add(batch record.Batch) {
 	c.RecordCount += int64(batch.Count())
 	first := batch.BaseTimestamp()
 	if batch.TimestampType() == record.LogAppendTime || batch.HasDeleteHorizon() {
-		first = batch.MaxTimestamp() // the base timestamp is not a record's
+		first = batch.MaxTimestamp() // in these batches, the base timestamp is not the first record's
 	}
 	if first >= 0 && (c.MinTimestamp < 0 || first < c.MinTimestamp) {
 		c.MinTimestamp = first
@@ -130,7 +131,8 @@ func (c *Contents) findMaxTimestamp(data io.ReaderAt, largest extent) error {
 	return nil
 }
 
-// scanBufferBytes is the read size, chosen for the same reasons as the block size of package objectstore.
+// scanBufferBytes is the size of a scanner's reads: large enough to make system call overhead negligible, and small
+// enough to stay in the CPU cache.
 const scanBufferBytes = 256 << 10
 
 // scanner splits data into batches, and computes the chunk checksums as it reads.
@@ -143,7 +145,7 @@ type scanner struct {
 	buffer     []byte // data from position on
 	memory     []byte // the backing array of buffer
 	chunk      uint32 // checksum of the current chunk so far
-	summed     int64  // bytes that went into checksums
+	summed     int64  // number of bytes checksummed so far
 }
 
 func (s *scanner) next() (record.Batch, error) {
@@ -215,7 +217,7 @@ func (s *scanner) sum(data []byte) {
 	}
 }
 
-// finishChunk ends the last chunk if it is shorter than the others.
+// finishChunk records the checksum of the last chunk if that chunk is partial.
 func (s *scanner) finishChunk() {
 	if s.summed%s.chunkBytes != 0 {
 		s.contents.Checksums = append(s.contents.Checksums, s.chunk)

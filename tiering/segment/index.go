@@ -37,8 +37,8 @@ func (t *Tail) timeEntry(i int) timeEntry {
 	}
 }
 
-// Position is where in the data to start looking for the batch with an offset: a batch begins there, and none before it
-// reaches the offset.
+// Position returns the byte position in the data from which to scan for the batch that contains offset. A batch starts
+// there, and all earlier batches end below offset.
 func (t *Tail) Position(offset int64) int64 {
 	n := sort.Search(t.offsetEntries(), func(i int) bool { return t.offsetEntry(i).offset > offset })
 	if n == 0 {
@@ -47,8 +47,8 @@ func (t *Tail) Position(offset int64) int64 {
 	return t.offsetEntry(n - 1).position
 }
 
-// PositionPast is where in the data to stop looking for records below an offset: a batch begins there, or the data
-// ends, and no record from there on has a lower one.
+// PositionPast returns the byte position in the data at which a scan for records below offset can stop. It is a batch
+// boundary or the end of the data, and no record after it is below offset.
 func (t *Tail) PositionPast(offset int64) int64 {
 	n := sort.Search(t.offsetEntries(), func(i int) bool { return t.offsetEntry(i).offset >= offset-1 })
 	if n+1 >= t.offsetEntries() {
@@ -57,7 +57,7 @@ func (t *Tail) PositionPast(offset int64) int64 {
 	return t.offsetEntry(n + 1).position
 }
 
-// Cut is a place where the data may be cut in two.
+// Cut is a batch boundary at which a segment's data can be split.
 type Cut struct {
 	Position int64 // a batch begins here, or the data ends
 	Below    int64 // all records before the cut have lower offsets
@@ -78,8 +78,8 @@ func (t *Tail) Cut(position int64) Cut {
 	return cut
 }
 
-// PositionForTimestamp is where in the data to start looking for the first record with a timestamp at or after the
-// given one: a batch begins there, and all records before it are older.
+// PositionForTimestamp returns the byte position in the data from which to scan for the first record at or after
+// timestamp. A batch starts there, and all earlier records are older.
 func (t *Tail) PositionForTimestamp(timestamp int64) int64 {
 	n := sort.Search(t.timeEntries(), func(i int) bool { return t.timeEntry(i).timestamp >= timestamp })
 	if n == 0 {

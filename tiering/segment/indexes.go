@@ -6,7 +6,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 )
 
-// indexBytes is how far apart the entries of an index are, as by default in a local log.
+// indexBytes is the minimum distance between indexed batches, the same as the default index.interval.bytes.
 const indexBytes = 4096
 
 // Indexes builds a segment's offset and time indexes, in Kafka's file formats.
@@ -19,8 +19,9 @@ type Indexes struct {
 	indexedTimestamp int64 // the largest timestamp in the time index
 }
 
-// Add indexes a batch. A first batch that begins before the segment's range gets no entry: a look-up begins there
-// anyway.
+// Add records the batch at a byte position, and adds index entries if it is at least indexBytes past the last indexed
+// batch. Offsets are stored relative to base. The first batch, which may begin below base, never gets an entry, because
+// lookups start there by default.
 func (x *Indexes) Add(batch record.Batch, position, base int64) {
 	if !x.begun {
 		x.begun, x.timestamp, x.indexedTimestamp = true, -1, -1

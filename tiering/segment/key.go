@@ -42,7 +42,7 @@ type Key struct {
 	UploadID    kafka.UUID
 }
 
-// KeyOf is the key of the object that a manifest entry stands for.
+// KeyOf returns the object key of a manifest's segment entry. clusterID is the cluster that wrote the object.
 func KeyOf(clusterID kafka.UUID, tp kafka.TopicIDPartition, entry command.SegmentEntry) Key {
 	return KeyOfItem(clusterID, tp, entry)
 }
@@ -80,10 +80,11 @@ func StartAfter(clusterID kafka.UUID, tp kafka.TopicIDPartition, offset int64) s
 	return StartAfterIn(Prefix(clusterID, tp), offset)
 }
 
-// StartAfterIn is StartAfter for a KindPrefix.
+// StartAfterIn is like StartAfter, but takes a prefix returned by KindPrefix.
 func StartAfterIn(prefix string, offset int64) string { return fmt.Sprintf("%s%020d", prefix, offset) }
 
-// ParseKey reads a key back. Only what String prints is accepted, so that no two keys mean the same object.
+// ParseKey parses an object key. It accepts only the exact format of Key.String, so that no two strings denote the same
+// object.
 func ParseKey(text string) (Key, error) {
 	key, ok := parseKey(text)
 	if !ok || key.String() != text {

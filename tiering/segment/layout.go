@@ -8,20 +8,23 @@ import (
 )
 
 const (
-	// packingFixedSize is the part of section 10 before the lengths: the codec and the size of the plain data.
+	// packingFixedSize is the size of the fields that precede the chunk lengths in sectionPacking: the codec and the
+	// uncompressed data size.
 	packingFixedSize = 9
 	codecZstd        = 1
-	// maxPackedChunkBytes bounds the chunks of a packed object, and with that the memory for unpacking one.
+	// maxPackedChunkBytes limits the uncompressed chunk size of a packed object, and so the memory needed to decompress a
+	// chunk.
 	maxPackedChunkBytes = DefaultChunkBytes
 )
 
-// IsPacked reports whether the object has version 2, in which at least one chunk is compressed.
+// IsPacked reports whether at least one of the object's chunks is compressed. Such objects have format version 2.
 func (t *Tail) IsPacked() bool { return t.StoredEnds != nil }
 
 // StoredBytes returns the size of the data as it is stored, which is the position of the tail.
 func (t *Tail) StoredBytes() int64 { return t.storedPosition(t.DataBytes) }
 
-// storedPosition returns the position in the object of a chunk boundary of the plain data, or of its end.
+// storedPosition converts a position in the uncompressed data, which must be a chunk boundary or the end, to a position
+// in the stored object.
 func (t *Tail) storedPosition(position int64) int64 {
 	if !t.IsPacked() || position == 0 {
 		return position

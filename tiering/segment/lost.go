@@ -25,12 +25,13 @@ func (l Lost) String() string {
 // LostError is the error of a read that has reached lost offsets.
 type LostError struct{ Lost Lost }
 
-// Error says where a reader can continue.
+// Error describes the lost range and the offset at which a reader can continue.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("%s; continue at offset %d", e.Lost, e.Lost.EndOffset)
 }
 
-// Unwrap returns a code that no client retries. Some retry CORRUPT_MESSAGE without telling the application.
+// Unwrap returns INVALID_RECORD, which no client retries. CORRUPT_MESSAGE is avoided because some clients retry it
+// without telling the application.
 func (e *LostError) Unwrap() error { return kafka.InvalidRecord }
 
 // FirstLost returns the first lost range that overlaps [start, end).

@@ -20,9 +20,9 @@ type Object struct {
 
 var _ io.ReaderAt = (*Object)(nil)
 
-// New reads the data once to check it and to fill in the tail's Contents, of which the caller sets only DataBytes.
-// Data that is damaged or does not fit the range or the indexes is a *CorruptError: corrupt data must not become the
-// only copy.
+// New builds a segment object from data and tail. It reads the data to verify it and to compute the tail's Contents, of
+// which the caller sets only DataBytes. It returns a *CorruptError if the data is damaged or does not match the offset
+// range or the indexes, because corrupt data must not become the only copy.
 func New(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 	if err := examine(ctx, data, DefaultChunkBytes, &tail); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func New(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 	return newObject(data, &tail, tail.dataChecksum)
 }
 
-// newObject encodes the tail of stored data that has the given checksum.
+// newObject encodes tail and combines it with data, which is in its stored form and has the CRC-32C dataChecksum.
 func newObject(data io.ReaderAt, tail *Tail, dataChecksum uint32) (*Object, error) {
 	if size := tail.EncodedBytes(); size > MaxTailBytes {
 		return nil, fmt.Errorf("the tail would have %d bytes, more than the limit of %d", size, MaxTailBytes)
@@ -47,10 +47,10 @@ func newObject(data io.ReaderAt, tail *Tail, dataChecksum uint32) (*Object, erro
 	return o, nil
 }
 
-// Size is the length of the object.
+// Size returns the length of the whole object in bytes.
 func (o *Object) Size() int64 { return o.Tail.StoredBytes() + int64(len(o.encoded)) }
 
-// CRC32C is the checksum of the whole object.
+// CRC32C returns the checksum of the whole object.
 func (o *Object) CRC32C() uint32 { return o.checksum }
 
 // ReadAt implements io.ReaderAt.
@@ -81,7 +81,8 @@ func shorterThanData(err error) error {
 	return err
 }
 
-// examine scans the data into the tail's Contents and checks it against range and indexes.
+// examine scans the data, computes the tail's Contents and TimeBounds, and checks the batches against the tail's offset
+// range and offset index.
 func examine(ctx context.Context, data io.ReaderAt, chunkBytes int64, tail *Tail) error {
 	first, end, indexed := int64(-1), int64(0), 0
 	bounds := newBoundsFinder(tail)

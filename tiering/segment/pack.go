@@ -16,7 +16,7 @@ const (
 	tryEvery  = 16
 )
 
-// gains reports whether a chunk shrinks by at least a tenth, which makes it worth decompressing.
+// gains reports whether compression has shrunk a chunk by at least 10%, enough to justify the cost of decompressing it.
 func gains(plain, stored int) bool { return stored <= plain-(plain+9)/10 }
 
 // Scratch holds the compressed chunks of an object until it is uploaded.
@@ -36,10 +36,11 @@ func (c *Codec) StoredSize(ctx context.Context, chunk []byte) (int, error) {
 
 // Pack returns the packed form of an object from New, or the object itself if no chunk compresses well. The result
 // reads its compressed chunks from scratch and the others from the original data. misses is the number of
-// incompressible chunks assumed to precede the object.
+// incompressible chunks assumed to precede the object; see MaxMisses.
 //
-// The object will be the only copy. So each chunk is decompressed and compared, and CRC32C is computed from verified
-// memory, which makes the upload fail if scratch corrupts the data.
+// Because the object will be the only copy of its records, each compressed chunk is decompressed and compared with the
+// original. The object's CRC32C is computed from the verified bytes in memory, so the upload fails if scratch corrupts
+// them.
 func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, misses int) (*Object, error) {
 	p := &packer{codec: c, tail: object.Tail, data: packedData{source: object.data, scratch: scratch}}
 	for index := range int64(len(p.tail.Checksums)) {
@@ -65,7 +66,7 @@ func (c *Codec) Pack(ctx context.Context, object *Object, scratch Scratch, misse
 	return newObject(&p.data, &tail, p.checksum)
 }
 
-// packer is one call of Pack.
+// packer holds the state of one call of Pack.
 type packer struct {
 	codec    *Codec
 	tail     *Tail // the unpacked object's tail
@@ -104,7 +105,8 @@ func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) 
 	}
 	unpacked := p.unpacked[:len(chunk)]
 	if err := p.codec.decode(ctx, unpacked, p.frame, index*p.tail.ChunkBytes); err != nil {
-		return false, fmt.Errorf("the compressor's output is invalid: %s", err.Error()) // the segment is not corrupt
+		// Do not wrap the *CorruptError: the segment itself is intact.
+		return false, fmt.Errorf("the compressor's output is invalid: %s", err.Error())
 	}
 	for step := range p.codec.budget.Steps(unpacked) {
 		if !bytes.HasPrefix(chunk, step) {
@@ -127,7 +129,7 @@ func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) 
 	return true, nil
 }
 
-// addPlainChunks adds the missing chunks before an index without compression.
+// addPlainChunks adds, uncompressed, all chunks with an index less than before that have not been added yet.
 func (p *packer) addPlainChunks(before int64) error {
 	for index := int64(len(p.data.ends)); index < before; index++ {
 		chunk, err := p.read(index)
@@ -147,7 +149,8 @@ func (p *packer) add(stored []byte, at place) {
 	p.data.places = append(p.data.places, at)
 }
 
-// packedData is the stored data of a packed object before its upload.
+// packedData is an io.ReaderAt over a packed object's data. It reads compressed chunks from scratch and the others from
+// source.
 type packedData struct {
 	source  io.ReaderAt
 	scratch Scratch
@@ -155,7 +158,7 @@ type packedData struct {
 	places  []place
 }
 
-// place is where the stored form of a chunk can be read.
+// place is the position of a chunk's stored bytes, in either the scratch file or the original data.
 type place struct {
 	scratch  bool
 	position int64

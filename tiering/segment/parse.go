@@ -28,8 +28,8 @@ func corrupt(position int64, format string, args ...any) error {
 	return &CorruptError{Position: position, Err: fmt.Errorf(format, args...)}
 }
 
-// ParseTail reads tail and trailer. data must begin where the tail does and end where the object does; the result
-// aliases it.
+// ParseTail parses an object's tail and trailer. data must extend from the start of the tail to the end of the object.
+// The result aliases data.
 func ParseTail(data []byte) (*Tail, error) {
 	trailer, err := ParseTrailer(data)
 	if err == nil {
@@ -61,7 +61,7 @@ func ParseTail(data []byte) (*Tail, error) {
 	return t, nil
 }
 
-// parseSections parses the tail's sections. Their checksum is verified, but they may still be malformed.
+// parseSections parses the tail's sections. The caller has verified their checksum, but they may still be malformed.
 func (t *Tail) parseSections(data []byte) error {
 	position, previous, seen := t.DataBytes, 0, 0
 	for len(data) > 0 {
@@ -170,7 +170,7 @@ func (t *Tail) parseChecksums(data []byte) error {
 	}
 	t.ChunkBytes = int64(binary.BigEndian.Uint32(data))
 	data = data[4:]
-	if t.ChunkBytes == 0 || len(data)%4 != 0 { // checkLayout checks their number
+	if t.ChunkBytes == 0 || len(data)%4 != 0 { // checkLayout verifies the number of checksums
 		return fmt.Errorf("%d bytes of checksums do not match %d bytes of data in chunks of %d", len(data), t.DataBytes,
 			t.ChunkBytes)
 	}

@@ -13,12 +13,12 @@ type Getter interface {
 	Get(ctx context.Context, key string, offset int64, dst []byte) (int, error)
 }
 
-// tailGuess is how much of an object's end is read first if the size of its tail is unknown: it holds the tail of most
-// segments of up to a few hundred MiB.
+// tailGuess is the number of bytes first read from the end of an object whose tail size is unknown. A larger tail takes
+// a second request.
 const tailGuess = 256 << 10
 
-// ReadTail reads the tail of an object whose size is known. If the size of its tail (with the trailer) is known too, as
-// it is from the manifest, that takes one request; if it is 0, at most two.
+// ReadTail reads and parses the tail of an object of objectBytes bytes. tailBytes is the size of the tail with its
+// trailer, as recorded in the manifest, or 0 if unknown. It takes one request, or up to two if tailBytes is 0.
 func ReadTail(ctx context.Context, bucket Getter, key string, objectBytes int64, tailBytes int32) (*Tail, error) {
 	size := int64(tailBytes)
 	if size == 0 {
@@ -41,7 +41,7 @@ func ReadTail(ctx context.Context, bucket Getter, key string, objectBytes int64,
 	return ParseTailOf(key, objectBytes, data)
 }
 
-// ParseTailOf is ParseTail for the tail of an object whose key and size are known.
+// ParseTailOf is like ParseTail, but also checks that the tail matches the object's key and size.
 func ParseTailOf(key string, objectBytes int64, data []byte) (*Tail, error) {
 	tail, err := ParseTail(data)
 	if err == nil {
@@ -53,7 +53,8 @@ func ParseTailOf(key string, objectBytes int64, data []byte) (*Tail, error) {
 	return tail, nil
 }
 
-// completeTail cuts the end of an object down to its tail, or reads what is missing of it.
+// completeTail returns an object's tail and trailer, given end, the last bytes of the object. It trims end if it is too
+// long, and reads the remainder if it is too short.
 func completeTail(ctx context.Context, bucket Getter, key string, objectBytes int64, end []byte) ([]byte, error) {
 	trailer, err := ParseTrailer(end)
 	if err == nil && trailer.ObjectBytes() != objectBytes {
@@ -92,8 +93,8 @@ func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, 
 	return NewCodec(nil).verify(ctx, object, objectBytes, true)
 }
 
-// Verify is like the package-level Verify, but uses the codec's pacing and memory. It decodes no records, so it does
-// not check TimeBounds.Min.
+// Verify is like the package-level Verify, but uses the codec's pacing and memory. It does not check TimeBounds.Min,
+// which would require decoding every record.
 func (c *Codec) Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, error) {
 	return c.verify(ctx, object, objectBytes, false)
 }
@@ -124,7 +125,7 @@ func (c *Codec) verify(ctx context.Context, object io.ReaderAt, objectBytes int6
 	}
 	err = examine(ctx, c.Data(ctx, object, tail), tail.ChunkBytes, &found)
 	if err := tail.firstWrongChunk(&found.Contents); err != nil {
-		return nil, err // more informative than the batch's error
+		return nil, err // a chunk checksum mismatch is more informative than examine's error
 	}
 	if err == nil && !found.Contents.equal(&tail.Contents) {
 		err = corrupt(tail.DataBytes, "the tail describes %+v, but the data has %+v",
@@ -137,7 +138,8 @@ func (c *Codec) verify(ctx context.Context, object io.ReaderAt, objectBytes int6
 	return tail, err
 }
 
-// firstWrongChunk compares the checksums of as many chunks as were read.
+// firstWrongChunk returns an error for the first checksum in found that differs from the tail's. found may cover only
+// the first chunks of the data.
 func (t *Tail) firstWrongChunk(found *Contents) error {
 	for i, checksum := range found.Checksums {
 		if checksum != t.Checksums[i] {

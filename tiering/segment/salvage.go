@@ -9,9 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Salvage is New for a local segment that is corrupt. The object has the intact batches that overlap the tail's
-// range, new indexes, and the offsets of all other batches as Lost. The tail's DataBytes and OffsetIndex are those of
-// the whole segment; the index may be wrong or empty.
+// Salvage is like New, but accepts a corrupt local segment. The object contains the intact batches that overlap the
+// tail's offset range, with rebuilt indexes, and lists the offsets of damaged batches in Lost. tail.DataBytes and
+// tail.OffsetIndex must describe the whole local segment, though the index may be wrong or empty.
 func Salvage(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) {
 	s := &salvager{ctx: ctx, data: data, tail: &tail, next: tail.IndexBaseOffset, kept: pieces{source: data}}
 	if err := s.run(); err != nil {
@@ -21,7 +21,7 @@ func Salvage(ctx context.Context, data io.ReaderAt, tail Tail) (*Object, error) 
 	return New(ctx, &s.kept, tail)
 }
 
-// salvager walks a corrupt segment.
+// salvager scans a corrupt segment for intact batches.
 type salvager struct {
 	ctx  context.Context
 	data io.ReaderAt
@@ -71,7 +71,7 @@ func (s *salvager) run() error {
 	return nil
 }
 
-// read returns bytes that are valid until the next call.
+// read returns size bytes of the segment at position. They are valid until the next call.
 func (s *salvager) read(position, size int64) ([]byte, error) {
 	if position < s.windowAt || position+size > s.windowAt+int64(len(s.window)) {
 		want := min(max(size, scanBufferBytes), s.tail.DataBytes-position)
@@ -104,7 +104,7 @@ func (s *salvager) header(position int64) (header record.Batch, found bool, err 
 	return append(record.Batch(nil), header...), true, nil
 }
 
-// fits reports whether a header has a valid length that ends within the data.
+// fits reports whether the batch header at position declares a valid length that does not extend past the data.
 func (s *salvager) fits(position int64, header []byte) bool {
 	size, err := record.SizeOf(header)
 	return err == nil && int64(size) <= s.tail.DataBytes-position
@@ -135,8 +135,8 @@ func (s *salvager) leadsToBoundary(position int64) (bool, error) {
 	return true, nil
 }
 
-// isInOrder reports whether a batch's base offset, which the CRC does not cover, is plausible. After an offset gap, it
-// is too high if the next batch is intact and overlaps this one.
+// isInOrder reports whether a batch's base offset, which the CRC does not cover, is plausible. A base offset that
+// leaves a gap is considered corrupt if the following batch is intact and starts before this one ends.
 func (s *salvager) isInOrder(position int64, header record.Batch) (bool, error) {
 	if header.BaseOffset() == s.next {
 		return true, nil
@@ -170,14 +170,14 @@ func (s *salvager) keep(position int64, header record.Batch) {
 	}
 }
 
-// loseUpTo records the offsets that the skipped bytes may have had.
+// loseUpTo marks the offsets from the last intact batch up to end as lost, if any bytes were skipped since that batch.
 func (s *salvager) loseUpTo(end int64) {
 	if base := max(s.next, s.tail.BaseOffset); s.skipped && base < end {
 		s.lost = append(s.lost, Lost{BaseOffset: base, EndOffset: end})
 	}
 }
 
-// pieces reads ranges of a source as if they were adjacent.
+// pieces is an io.ReaderAt over the concatenation of several byte ranges of source.
 type pieces struct {
 	source  io.ReaderAt
 	extents []extent

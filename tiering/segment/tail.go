@@ -24,7 +24,7 @@ import (
 //	│ trailer: 32 bytes                                            │
 //	└──────────────────────────────────────────────────────────────┘
 //
-// Trailer, the last 32 bytes of every object that firn writes, whatever its kind:
+// Trailer, the last 32 bytes of a segment object and of the other kinds that Kind lists:
 //
 //	position  size  field
 //	       0     8  data bytes: stored length of the data, which is where the tail begins
@@ -84,34 +84,35 @@ type Tail struct {
 
 	BaseOffset      int64 // the object covers [BaseOffset, EndOffset)
 	EndOffset       int64
-	LeaderEpoch     kafka.LeaderEpoch // the epoch of the leader that uploaded the object
+	LeaderEpoch     kafka.LeaderEpoch // the leader epoch of the original upload; rewrites keep it
 	UploadID        kafka.UUID
 	LogStartOffset  int64 // at the time of the upload
-	IndexBaseOffset int64 // what the offsets in both indexes are relative to: the local segment's base
+	IndexBaseOffset int64 // base of the relative offsets in both indexes
 
-	Contents        // what a scan of the data finds
+	Contents        // statistics and checksums of the data
 	FirstAppendedAt int64
 	LastAppendedAt  int64
 
 	OffsetIndex         []byte // Kafka's .index format, with positions in the object's data
 	TimeIndex           []byte // Kafka's .timeindex format
 	AbortedTransactions []AbortedTransaction
-	LeaderEpochs        epochs.History // from the log start on
+	LeaderEpochs        epochs.History // from the log start offset to EndOffset
 	ProducerSnapshot    []byte         // Kafka's .snapshot format
 
-	Lost []Lost // ascending
+	Lost []Lost // offsets lost to corruption, in ascending order
 
 	// CompactedEnd is the offset up to which the log may have been compacted before the upload, or 0 if that is not above
-	// EndOffset. It is set only while the backup is on: a restore point that ends below it may lack both a key's removed
-	// record and the record that replaced it.
+	// EndOffset. It is set only while the continuous backup is enabled. A restore point that ends below it may lack both a
+	// record that compaction removed and the newer record with the same key.
 	CompactedEnd int64
 
 	TimeBounds TimeBounds
-	// WantsTimeBounds makes New fill in TimeBounds, whose Min the caller sets if it is known. It is not stored.
+	// WantsTimeBounds makes New compute TimeBounds. The caller can preset TimeBounds.Min to save decoding the records.
+	// WantsTimeBounds is not stored in the object.
 	WantsTimeBounds bool
 
-	// StoredEnds has the end of each chunk in a packed object, and is nil for any other. All other positions and sizes
-	// are those of the plain data.
+	// StoredEnds holds the end position of each stored chunk of a packed object, and is nil if the object is not packed.
+	// All other positions and sizes in a Tail refer to the uncompressed data.
 	StoredEnds []int64
 
 	parsedBytes int32 // the parsed length, which includes unknown sections; 0 if the tail was not parsed
@@ -125,8 +126,8 @@ type AbortedTransaction struct {
 	LastStableOffset int64
 }
 
-// Aborted lists the aborted transactions that overlap [start, end), by their first offsets. The tail has all that
-// overlap its range, even if their markers come later.
+// Aborted returns the aborted transactions that overlap [start, end), sorted by first offset. A tail lists every
+// aborted transaction that overlaps its object, even if the abort marker is in a later segment.
 func (t *Tail) Aborted(start, end int64) (found []AbortedTransaction) {
 	for _, transaction := range t.AbortedTransactions {
 		if transaction.LastOffset >= start && transaction.FirstOffset < end {
@@ -170,14 +171,14 @@ const (
 	timeEntrySize   = 12
 )
 
-// Key is the object's key.
+// Key returns the object's key.
 func (t *Tail) Key() Key {
 	return Key{Kind: KindSegment, ClusterID: t.ClusterID, Partition: t.Partition,
 		BaseOffset: t.BaseOffset, EndOffset: t.EndOffset,
 		LeaderEpoch: t.LeaderEpoch, UploadID: t.UploadID}
 }
 
-// EncodedBytes is the length of tail and trailer.
+// EncodedBytes returns the encoded size of the tail, including the trailer.
 func (t *Tail) EncodedBytes() int32 {
 	if t.parsedBytes > 0 {
 		return t.parsedBytes
@@ -318,7 +319,7 @@ func (t *Tail) appendLeaderEpochs(dst []byte) []byte {
 	return dst
 }
 
-// appendSection appends the header of a section that a reader may skip.
+// appendSection appends a section header without the sectionMustBeKnown flag.
 func appendSection(dst []byte, kind uint16, length int) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, kind)
 	dst = binary.BigEndian.AppendUint16(dst, 0)

@@ -6,9 +6,9 @@ import (
 	"sort"
 )
 
-// Thin returns what a reader needs of a tail: the indexes keep one entry for each chunk, the leader epochs start at the
-// object's range, and the producer state is left out. The result does not alias the parsed bytes, and must not be
-// encoded.
+// Thin returns a smaller copy of the tail that suffices for serving reads: the indexes keep at most one entry per
+// chunk, the leader epochs start at the object's range, and the producer state is omitted. The result does not alias
+// the parsed bytes, and must not be encoded.
 func (t *Tail) Thin() *Tail {
 	thin := *t
 	var offsets, times []byte
@@ -20,7 +20,7 @@ func (t *Tail) Thin() *Tail {
 		}
 		nextChunk = (entry.position/t.ChunkBytes + 1) * t.ChunkBytes
 		offsets = append(offsets, t.OffsetIndex[i*offsetEntrySize:][:offsetEntrySize]...)
-		// This is the first timestamp that leads a look-up to the kept entry.
+		// Keep the first time index entry at or after the kept offset entry, so that timestamp lookups can reach it.
 		n := sort.Search(t.timeEntries(), func(i int) bool { return t.timeEntry(i).offset >= entry.offset })
 		if n >= nextTime && n < t.timeEntries() {
 			times, nextTime = append(times, t.TimeIndex[n*timeEntrySize:][:timeEntrySize]...), n+1
@@ -32,7 +32,7 @@ func (t *Tail) Thin() *Tail {
 	return &thin
 }
 
-// MemoryBytes returns the memory that the lists of a thinned tail use.
+// MemoryBytes returns the memory used by the slices of a tail from Thin.
 func (t *Tail) MemoryBytes() int64 {
 	return int64(cap(t.OffsetIndex) + cap(t.TimeIndex) + 4*cap(t.Checksums) + 8*cap(t.StoredEnds) +
 		32*cap(t.AbortedTransactions) + 16*cap(t.LeaderEpochs) + 16*cap(t.Lost))

@@ -8,12 +8,13 @@ import (
 	"github.com/firnlog/firn/broker/record"
 )
 
-// TimeBounds enclose the timestamps of all records of a segment, so that a time window can skip it. They exist only
-// if Min is known. Min is unknown with lost offsets, with records that cannot be decoded, or with timestamps before
-// 1970.
+// TimeBounds holds the minimum and maximum record timestamps of a segment, so that a read of a time window can skip the
+// segment. The bounds are valid only if Min is known. Min is unknown if the segment has lost offsets, undecodable
+// records, or timestamps before 1970.
 type TimeBounds struct {
 	Min record.Minimum
-	// Max leaves out transaction markers, which have the broker's time even in a backfill. It is −1 if there is none.
+	// Max is the largest record timestamp, or −1 if there is none. It excludes transaction markers, which carry the
+	// broker's current time even when old data is backfilled.
 	Max int64
 }
 
@@ -40,10 +41,11 @@ func (b *TimeBounds) parse(data []byte) error {
 	return nil
 }
 
-// boundsFinder computes the TimeBounds of a scan. It decodes records only if the minimum is not known in advance.
+// boundsFinder computes a segment's TimeBounds during a scan. It decodes records only if the minimum is not known in
+// advance.
 type boundsFinder struct {
 	bounds TimeBounds
-	lookup *record.Lookup // nil if it does not decode
+	lookup *record.Lookup // nil if records need not be decoded
 }
 
 func newBoundsFinder(tail *Tail) boundsFinder {

@@ -30,7 +30,7 @@ const (
 	packedVersion = 2
 )
 
-// Where each field of the trailer begins.
+// The byte positions of the trailer's fields.
 const (
 	trailerDataBytes    = 0
 	trailerTailBytes    = 8
@@ -45,7 +45,7 @@ const (
 	TrailerSize = 32
 )
 
-// magic ends every object. Its line endings and DOS end-of-file byte reveal corruption by a text-mode transfer.
+// magic ends every trailer. Its line endings and DOS end-of-file byte reveal corruption by a text-mode transfer.
 const magic = "firn\r\n\x1a\n"
 
 // MaxTailBytes limits the tail size that a trailer may declare, and so what a reader allocates. It is far above two
@@ -63,7 +63,7 @@ type Trailer struct {
 	Version      uint8
 }
 
-// ObjectBytes is the length of the whole object.
+// ObjectBytes returns the length of the whole object.
 func (t Trailer) ObjectBytes() int64 { return t.DataBytes + int64(t.TailBytes) + TrailerSize }
 
 // AppendTo appends the encoded trailer.
@@ -77,7 +77,7 @@ func (t Trailer) AppendTo(dst []byte) []byte {
 	return append(dst, magic...)
 }
 
-// ParseTrailer reads the trailer that ends data, the last bytes of an object.
+// ParseTrailer parses the trailer at the end of data, which must be the last bytes of an object.
 func ParseTrailer(data []byte) (Trailer, error) {
 	if len(data) < TrailerSize {
 		return Trailer{}, fmt.Errorf("%d bytes is too short for an object's trailer", len(data))
@@ -105,8 +105,8 @@ func ParseTrailer(data []byte) (Trailer, error) {
 	return t, nil
 }
 
-// maxDataBytes limits the data size that a trailer may declare, so that sums cannot overflow. No store accepts such
-// objects.
+// maxDataBytes limits the data size that a trailer may declare, so that sums of sizes cannot overflow. No store accepts
+// objects that large.
 const maxDataBytes = 1 << 50
 
 // check returns an error unless the trailer belongs to a segment object of a version that this package reads.

@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// Read fills dst with the plain data from a position on, with one request, and verifies it. The range starts at a chunk
-// and ends at one or at the end of the data. Packed chunks are decompressed in place.
+// Read fills dst with the uncompressed data at position, using one request, and verifies its checksums. The range must
+// start at a chunk boundary, and end at one or at the end of the data. Compressed chunks are decompressed in place.
 func (c *Codec) Read(ctx context.Context, bucket Getter, key string, tail *Tail, position int64, dst []byte) error {
 	return c.read(ctx, tail, position, dst, func(stored []byte, at int64) error {
 		_, err := bucket.Get(ctx, key, at, stored)
@@ -28,8 +28,8 @@ func (c *Codec) read(ctx context.Context, tail *Tail, position int64, dst []byte
 	return c.unpack(ctx, tail, position, dst)
 }
 
-// ReadWhole reads an object with its tail in one request, and verifies it. memory has entry.UnpackedBytes() bytes, and
-// the results alias it.
+// ReadWhole reads a whole object in one request, verifies it, and returns its uncompressed data and its tail. memory
+// must be entry.UnpackedBytes() long, and the results alias it.
 func (c *Codec) ReadWhole(ctx context.Context, bucket Getter, key string, entry command.SegmentEntry, memory []byte) (
 	[]byte, *Tail, error,
 ) {
@@ -51,8 +51,9 @@ func (c *Codec) ReadWhole(ctx context.Context, bucket Getter, key string, entry 
 	return data, tail, nil
 }
 
-// unpack turns the stored chunks at the end of data into the plain ones that fill it, and verifies those. No chunk is
-// larger when stored, so a plain chunk never overwrites the stored chunks that follow it.
+// unpack decompresses chunks in place and verifies their checksums. On entry the stored chunks occupy the end of data;
+// on return the uncompressed chunks fill it. A stored chunk is never larger than its uncompressed form, so the output
+// never overwrites later stored chunks.
 func (c *Codec) unpack(ctx context.Context, tail *Tail, position int64, data []byte) error {
 	end := position + int64(len(data))
 	rest := data[int64(len(data))-(tail.storedPosition(end)-tail.storedPosition(position)):]

@@ -7,13 +7,15 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// The first and the longest wait before something is tried again, as remote.log.manager.task.retry.backoff.* in Kafka.
+// retryMin and retryMax are the initial and maximum retry backoff, like Kafka's remote.log.manager.task.retry.backoff.*
+// settings.
 const (
 	retryMin = 500 * time.Millisecond
 	retryMax = 30 * time.Second
 )
 
-// backoff spreads retries: each wait is drawn from twice the range of the one before it (full jitter).
+// backoff is exponential backoff with full jitter: each delay is random, up to a limit that doubles until it reaches
+// retryMax.
 type backoff struct {
 	random *rand.Rand
 	limit  retry.Backoff

@@ -24,21 +24,24 @@ var errNotSaved = errors.New("the producer state at the end of the segment is no
 // notSavedWait is the delay before a retry after errNotSaved.
 const notSavedWait = 20 * time.Millisecond
 
-// damagedError reports a corrupt local segment. Retrying does not help: the next plan decides how to handle it.
+// damagedError reports a corrupt local segment. Retrying the same job does not help; the next call of Task.plan decides
+// how to handle the segment.
 type damagedError struct{ err error }
 
 func (e *damagedError) Error() string { return e.err.Error() }
 func (e *damagedError) Unwrap() error { return e.err }
 
-// isLasting reports whether trying the same upload again is useless.
+// isLasting reports whether err is permanent for an upload job, so that the job must be planned again instead of
+// retried.
 func isLasting(err error) bool {
 	var damaged *damagedError
 	return errors.As(err, &damaged) || errors.Is(err, errMoved) || errors.Is(err, errRewritten)
 }
 
-// build verifies a segment, adds its tail and packs it. The caller releases the result.
+// build turns a job's local segment into an object for upload: it verifies the data, adds the tail and, if applicable,
+// packs it. The caller must release the result.
 func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UUID) (source, error) {
-	if log.FlushedOffset() < job.EndOffset { // with the flush policy "os", nothing else flushes it
+	if log.FlushedOffset() < job.EndOffset { // with the flush policy "os", nothing else flushes the segment
 		if err := log.Flush(); err != nil {
 			return source{}, err
 		}
@@ -53,7 +56,7 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 		assemble = t.salvage
 	}
 	files, err := open(job.SegmentBase)
-	if errors.Is(err, kafka.OffsetOutOfRange) { // retention or the log cleaner has removed it
+	if errors.Is(err, kafka.OffsetOutOfRange) { // retention or the log cleaner has removed the segment
 		return source{}, t.overtaken(log, job, err)
 	}
 	if corrupt := new(*storage.CorruptError); errors.As(err, corrupt) { // a reader found corruption after planning
@@ -66,10 +69,10 @@ func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UU
 		files.Data.Release()
 		return source{}, errRewritten
 	}
-	tail.CompactedEnd = t.compactedEnd(log, job) // after opening the files, so that no compaction is missed
+	tail.CompactedEnd = t.compactedEnd(log, job) // read this after opening the files, so that no compaction is missed
 	object, err := assemble(ctx, files, tail)
 	if segment.IsCorrupt(err) && !job.Corrupt {
-		// If the data is valid without the indexes, the indexes are wrong. Look-ups without them are slower, but
+		// Try again without the indexes. If that succeeds, only the indexes were wrong. Lookups without them are slower, but
 		// correct.
 		t.logger().Warn("segment indexes do not match the segment", "segment", job.SegmentBase, "err", err)
 		object, err = seal(ctx, storage.SegmentFiles{Data: files.Data}, tail)
@@ -94,7 +97,8 @@ func (t *Task) markIfCorrupt(log *storage.Log, job Job, err error) error {
 	return &damagedError{err}
 }
 
-// overtaken explains why a segment has changed since the upload was planned: compaction or removal.
+// overtaken wraps err for a segment that has disappeared since its upload was planned: with errRewritten if compaction
+// replaced it, or with errMoved if it was deleted from the start of the log.
 func (t *Task) overtaken(log *storage.Log, job Job, err error) error {
 	segments := log.Segments()
 	if len(segments) > 0 && segments[0].BaseOffset <= job.SegmentBase {
@@ -103,8 +107,9 @@ func (t *Task) overtaken(log *storage.Log, job Job, err error) error {
 	return fmt.Errorf("%w: %w", errMoved, err)
 }
 
-// tail builds the object's tail from the log's state. Call it before opening the segment: the log cleaner may run in
-// between, and drops aborted transactions once it has removed their records. Listing too many is harmless.
+// tail builds the object's tail from the log's state. It must be called before the segment is opened, because the log
+// cleaner may run between the two steps, and it forgets an aborted transaction once it has removed its records. In this
+// order the tail can only list too many transactions, which is harmless.
 func (t *Task) tail(log *storage.Log, job Job, id kafka.UUID) (segment.Tail, error) {
 	snapshot, err := log.ProducerSnapshotAt(job.EndOffset)
 	if errors.Is(err, kafka.OffsetOutOfRange) {
@@ -148,14 +153,14 @@ func (t *Task) tail(log *storage.Log, job Job, id kafka.UUID) (segment.Tail, err
 	return tail, nil
 }
 
-// isThere reports whether a log has the segment of a job as it was planned.
+// isThere reports whether segments still contains the job's segment, with the same base and end offsets.
 func isThere(segments []storage.SegmentInfo, job Job) bool {
 	return slices.ContainsFunc(segments, func(s storage.SegmentInfo) bool {
 		return s.BaseOffset == job.SegmentBase && s.EndOffset == job.EndOffset
 	})
 }
 
-// seal builds the object from the part of the segment within the tail's range.
+// seal builds a segment object from the batches of a local segment that overlap the tail's offset range.
 func seal(ctx context.Context, files storage.SegmentFiles, tail segment.Tail) (*segment.Object, error) {
 	data := files.Data
 	tail.OffsetIndex, tail.TimeIndex = files.OffsetIndex, files.TimeIndex
@@ -173,8 +178,9 @@ func seal(ctx context.Context, files storage.SegmentFiles, tail segment.Tail) (*
 	return segment.New(ctx, data, tail)
 }
 
-// findCut finds the first batch that reaches into the range: its position, and its base offset less the segment's. The
-// log start, and so the range, may begin inside it.
+// findCut finds the first batch that ends after tail.BaseOffset, and returns its byte position and its base offset
+// relative to the segment's. The batch may start below tail.BaseOffset, because the log start offset can fall inside a
+// batch.
 func findCut(data vfs.Region, tail *segment.Tail) (position int64, relative int32, err error) {
 	header := make(record.Batch, record.HeaderSize)
 	for position = tail.Position(tail.BaseOffset); position < data.Size(); position += int64(header.Size()) {

@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	// errMoved means that the remote end is not where the upload begins.
+	// errMoved means that the upload no longer starts at the partition's remote end.
 	errMoved = errors.New("the remote end offset has moved")
 	// errRewritten means that the log cleaner has replaced the segment to upload.
 	errRewritten = errors.New("compaction combined the segment with adjacent segments")
-	// errLapsed means that the upload took so long to be committed that its id is no longer reserved.
+	// errLapsed means that the upload id's reservation expired before the upload was committed.
 	errLapsed = errors.New("the upload's reservation has expired")
 	// errLacksEpochs delays uploads until the log knows the leader epochs of its remote segments. Replicas and restores
 	// read the whole epoch history from the newest segment, so it must be complete.
@@ -58,8 +58,8 @@ func (t *Task) copySegments(ctx context.Context, log *storage.Log, tier image.Ti
 	}
 }
 
-// fill starts the uploads that the pipeline has room for. It returns a planning error only once the pipeline is
-// empty.
+// fill plans uploads from the remote end, or from the last job in flight, and starts as many as the pipeline allows. It
+// returns a planning error only once the pipeline is empty.
 func (t *Task) fill(p *pipeline, end int64) error {
 	if p.waitsForCommits() { // planning scans the whole backlog, which is too slow to do for each commit
 		return nil
@@ -79,14 +79,15 @@ func (t *Task) fill(p *pipeline, end int64) error {
 
 func (t *Task) isPaused(log *storage.Log) bool { return t.settings.Load().Paused || log.UploadsHeld() }
 
-// plan lists the uploads that are eligible from an offset on, and records which segment waits for the high watermark.
+// plan returns the upload jobs that are eligible, starting at offset from. If the next sealed segment must wait for the
+// high watermark or last stable offset, it stores that segment's end offset in t.awaited.
 func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	if t.isPaused(log) {
 		return nil, nil
 	}
 	state := UploadState{Segments: log.Segments(), RemoteEnd: from, Now: t.options.Now().UnixMilli()}
 	t.awaited.Store(firstSealed(state.Segments, from))
-	// Read the bound after setting awaited, so that any later advance wakes the task.
+	// Read these offsets after setting t.awaited, so that any later advance wakes the task.
 	state.Bound = min(log.HighWatermark(), log.LastStableOffset())
 	if awaited := t.awaited.Load(); awaited <= state.Bound {
 		t.awaited.Store(0)
@@ -111,7 +112,7 @@ func (t *Task) plan(log *storage.Log, from int64) ([]Job, error) {
 	return jobs, err
 }
 
-// firstSealed is the end of the first sealed segment that ends above an offset, or 0.
+// firstSealed returns the end offset of the first sealed segment that ends above from, or 0 if there is none.
 func firstSealed(segments []storage.SegmentInfo, from int64) int64 {
 	for _, segment := range segments {
 		if segment.Sealed && segment.EndOffset > from {
@@ -121,8 +122,8 @@ func firstSealed(segments []storage.SegmentInfo, from int64) int64 {
 	return 0
 }
 
-// upload uploads a segment with retries, using a new upload id for each attempt. Each attempt calls admitted once it
-// may start.
+// upload uploads a segment with retries, using a new upload id for each attempt. Each attempt calls admitted once the
+// uploader's concurrency limit lets it start.
 func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting int, delay *backoff, admitted func()) (
 	uploaded, error,
 ) {
@@ -149,7 +150,8 @@ func (t *Task) upload(ctx context.Context, log *storage.Log, job Job, waiting in
 	}
 }
 
-// uploadOnce makes one attempt. It rebuilds the object, because the tail contains the upload id.
+// uploadOnce makes one attempt to upload a segment. Each attempt builds the object again, because the tail contains the
+// attempt's upload id.
 func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waiting int, admitted func()) (
 	uploaded, error,
 ) {
@@ -186,8 +188,8 @@ func (t *Task) uploadOnce(ctx context.Context, log *storage.Log, job Job, waitin
 	return uploaded{entry, held}, err
 }
 
-// commit makes an uploaded segment part of the log. If the proposal's outcome is unknown, it looks for its upload id
-// in the metastore. It never treats a missing response as a failure.
+// commit adds an uploaded segment to the partition's manifest, with retries. A proposal that returns an error may still
+// have been applied, so commit looks for the upload id in the manifest before it retries or gives up.
 func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierState, entry command.SegmentEntry) (
 	image.TierState, error,
 ) {
@@ -219,7 +221,8 @@ func (t *Task) commit(ctx context.Context, log *storage.Log, tier image.TierStat
 		case lapsed:
 			return tier, fmt.Errorf("segment [%d, %d): %w", entry.BaseOffset, entry.EndOffset, errLapsed)
 		case overtaken && tier.Version != proposed:
-			continue // retry at once, or the next merge would win the race again
+			// Another change to the manifest, such as a merge, won the race. Retry at once, or the next merge would win too.
+			continue
 		}
 		if retry.Sleep(ctx, delay.next()) != nil {
 			return tier, ctx.Err()
@@ -242,7 +245,7 @@ func (t *Task) settle(ctx context.Context, log *storage.Log) (image.TierState, e
 	}
 }
 
-// origin returns this cluster's index in the topic's origins.
+// origin returns this cluster's index in the topic's list of clusters that have written its objects.
 func (t *Task) origin() int {
 	topic, found := topicInfoOf(t.options.Metadata.Image(), t.partition.ID.ID)
 	if !found {

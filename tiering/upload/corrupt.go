@@ -29,13 +29,14 @@ func (t *Task) checkLosses() {
 	if !found || partition.Tier == nil || partition.Tier.Version == t.losses.version {
 		return
 	}
-	if _, items, err := t.options.Metadata.Items(t.partition.ID); err == nil { // otherwise the next round checks
+	if _, items, err := t.options.Metadata.Items(t.partition.ID); err == nil { // on error, the next call tries again
 		t.losses.any.Store(manifest.HasLost(items...))
 		t.losses.version = partition.Tier.Version
 	}
 }
 
-// maySalvage returns nil if the corrupt batches of a segment may be given up, or else the reason not to.
+// maySalvage returns nil if a corrupt segment may be uploaded without its corrupt batches, and otherwise an error with
+// the reason.
 func (t *Task) maySalvage() error {
 	img := t.options.Metadata.Image()
 	var copies int
@@ -69,9 +70,9 @@ func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 	return nil
 }
 
-// openCorrupt saves a copy of a corrupt segment outside the log, and then opens the segment. If the disk has no room
-// for the copy, the upload continues without it, because uploading may be what frees the disk. Under a legal hold, it
-// fails instead.
+// openCorrupt saves a copy of a corrupt segment outside the log, and then opens the segment. If the disk is too full
+// for the copy, it continues without one, because the upload may be needed to free space. Under a legal hold, it fails
+// instead.
 func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, error) {
 	path, err := t.options.KeepCorrupt(log, base)
 	img := t.options.Metadata.Image()
@@ -87,7 +88,7 @@ func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, 
 	return log.CorruptSegmentFiles(base)
 }
 
-// salvage makes an object of the intact batches of a corrupt segment.
+// salvage builds an object from the intact batches of a corrupt segment, and logs the lost offsets.
 func (t *Task) salvage(ctx context.Context, files storage.SegmentFiles, tail segment.Tail) (*segment.Object, error) {
 	tail.DataBytes, tail.OffsetIndex = files.Data.Size(), files.OffsetIndex
 	object, err := segment.Salvage(ctx, files.Data, tail)

@@ -17,33 +17,39 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Last describes the final upload of a deleted partition's records that exist only on brokers.
+// Last describes the final upload of a deleted partition, which copies the records that exist only on brokers to the
+// bucket.
 type Last struct {
-	Partition Partition // with the leader epoch that the deletion gives this broker
+	Partition Partition // Epoch is the one that the deletion assigns to this broker
 	Log       *storage.Log
-	Unsure    bool // the log may lack acknowledged records
-	Diverges  bool // the log does not continue the remote segments, so nothing of it is uploaded
+	Unsure    bool // true if the log may lack acknowledged records
+	// Diverges is true if the log does not continue the remote segments. None of its records are then uploaded.
+	Diverges bool
 }
 
-// Commits returns which of a deleted partition's open transactions are committed. open maps their producer ids to
-// producer epochs. The result maps the committed ones to the epochs for their commit markers.
+// Commits determines which of a deleted partition's open transactions their coordinators have committed. open maps the
+// transactions' producer ids to producer epochs. The result maps the producer id of each committed transaction to the
+// epoch for its commit marker.
 type Commits func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16, unsure bool) (
 	map[int64]int16, error)
 
 // Outcomes reads from the remote segments whether a transaction with uploaded records was committed.
 type Outcomes func(context.Context, kafka.TopicIDPartition, storage.OpenTransaction) (bool, error)
 
-// SetCommits sets the source of commit decisions, and must precede UploadLast. Without it, all open transactions are
-// aborted.
+// SetCommits sets the function that decides which open transactions of a deleted partition are committed. It must be
+// called before UploadLast. Without it, transactions whose outcome is not in the remote segments are aborted.
 func (u *Uploader) SetCommits(commits Commits) { u.commits = commits }
 
-// SetOutcomes sets the source of uploaded transaction outcomes, and must precede UploadLast.
+// SetOutcomes sets the function that looks up transaction outcomes in remote segments. It must be called before
+// UploadLast.
 func (u *Uploader) SetOutcomes(outcomes Outcomes) { u.outcomes = outcomes }
 
-// UploadLast makes one attempt to upload a log up to its end, as if this broker had been elected.
+// UploadLast makes one attempt to upload a deleted partition's log up to its end, as if this broker had been elected
+// leader.
 //
-// Another in-sync replica may do the same. Segments below the last stable offset are the same on both, and are
-// committed one by one. The rest is committed with one command, so that only one replica's version of it counts.
+// Another in-sync replica may do the same. Segments below the last stable offset hold the same records on both, and are
+// committed one by one. The remaining segments are committed with a single command, so that only one replica's version
+// of them takes effect.
 func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand) error {
 	t, log := u.NewTask(last.Partition, Settings{}, random), last.Log
 	partition, found := t.options.Metadata.Image().DeletedPartition(last.Partition.ID)
@@ -71,8 +77,8 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 	}
 	p := t.newPipeline(ctx, log)
 	defer p.close()
-	// The jobs before common are the same on all replicas, and run in parallel. The rest run one at a time. A restore
-	// could otherwise continue one replica's version of them with another's.
+	// jobs[:common] hold the same records on all replicas, and run in parallel. The remaining jobs run one at a time,
+	// because a restore could otherwise mix different replicas' versions of those records.
 	common := sort.Search(len(jobs), func(i int) bool { return jobs[i].EndOffset > stable || jobs[i].EndOffset >= from })
 	for i, job := range jobs {
 		for next := i + len(p.flights); next == i || next < common && p.awaitRoom(jobs[next]); next++ {
@@ -88,7 +94,7 @@ func (u *Uploader) UploadLast(ctx context.Context, last Last, random *rand.Rand)
 			return err
 		}
 		p.removeOldest()
-		defer object.lease.Release() // some objects are committed only with the last one
+		defer object.lease.Release() // keep the lease: jobs[common:] are committed together at the end
 		commit.Entries, commit.EndEpoch = append(commit.Entries, object.entry), log.EpochAt(job.EndOffset-1)
 		if i < common {
 			if err := t.commitLast(ctx, commit); err != nil {
@@ -113,8 +119,9 @@ func (t *Task) salvagesAtOnce(job Job, err error) bool {
 
 var errIncomplete = errors.New("a corrupt segment cannot be uploaded")
 
-// planLast ends the open transactions, seals the log and returns at least one job. No coordinator writes markers to a
-// deleted topic, and a remote segment must know the outcome of all that it contains.
+// planLast ends a deleted partition's open transactions, rolls its log, and returns at least one upload job, along with
+// the number of transactions aborted since the deletion. It must write the markers itself: no coordinator writes them
+// to a deleted topic, and a remote segment must record the outcome of every transaction in it.
 func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partition, from int64) (
 	jobs []Job, aborted int32, err error,
 ) {
@@ -150,8 +157,9 @@ func (t *Task) planLast(ctx context.Context, last Last, partition *image.Partiti
 	return jobs, aborted, err
 }
 
-// replaceLostMarkers ends each open transaction that has uploaded records with the outcome found in the remote
-// segments. It skips a linked topic, because only an abort marker stops the link from copying after an undo.
+// replaceLostMarkers ends each open transaction that has uploaded records, using the outcome found in the remote
+// segments. It skips linked topics, because only an abort marker stops the link from resuming its copy if the deletion
+// is undone.
 func (t *Task) replaceLostMarkers(ctx context.Context, last Last, tier *image.TierState) error {
 	topic, _ := topicInfoOf(t.options.Metadata.Image(), last.Partition.ID.ID)
 	if t.uploader.outcomes == nil || tier.Segments == 0 || topic.Linked() {
@@ -176,9 +184,9 @@ func (t *Task) replaceLostMarkers(ctx context.Context, last Last, tier *image.Ti
 	return nil
 }
 
-// endTransactions commits the open transactions that their coordinators have committed, and aborts the others. An abort
-// bumps the producer epoch. Otherwise, after an undo, the producer could continue its transaction and commit only part
-// of it.
+// endTransactions writes commit markers for the open transactions that their coordinators have committed, and aborts
+// the rest. An abort bumps the producer epoch. Otherwise, if the topic's deletion is undone, the producer could
+// continue its transaction and commit only part of it.
 func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
 	log, open := last.Log, map[int64]int16{}
 	producers := slices.DeleteFunc(log.Producers(), func(p storage.ProducerInfo) bool { return p.TxnStartOffset < 0 })
@@ -237,7 +245,7 @@ func (t *Task) commitLast(ctx context.Context, commit command.CommitLastUpload) 
 	return nil
 }
 
-// topicInfoOf finds the topic of a task, which may be deleted.
+// topicInfoOf looks up a topic by id, including among the deleted topics.
 func topicInfoOf(img *image.Image, id kafka.TopicID) (image.TopicInfo, bool) {
 	if deleted, found := img.Deleted(id); found {
 		return deleted.Topic.TopicInfo(), true

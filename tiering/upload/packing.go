@@ -11,26 +11,26 @@ import (
 )
 
 const (
-	// behindAfter is how long a segment may have waited for its upload and still be packed, if there is a backlog.
-	// Packing takes CPU time, and must not keep records out of the bucket.
+	// behindAfter is the time waiting for upload after which a segment in a backlog is uploaded without packing. Packing
+	// takes CPU time, and must not delay getting records into the bucket.
 	behindAfter = 30 * time.Second
-	// burstBehindAfter replaces behindAfter for a partition's only waiting segment. Partitions that roll together
-	// queue up although the uploads keep pace: with a tenth of their capacity in use, an hour's segments take six
-	// minutes.
+	// burstBehindAfter is used instead of behindAfter when no later segment of the partition is sealed. It is longer
+	// because partitions that roll at the same time queue up even if uploads keep pace overall: at 10% of upload capacity,
+	// an hour's worth of segments takes six minutes.
 	burstBehindAfter = 10 * time.Minute
 	// maxWaiting limits the length of packing.waiting. Further segments extend its last entry.
 	maxWaiting = 1024
 )
 
-// packing is what a task remembers in order to decide whether a segment is packed.
+// packing is the state that a Task uses to decide whether to pack a segment.
 type packing struct {
 	mu             sync.Mutex // guards the fields below
 	waiting        []waitingRange
-	incompressible bool // the last object did not compress
-	urgent         bool // until the next commit, a single segment counts as a backlog
+	incompressible bool // true if the last object did not compress
+	urgent         bool // use behindAfter even without a backlog, until the next commit
 }
 
-// waitingRange says since when the segments up to an offset have been ready for upload.
+// waitingRange records when the segments up to offset end became ready for upload.
 type waitingRange struct {
 	end   int64
 	since time.Time
@@ -49,7 +49,7 @@ func (p *packing) planned(end int64) {
 	}
 }
 
-// committed forgets the segments up to an offset.
+// committed drops the waiting ranges up to offset end, and clears urgent.
 func (p *packing) committed(end int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,8 +57,8 @@ func (p *packing) committed(end int64) {
 	p.urgent = false
 }
 
-// hurry applies the shorter wait, behindAfter, until the next commit. It is called after a failed upload, and for a
-// deleted topic.
+// hurry makes segments skip packing after behindAfter instead of burstBehindAfter, until the next commit. It is called
+// after a failed upload, and for a deleted topic.
 func (p *packing) hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,9 +77,11 @@ func (p *packing) hints(job Job, nextSealed int64) pack.Hints {
 	return pack.Hints{Behind: i >= 0 && time.Since(p.waiting[i].since) > timeout, Incompressible: p.incompressible}
 }
 
-// prepare returns a source in the form in which it is uploaded.
+// prepare packs an object if appropriate and sets its put options. If packing is skipped, it records the offsets for
+// later packing.
 func (t *Task) prepare(ctx context.Context, log *storage.Log, plain source, job Job) source {
-	ctx, cancel := context.WithTimeout(ctx, t.options.Deadline) // an object that takes too long to pack stays plain
+	// An object that takes too long to pack is uploaded unpacked.
+	ctx, cancel := context.WithTimeout(ctx, t.options.Deadline)
 	defer cancel()
 	hints := t.packing.hints(job, firstSealed(log.Segments(), job.EndOffset))
 	prepared := t.options.Packer.Prepare(ctx, plain.object, hints)

@@ -11,31 +11,32 @@ import (
 	"github.com/firnlog/firn/tiering/lease"
 )
 
-// How many segments of one partition may be between the start of their upload and their commit.
+// Limits on the number of one partition's segments that are being uploaded or awaiting their commit.
 const (
-	// minAhead applies to segments of any size. Large ones are sent in parts, so more would only delay the first
-	// commit.
+	// minAhead is the number of uncommitted uploads allowed per partition, whatever their size. Large segments use
+	// multipart uploads, so allowing more would only delay the first commit.
 	minAhead = 4
-	// mediumAhead applies up to mediumAheadBytes in total, for segments that take one request each. It leaves some of
-	// the default slots to other partitions.
+	// mediumAhead uncommitted uploads are allowed per partition if they total at most mediumAheadBytes. This suits
+	// segments that take one request each, and leaves some of the default upload slots to other partitions.
 	mediumAhead      = 8
 	mediumAheadBytes = 512 << 20
-	// smallAhead applies up to smallAheadBytes in total. It is several times the number of slots, so that uploads
-	// continue while the oldest one waits for a slow response.
+	// smallAhead uncommitted uploads are allowed per partition if they total at most smallAheadBytes. It is several times
+	// the number of upload slots, so that uploads continue while the oldest one waits for a slow response.
 	smallAhead      = 256
 	smallAheadBytes = 8 << 20
 )
 
-// fitsAhead reports whether a partition may have the given number and total size of uncommitted segments. mediumAhead
-// applies only if reservations are renewed. Otherwise the deadline limits each whole upload, and more uploads sharing a
-// slow network could miss it.
+// fitsAhead reports whether a partition may have the given number and total size of uncommitted uploads. mediumAhead
+// applies only if renews is true, meaning that upload id reservations can be renewed. Otherwise each upload must finish
+// within one deadline, which more uploads sharing a slow network could miss.
 func fitsAhead(segments int, bytes int64, renews bool) bool {
 	return segments <= minAhead ||
 		segments <= mediumAhead && bytes <= mediumAheadBytes && renews ||
 		segments <= smallAhead && bytes <= smallAheadBytes
 }
 
-// uploaded is an object in the bucket. Its id stays reserved until the lease is released.
+// uploaded is an object that is in the bucket but not yet committed. Its upload id stays reserved until the lease is
+// released.
 type uploaded struct {
 	entry command.SegmentEntry
 	lease *lease.Lease
@@ -62,14 +63,14 @@ type pipeline struct {
 	bytes   int64     // the total size of the segments in flights
 }
 
-// newPipeline returns an empty pipeline. The caller closes it.
+// newPipeline returns an empty pipeline. The caller must close it.
 func (t *Task) newPipeline(ctx context.Context, log *storage.Log) *pipeline {
 	p := &pipeline{task: t, log: log}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	return p
 }
 
-// close ends the remaining uploads.
+// close cancels the remaining uploads, waits for them, and releases their leases.
 func (p *pipeline) close() {
 	p.cancel()
 	p.running.Wait()
@@ -78,8 +79,9 @@ func (p *pipeline) close() {
 	}
 }
 
-// awaitRoom reports whether a job may be added. Beyond minAhead, it waits until the earlier uploads are admitted, or
-// until the oldest has ended. So a partition takes extra slots only if they are free, and does not fill the queue.
+// awaitRoom reports whether job may be added to the pipeline. With minAhead or more uploads in flight, it first waits
+// until all of them have an upload slot, and returns false if the oldest finishes meanwhile. A partition therefore
+// takes extra slots only when they are free, and does not flood the queue.
 func (p *pipeline) awaitRoom(job Job) bool {
 	if len(p.flights) < minAhead {
 		return true
@@ -98,7 +100,8 @@ func (p *pipeline) awaitRoom(job Job) bool {
 			return false
 		}
 	}
-	return p.task.uploader.failures.Load() == 0 // every failed upload leaves an id in the metadata
+	// Start no extra uploads while uploads are failing, because each failure leaves a reserved id in the metadata.
+	return p.task.uploader.failures.Load() == 0
 }
 
 // add starts the upload of the next segment. waiting is how many segments need an upload id, including this one.
@@ -106,7 +109,7 @@ func (p *pipeline) add(job Job, waiting int) {
 	p.flights, p.bytes = append(p.flights, p.launch(job, waiting)), p.bytes+job.Bytes
 }
 
-// repeatOldest uploads the oldest segment again, after oldest has returned it.
+// repeatOldest restarts the oldest upload with job. It may be called only after p.oldest has returned.
 func (p *pipeline) repeatOldest(job Job) {
 	p.flights[0].lease.Release()
 	p.flights[0] = p.launch(job, len(p.flights))
@@ -123,7 +126,7 @@ func (p *pipeline) launch(job Job, waiting int) *flight {
 	return f
 }
 
-// oldest waits for the oldest upload.
+// oldest waits for the oldest upload to finish, and returns its result.
 func (p *pipeline) oldest() (uploaded, error) {
 	f := p.flights[0]
 	select {
@@ -140,7 +143,8 @@ func (p *pipeline) removeOldest() {
 	p.flights = p.flights[1:]
 }
 
-// waitsForCommits reports whether many uploads are ahead, and the oldest is ready for its commit.
+// waitsForCommits reports whether commits are the bottleneck: more than mediumAhead uploads are in the pipeline, and
+// the oldest has already finished.
 func (p *pipeline) waitsForCommits() bool {
 	return len(p.flights) > mediumAhead && isClosed(p.flights[0].done)
 }

@@ -12,15 +12,15 @@ import (
 // Job describes one segment object to upload. [BaseOffset, EndOffset) is the part of a sealed local segment that is
 // not remote yet, usually all of it.
 type Job struct {
-	SegmentBase int64 // names the local segment
+	SegmentBase int64 // base offset of the local segment
 	BaseOffset  int64
 	EndOffset   int64
 	Bytes       int64 // the size of the whole local segment
 	Appended    Times
-	Corrupt     bool // only its intact batches are uploaded
+	Corrupt     bool // the segment is corrupt, so upload only its intact batches
 }
 
-// Times are when the first and the last batch of a segment were appended, in Unix milliseconds; −1 unknown.
+// Times holds the append times of a segment's first and last batch, in Unix milliseconds, or −1 if unknown.
 type Times struct{ First, Last int64 }
 
 // GapError means that the local log starts above the remote end, so the records in between are missing. Uploads stop
@@ -44,8 +44,8 @@ func (e *GapError) Unwrap() error { return kafka.KafkaStorageError }
 type UploadState struct {
 	Segments  []storage.SegmentInfo // oldest first; the last is active
 	RemoteEnd int64
-	// Bound is the upper limit for uploads: the lower of high watermark and last stable offset. Below it every
-	// transaction is decided.
+	// Bound is the offset up to which segments may be uploaded. It is normally the lower of the high watermark and the
+	// last stable offset, so that every uploaded transaction is decided.
 	Bound int64
 	Now   int64 // Unix milliseconds
 	// Salvage allows corrupt segments to be uploaded without their corrupt batches. Otherwise the plan stops at the first
@@ -82,15 +82,17 @@ func Plan(state UploadState, hold Hold) ([]Job, error) {
 	return jobs, nil
 }
 
-// Hold says how long sealed segments stay local only (KIP-1241): until either limit is reached.
+// Hold delays the upload of a sealed segment until either of its limits is reached (KIP-1241). It is unrelated to legal
+// holds.
 type Hold struct {
-	LagMs    int64 // age of the newest record; unlimited disables this limit
-	LagBytes int64 // size of newer local data; unlimited disables this limit
+	LagMs    int64 // limit on the age of the segment's newest record, or unlimited
+	LagBytes int64 // limit on the size of the newer local segments, or unlimited
 }
 
 const unlimited = math.MaxInt64
 
-// HoldOf returns a topic's copy lag. A setting of 0 uploads at once, and −1 uses the local retention limit.
+// HoldOf returns the Hold for a topic's remote.copy.lag.* settings. A value of 0 means no delay, and −1 stands for the
+// local retention limit.
 func HoldOf(cfg *settings.TopicConfig) Hold {
 	return Hold{
 		LagMs:    lag(cfg.RemoteCopyLagMs, cfg.EffectiveLocalRetentionMs()),
@@ -108,10 +110,11 @@ func lag(setting, localRetention int64) int64 {
 	return setting
 }
 
-// holds reports whether sealed segments are held back at all.
+// holds reports whether h delays uploads at all.
 func (h Hold) holds() bool { return h.LagMs > 0 && h.LagBytes > 0 }
 
-// releases reports whether a segment may be copied now.
+// releases reports whether h allows a segment to be uploaded at time now. newer lists the local segments that follow
+// it.
 func (h Hold) releases(segment storage.SegmentInfo, newer []storage.SegmentInfo, now int64) bool {
 	if !h.holds() {
 		return true
@@ -126,8 +129,8 @@ func (h Hold) releases(segment storage.SegmentInfo, newer []storage.SegmentInfo,
 	return bytes >= h.LagBytes
 }
 
-// newest is the time that a segment's age counts from: that of its newest record, but no later than it was appended, so
-// that a producer whose clock is ahead cannot hold it back for ever.
+// newest returns the time from which a segment's age is measured: its largest timestamp, capped at its last append time
+// so that a producer whose clock is ahead cannot delay the upload indefinitely.
 func newest(segment storage.SegmentInfo) int64 {
 	switch {
 	case segment.MaxTimestamp < 0:
@@ -142,8 +145,9 @@ func newest(segment storage.SegmentInfo) int64 {
 type Lag struct {
 	Segments int64 // number of sealed segments
 	Bytes    int64 // size of the sealed segments, as in Kafka's lag metric
-	// PendingBytes also includes the active segment. Oldest is the append time of the oldest pending record in Unix
-	// milliseconds, or −1 if there is none. Without the backup, a disaster loses the records appended since.
+	// PendingBytes is like Bytes, but includes the active segment. Oldest is the append time of the oldest record that is
+	// not uploaded, in Unix milliseconds, or −1 if there is none. Without the continuous backup, a disaster loses the
+	// records appended since then.
 	PendingBytes int64
 	Oldest       int64
 }

@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// failuresBeforeProbing is how many uploads of a broker may fail in a row before the bucket is taken to be down: two
-	// attempts for each segment that a failing partition uploads at a time.
+	// failuresBeforeProbing is the number of consecutive failed uploads after which a broker considers the bucket down. It
+	// allows two attempts for each of the minAhead segments that one partition uploads concurrently.
 	failuresBeforeProbing = 2 * minAhead
-	// probeTimeout is the deadline of one small request to an object store.
+	// probeTimeout is the time limit for writing and deleting the probe object.
 	probeTimeout = 30 * time.Second
 )
 
-// noteResult counts consecutive failed uploads. One that was cancelled says nothing about the bucket.
+// noteResult updates the count of consecutive failed uploads. A canceled upload is not counted, because it is no
+// evidence about the bucket.
 func (u *Uploader) noteResult(ctx context.Context, err error) {
 	switch {
 	case err == nil:
@@ -29,9 +30,10 @@ func (u *Uploader) noteResult(ctx context.Context, err error) {
 	}
 }
 
-// probe returns an error while the bucket is down. It comes before an upload takes a reserved id: the id of a failed
-// upload stays in the metadata until the bucket can be listed, so retries during an outage must not use any. The probe
-// is a write, since a bucket may reject writes only.
+// probe tests the bucket once failuresBeforeProbing uploads have failed in a row, and returns an error while it is
+// down. It must be called before an upload takes a reserved id: a failed upload's id stays in the metadata until the
+// bucket can be listed, so retries during an outage must not use up ids. The test is a write, because a bucket may
+// reject only writes.
 func (u *Uploader) probe(ctx context.Context) error {
 	if u.failures.Load() < failuresBeforeProbing {
 		return nil

@@ -16,7 +16,7 @@ type queue struct {
 	inside  int
 	weight  int64    // total weight of the running uploads
 	turns   int      // how many slots have been given to waiters
-	waiting []waiter // in the order they came
+	waiting []waiter // in arrival order
 }
 
 type waiter struct {
@@ -27,7 +27,8 @@ type waiter struct {
 
 const fairTurn = 4
 
-// enter waits for a slot. Its error is that of ctx.
+// enter waits for an upload slot, or returns ctx.Err(). since is the append time of the segment's oldest record, which
+// determines its priority.
 func (q *queue) enter(ctx context.Context, since, weight int64) error {
 	q.mu.Lock()
 	if q.inside < q.width && q.fits(weight) && len(q.waiting) == 0 {
@@ -67,7 +68,8 @@ func (q *queue) leave(weight int64) {
 	q.admit()
 }
 
-// setLimits changes how many slots there are, and their total weight. Running uploads keep their slots.
+// setLimits sets the number of slots (width) and the maximum total weight (room; 0 is unlimited). Running uploads keep
+// their slots.
 func (q *queue) setLimits(width int, room int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -78,8 +80,8 @@ func (q *queue) setLimits(width int, room int64) {
 // fits reports whether the weight limit allows another upload. The caller must hold mu.
 func (q *queue) fits(weight int64) bool { return q.room == 0 || q.weight+weight <= q.room }
 
-// admit gives free slots away. A waiter that does not fit keeps its turn, or small ones would starve it. The caller
-// must hold mu.
+// admit grants free slots to waiters. It stops if the next waiter would exceed the weight limit, because skipping it
+// would let small uploads starve large ones. The caller must hold mu.
 func (q *queue) admit() {
 	for q.inside < q.width && len(q.waiting) > 0 {
 		at := nextTurn(q.waiting, q.turns+1)
@@ -93,7 +95,8 @@ func (q *queue) admit() {
 	}
 }
 
-// nextTurn returns the index of the waiter that gets the given turn.
+// nextTurn returns the index of the waiter that gets the next slot: the longest-waiting one if turn is a multiple of
+// fairTurn, and otherwise the one with the oldest records.
 func nextTurn(waiting []waiter, turn int) int {
 	if turn%fairTurn == 0 {
 		return 0

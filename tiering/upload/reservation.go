@@ -11,8 +11,9 @@ import (
 	"github.com/firnlog/firn/tiering/lease"
 )
 
-// maxReserved bounds the ids reserved by one command. With sixteen, reservations are a small share of a busy
-// partition's metadata log entries. Unused ids cost two listings when they lapse, regardless of their number.
+// maxReserved is the maximum number of upload ids reserved by one command. At 16, reservations are a small share of a
+// busy partition's metadata log entries. When unused ids expire, garbage collection needs two listings, however many
+// there are.
 const maxReserved = 16
 
 // reservations holds a partition's reserved, unused upload ids. Each id is taken once, even if its upload fails, so
@@ -24,16 +25,19 @@ type reservations struct {
 	// channel so that a wait for it can be canceled.
 	token      chan struct{}
 	ids        []kafka.UUID
-	deadlineMs int64 // elapsed time at which ids lapse
-	lowest     int64 // the remote end when they were reserved: garbage collection looks for their objects from there
-	batch      int   // size of the last batch of ids; 0 once they are too old to use
-	used       int   // how many ids of the last batch were used
+	deadlineMs int64 // when ids expire, in terms of Metadata.ElapsedMs
+	// lowest is the remote end at the time ids were reserved. Garbage collection looks for their objects only from that
+	// offset on.
+	lowest int64
+	batch  int // number of ids last reserved; 0 once they are too old to use
+	used   int // how many ids of the last batch were used
 }
 
 func (r *reservations) init(task *Task) { r.task, r.token = task, make(chan struct{}, 1) }
 
-// take returns an id that stays reserved for longer than the upload deadline. waiting is how many uploads could use one
-// now. The error is errMoved if the remote end has passed base, the offset at which the object would begin.
+// take returns an upload id that stays reserved for longer than the upload deadline, reserving more ids if necessary.
+// waiting is the number of uploads that need one now. It returns errMoved if the remote end had already passed base,
+// the object's base offset, when the id was reserved.
 func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka.UUID, error) {
 	select {
 	case r.token <- struct{}{}:
@@ -42,7 +46,9 @@ func (r *reservations) take(ctx context.Context, base int64, waiting int) (kafka
 		return kafka.UUID{}, ctx.Err()
 	}
 	if r.deadlineMs-r.task.options.Metadata.ElapsedMs() <= r.task.options.Deadline.Milliseconds() {
-		r.ids, r.batch = nil, 0 // a larger batch would have expired too
+		// The ids expire too soon to be used. Clear batch so that the next one is not doubled: a larger batch would have
+		// expired too.
+		r.ids, r.batch = nil, 0
 	}
 	if len(r.ids) == 0 {
 		if err := r.reserve(ctx, r.want(waiting)); err != nil {
@@ -68,17 +74,18 @@ func (r *reservations) forget(ctx context.Context) {
 	}
 }
 
-// want returns how many ids to reserve: enough for the waiting uploads, or as many as the last batch needed.
+// want returns how many ids to reserve, up to maxReserved: enough for the waiting uploads, and at least as many as were
+// used from the last batch. It doubles a batch that was used up in time.
 func (r *reservations) want(waiting int) int {
 	want := max(waiting, r.used)
 	if r.batch > 0 && r.used == r.batch {
-		want = max(want, 2*r.batch) // they were used up before they lapsed
+		want = max(want, 2*r.batch) // the last batch was used up before it expired
 	}
 	return min(max(want, 1), maxReserved)
 }
 
-// reserve replaces the unused ids with new ones. If the outcome is unknown, the ids may be reserved or not; they are
-// never used, and lapse if they are.
+// reserve replaces the unused ids with count newly reserved ones. If the proposal fails, the new ids are never used,
+// and simply expire if they were reserved after all.
 func (r *reservations) reserve(ctx context.Context, count int) error {
 	options := r.task.options
 	r.ids = nil
@@ -95,15 +102,15 @@ func (r *reservations) reserve(ctx context.Context, count int) error {
 	if err != nil {
 		return err
 	}
-	// The controller set the deadline by its own elapsed time. This node's elapsed time may have run ahead while the
-	// quorum had no leader, and is set back later.
+	// The controller sets the real deadline from its own elapsed time, so use the earlier value. This node's elapsed time
+	// may have run ahead while the quorum had no leader, and will then be set back.
 	deadlineMs = min(deadlineMs, options.Metadata.Image().ElapsedMs+options.Reservation.Milliseconds())
 	r.ids, r.deadlineMs, r.lowest, r.batch, r.used = ids, deadlineMs, tier.End, count, 0
 	return nil
 }
 
-// proposeReservation fails if the ids may have expired before the response arrived, as on a node that was cut off
-// meanwhile. Garbage collection would not find their objects any more.
+// proposeReservation proposes cmd. It returns errLapsed if the response took so long that the ids may already have
+// expired, as on a node that was disconnected. Garbage collection would not find objects uploaded with expired ids.
 func (t *Task) proposeReservation(ctx context.Context, cmd command.ReserveUploads) (image.TierState, error) {
 	started := time.Now()
 	tier, err := t.propose(ctx, cmd)
@@ -113,8 +120,9 @@ func (t *Task) proposeReservation(ctx context.Context, cmd command.ReserveUpload
 	return tier, err
 }
 
-// keep renews the reservation of a job's id. An upload that the remote end has passed is ended, because an erasure of
-// its records would not wait for it.
+// keep returns a lease that keeps renewing the reservation of a job's upload id, and the context for the upload. The
+// context is canceled if a renewal finds that the remote end has passed the job's base offset, because an erasure of
+// those records would not wait for the upload.
 func (t *Task) keep(ctx context.Context, job Job, id kafka.UUID) (context.Context, *lease.Lease) {
 	return lease.Keep(ctx, lease.Options{
 		Metadata: t.options.Metadata, Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, UploadID: id,
@@ -137,5 +145,6 @@ func abandon(held *lease.Lease, err error) error {
 	return err
 }
 
-// proposeTimeout ends the wait for the metastore. It is long: an unknown outcome costs more than waiting.
+// proposeTimeout is the time limit for a metadata proposal. It is long, because resolving an unknown outcome costs more
+// than waiting.
 const proposeTimeout = 30 * time.Second

@@ -23,9 +23,9 @@ type RestorePoints interface {
 	Compacted(id kafka.TopicIDPartition, cleaned int64) int64
 }
 
-// boundByPoint lowers the bound of a plan to the last stable offset of the newest restore point. A segment beyond it
-// could show a transaction as committed that a restore aborts in other partitions. A disk that is about to reject
-// writes does not wait, because only uploaded segments can be evicted.
+// boundByPoint lowers state.Bound to the last stable offset of the newest restore point. A segment beyond that offset
+// could show a transaction as committed that a restore aborts in other partitions. The bound is not lowered if the disk
+// is nearly full, because only uploaded segments can be deleted locally.
 func (t *Task) boundByPoint(log *storage.Log, state *UploadState) {
 	if t.options.Points == nil || breakage.BackupUploadsDoNotWait {
 		return
@@ -53,20 +53,22 @@ func (t *Task) compactedEnd(log *storage.Log, job Job) int64 {
 	return end
 }
 
-// Scratch is a log that a restore has made of backup objects.
+// Scratch is a temporary log that a restore has built from backup objects, in order to upload it as remote segments.
 type Scratch struct {
-	Partition Partition // with a leader epoch that is at least that of every record
+	Partition Partition // Epoch must be at least the leader epoch of every record
 	Log       *storage.Log
 	Tier      image.TierState // the remote segments that the log continues
 	// CompactedEnd is the segment.Tail.CompactedEnd of the last remote segment.
 	CompactedEnd int64
-	// StableOnly uploads only the sealed segments up to Stable, as the leader would have, and ends no transaction.
+	// StableOnly limits the upload to segments that end at or below the offset Stable, as the leader would have, and
+	// leaves open transactions alone.
 	StableOnly bool
 	Stable     int64
 }
 
-// UploadScratch ends the open transactions of a scratch log as a last upload does, and uploads its segments one by one.
-// It commits nothing: the next plan of the restore finds the objects by listing.
+// UploadScratch uploads the segments of a scratch log one by one. Unless StableOnly is set, it first ends the log's
+// open transactions, as UploadLast does. It commits nothing to the metadata: the restore finds the objects by listing
+// the bucket when it plans again.
 func (u *Uploader) UploadScratch(ctx context.Context, scratch Scratch, random *rand.Rand) error {
 	t, log := u.NewTask(scratch.Partition, Settings{}, random), scratch.Log
 	t.compactedBefore = scratch.CompactedEnd

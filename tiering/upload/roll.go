@@ -7,11 +7,13 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 )
 
-// urgentRollAfter leaves time for a checkpoint and the upload, so that a schema is in the bucket within 10 seconds.
+// urgentRollAfter is the age at which the active segment is rolled if Settings.Urgent is set. It leaves time for a
+// checkpoint and the upload, so that a newly registered schema reaches the bucket within 10 seconds.
 const urgentRollAfter = 5 * time.Second
 
-// untilRoll returns the time until the active segment's first record reaches the age after, or false if the segment
-// is empty. A segment of unknown age, after a restart or with the clock set back, is due at once.
+// untilRoll returns the time left until the active segment is due to roll, which is the given duration after its first
+// append. It returns false if the segment is empty. A segment whose age is unknown, after a restart or because the
+// clock was set back, is due at once.
 func untilRoll(segments []storage.SegmentInfo, after time.Duration, now int64) (time.Duration, bool) {
 	if len(segments) == 0 {
 		return 0, false
@@ -26,7 +28,8 @@ func untilRoll(segments []storage.SegmentInfo, after time.Duration, now int64) (
 	return max(0, time.UnixMilli(active.FirstAppendedAt).Add(after).Sub(time.UnixMilli(now))), true
 }
 
-// rolls reports whether segments are rolled by age. They are not if their upload is deliberately delayed.
+// rolls reports whether the task rolls segments by age, which it does unless uploads are paused or deliberately
+// delayed.
 func (s Settings) rolls() bool { return !s.Paused && !s.Hold.holds() }
 
 // roll rolls the active segment if it is due, and returns the time until the next check. An append to an empty

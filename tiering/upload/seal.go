@@ -17,16 +17,17 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// sealing is a task's state for sealing the oldest part of its manifest. Only Run's goroutine uses it.
+// sealing is a task's state for moving the oldest manifest items from the metadata to manifest objects in the bucket.
+// Only Run's goroutine uses it.
 type sealing struct {
 	checked int64     // the last tier state version in which nothing needed sealing
 	again   time.Time // earliest time of the next attempt
 	retry   *backoff
 }
 
-// sealDue seals the oldest part of the manifest if that is due, and returns the new tier state. Failures are retried
-// later and do not block uploads, because an unsealed head costs only memory. It returns only errors that end the
-// task.
+// sealDue moves the oldest manifest items to manifest objects in the bucket if enough have accumulated, and returns the
+// new tier state. Failures are retried later and do not block uploads, because items left in the metadata cost only
+// memory. It returns only errors that end the task.
 func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierState) (image.TierState, error) {
 	if tier.Version == t.sealing.checked || time.Now().Before(t.sealing.again) {
 		return tier, nil
@@ -47,7 +48,8 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 			t.sealing.retry.reset()
 		case ctx.Err() != nil || errors.Is(err, errFenced):
 			return tier, err
-		case errors.Is(err, command.ErrTierMoved) && tier.Version != seen: // a merge came first, which is no failure
+		case errors.Is(err, command.ErrTierMoved) && tier.Version != seen:
+			// Not a failure: a merge changed the manifest first.
 			return tier, nil
 		default:
 			t.failed(-1, fmt.Errorf("seal a manifest object: %w", err))
@@ -57,8 +59,9 @@ func (t *Task) sealDue(ctx context.Context, log *storage.Log, tier image.TierSta
 	}
 }
 
-// seal uploads a run of items as a sealed object, and replaces them with a reference. Each attempt has its own upload
-// id. An uncommitted id lapses, and its object is garbage-collected.
+// seal uploads the consecutive manifest items in run as a manifest object, and replaces them in the metadata with a
+// reference to it. Each attempt uses a new upload id. If it is not committed, the id expires and the object is
+// garbage-collected.
 func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState, run []command.Item) (
 	image.TierState, error,
 ) {
@@ -97,7 +100,8 @@ func (t *Task) seal(ctx context.Context, log *storage.Log, tier image.TierState,
 	return next, nil
 }
 
-// resolveSeal checks whether a seal was committed although its proposal returned an error.
+// resolveSeal checks whether a Seal command was applied although its proposal failed with cause. If it was not,
+// resolveSeal returns cause.
 func (t *Task) resolveSeal(ctx context.Context, log *storage.Log, reference command.Reference, cause error) (
 	image.TierState, error,
 ) {
@@ -115,7 +119,7 @@ func (t *Task) resolveSeal(ctx context.Context, log *storage.Log, reference comm
 	return tier, cause
 }
 
-// reserveRewrite reserves an id for an object that begins below the remote end.
+// reserveRewrite reserves an upload id for an object whose base offset, from, is below the remote end.
 func (t *Task) reserveRewrite(ctx context.Context, from int64) (kafka.UUID, error) {
 	id := t.options.NewUploadID()
 	now := t.options.Metadata.ElapsedMs()
@@ -126,8 +130,8 @@ func (t *Task) reserveRewrite(ctx context.Context, from int64) (kafka.UUID, erro
 	return id, err
 }
 
-// putSealed stores a sealed object. It waits for no slot: it is a few KiB, once in 64 segments. Like put it returns
-// soon after its deadline whatever the store does.
+// putSealed uploads a manifest object. It takes no upload slot, because the object is only a few KiB and is written
+// about once per 64 segments. Like put, it returns soon after its deadline even if the store hangs.
 func (u *Uploader) putSealed(ctx context.Context, key string, data []byte, checksum uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, u.options.Deadline)
 	defer cancel()

@@ -29,8 +29,8 @@ type Settings struct {
 	Paused    bool // remote.log.copy.disable: nothing more is copied, and local data stays
 	Off       bool // remote.storage.enable is false: no uploads; remote segments are removed unless Paused
 	Compacted bool // cleanup.policy includes compact
-	Urgent    bool // segments are sealed after urgentRollAfter at the latest
-	// RollMs is firn.remote.roll.ms, which lowers Limits.RollAfter if it is positive.
+	Urgent    bool // roll the active segment after at most urgentRollAfter
+	// RollMs is the topic's firn.remote.roll.ms. If positive, it replaces a Limits.RollAfter that is longer or disabled.
 	RollMs int64
 }
 
@@ -46,13 +46,14 @@ type Task struct {
 	packing   packing
 	losses    losses
 	wake      chan struct{} // capacity 1; signals possible work
-	// awaited is the end of the oldest sealed segment that has to wait for the high watermark; 0 if there is none.
+	// awaited is the end offset of the next sealed segment to upload, if that segment is waiting for the high watermark or
+	// last stable offset. Otherwise it is 0.
 	awaited atomic.Int64
 	// hurriedTo is the offset up to which Settings.Hold does not apply.
 	hurriedTo atomic.Int64
 	// disabledAt is when Run first saw that tiered storage is disabled; zero while it is enabled.
 	disabledAt time.Time
-	// compactedBefore is Scratch.CompactedEnd.
+	// compactedBefore holds Scratch.CompactedEnd in a task created by UploadScratch, and is otherwise 0.
 	compactedBefore int64
 }
 
@@ -79,14 +80,15 @@ func (t *Task) Hurry(end int64) {
 	t.Wake()
 }
 
-// Advanced tells the task that the high watermark has moved. It costs next to nothing unless the task waits for that.
+// Advanced notifies the task that the high watermark has moved. It is cheap, and wakes the task only if a segment is
+// waiting for the high watermark.
 func (t *Task) Advanced() {
 	if t.awaited.Load() != 0 {
 		t.Wake()
 	}
 }
 
-// Run copies until ctx ends or the partition has another leader.
+// Run uploads segments until ctx is done, the partition's leader epoch changes, or its topic is deleted.
 func (t *Task) Run(ctx context.Context) {
 	delay := newBackoff(t.random)
 	for {
@@ -104,7 +106,7 @@ func (t *Task) Run(ctx context.Context) {
 			wait, wake = delay.next(), nil
 		case err != nil:
 			t.failed(-1, err)
-			wait, wake = delay.next(), nil // log events must not shorten the backoff
+			wait, wake = delay.next(), nil // wake-ups must not shorten the backoff
 		default:
 			delay.reset()
 		}
@@ -130,7 +132,7 @@ func (t *Task) failed(baseOffset int64, err error) {
 
 var errNoLog = errors.New("the partition has no local log")
 
-// log returns the partition's local log. It fails if the log has another topic id.
+// log returns the partition's local log. It fails if the log's topic id differs from the task's.
 func (t *Task) log() (*storage.Log, error) {
 	log, err := t.options.Logs(t.partition.Name)
 	if err != nil {
@@ -234,8 +236,9 @@ func (t *Task) openTier(ctx context.Context, log *storage.Log) (image.TierState,
 	return tier, nil
 }
 
-// empty removes the remote segments from a log whose tiered storage was disabled, once every replica has the retained
-// records locally. If retention, still using the old settings, deletes records meanwhile, the next round catches up.
+// empty removes the remote segments from a log whose tiered storage was disabled, once every replica holds the retained
+// records locally. If retention, still using the old settings, deletes more records in the meantime, the next call
+// advances the start offset again.
 func (t *Task) empty(ctx context.Context) error {
 	partition, found := t.options.Metadata.Image().PartitionByID(t.partition.ID)
 	if !found || partition.Epoch != t.partition.Epoch {
@@ -259,7 +262,7 @@ func (t *Task) empty(ctx context.Context) error {
 			return err
 		}
 	}
-	t.reserved.forget(ctx) // first, because the command expires the ids even if its response is lost
+	t.reserved.forget(ctx) // Drop the reserved ids first: EmptyTier expires them even if its response is lost.
 	if _, err := t.propose(ctx, command.EmptyTier{
 		Partition: t.partition.ID, LeaderEpoch: t.partition.Epoch, Start: start,
 		ElapsedMs: t.options.Metadata.ElapsedMs(),

@@ -33,29 +33,31 @@ type Metadata interface {
 	ElapsedMs() int64
 }
 
-// Replicas knows where the local logs of all replicas of a partition start, which the leader's own log does not show.
+// Replicas provides the operations that depend on the local log start offsets of all of a partition's replicas, which
+// the leader's own log does not show.
 type Replicas interface {
-	// PrepareEmptyTier returns the log start offset without remote segments, once every replica has all records from
-	// there on its disk. It is called repeatedly until then.
+	// PrepareEmptyTier returns the offset at which the log will start once its remote segments are removed. ready is true
+	// when every replica holds all records from that offset on its disk. It is called repeatedly until then.
 	PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (start int64, ready bool, err error)
-	// RepairLocalStarts closes the gap of replicas whose local logs start above the remote end.
+	// RepairLocalStarts repairs replicas whose local log starts above the remote end, and so leaves a gap.
 	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
-// Undo delays the removal of records; tiering.Manager implements it.
+// Undo delays the removal of deleted records, so that the deletion can be undone. tiering.Manager implements it.
 type Undo interface {
 	// Tend brings the undo state of a partition in line with its log and its cleanup policy.
 	Tend(ctx context.Context, id kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error
-	// KeepsRemote hides the records below start of a partition whose tiered storage was disabled, and reports whether
-	// its remote segments have to stay for now. disabledFor is how long this leader has known of the change.
+	// KeepsRemote is called for a partition whose tiered storage was disabled. It hides the records below start, and
+	// reports whether the remote segments must be kept for now. disabledFor is the time since this leader noticed the
+	// change.
 	KeepsRemote(ctx context.Context, id kafka.TopicIDPartition, start int64, disabledFor time.Duration) (bool, error)
 }
 
 // Events holds callbacks for upload activity. Each is optional and must not block.
 type Events struct {
-	// Committed reports that an object is part of the log, so its local copies may be deleted.
+	// Committed is called when an uploaded segment has become part of the log, so its local copies may be deleted.
 	Committed func(tp kafka.TopicPartition, entry command.SegmentEntry)
-	// Failed reports an upload failure that will be retried.
+	// Failed is called for an upload failure that will be retried. baseOffset is −1 if no segment is identified.
 	Failed func(tp kafka.TopicPartition, baseOffset int64, err error)
 }
 
@@ -67,18 +69,20 @@ type Options struct {
 	Bucket      objectstore.Bucket
 	Metadata    Metadata
 	Logs        func(tp kafka.TopicPartition) (*storage.Log, error)
-	NewUploadID func() kafka.UUID // random: an id is never drawn twice
-	// KeepCorrupt copies a local segment to a directory of lost records.
+	NewUploadID func() kafka.UUID // must return a random id that never repeats
+	// KeepCorrupt saves a copy of a corrupt local segment outside the log, and returns the directory of the copy.
 	KeepCorrupt func(log *storage.Log, baseOffset int64) (path string, err error)
-	// Checkpointed blocks until a checkpoint has the topic's current state, since a restore cannot use the segments
-	// of an unknown topic. It may be nil.
+	// Checkpointed blocks until a checkpoint records the topic's current state, because a restore cannot use the segments
+	// of a topic that it does not know. It may be nil.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	Undo         Undo                  // nil delays nothing
-	Points       RestorePoints         // nil: there is no backup
-	DiskShort    func(dir string) bool // whether a log directory is about to reject writes; Points requires it
-	Packer       *pack.Packer          // nil stores objects plain and without a storage class
-	Events       Events
-	Now          func() time.Time // the wall clock
+	Undo         Undo          // if nil, records are removed without delay
+	Points       RestorePoints // nil if there is no continuous backup
+	// DiskShort reports whether a log directory is so full that it is about to reject writes. It is required if Points is
+	// set.
+	DiskShort func(dir string) bool
+	Packer    *pack.Packer // if nil, objects are stored unpacked in the default storage class
+	Events    Events
+	Now       func() time.Time // the wall clock
 
 	Interval    time.Duration // how often an idle task checks for work
 	Deadline    time.Duration // how long an upload may go without progress or renewal
@@ -92,13 +96,16 @@ type Options struct {
 
 // Limits apply to all upload tasks of a broker together, and can change at run time.
 type Limits struct {
-	Concurrency    int           // uploads at a time; 0 is largeUploads, or more if they are small
+	// Concurrency is the maximum number of concurrent uploads. 0 allows largeUploads of them, or more if the segments are
+	// small.
+	Concurrency    int
 	BytesPerSecond int64         // the average rate limit for all uploads together; 0 means no limit
 	RollAfter      time.Duration // age of the first record at which the active segment is rolled; 0 disables it
 }
 
-// Without Limits.Concurrency, up to objectstore.MaxRequests uploads run at a time, while their total weight is at most
-// largeUploads × maxWeight. An upload's weight is its size, capped at one chunk, like its packing buffers.
+// If Limits.Concurrency is 0, up to objectstore.MaxRequests uploads run concurrently, as long as their total weight is
+// at most largeUploads × maxWeight. An upload's weight reflects its packing buffers: it is the segment size, capped at
+// one chunk.
 const (
 	largeUploads = 10
 	maxWeight    = segment.DefaultChunkBytes
@@ -111,9 +118,9 @@ type Uploader struct {
 	commits  Commits
 	outcomes Outcomes
 	metrics  metrics
-	slots    queue // for uploads under way
+	slots    queue // limits the number of concurrent uploads
 	budget   *limit.Bytes
-	// rollAfter is Limits.RollAfter.
+	// rollAfter is the current Limits.RollAfter, in nanoseconds.
 	rollAfter atomic.Int64
 	failures  atomic.Int64 // failed uploads since the last write that the bucket accepted
 }
@@ -131,7 +138,8 @@ func (u *Uploader) OnCommit(committed func(tp kafka.TopicPartition, entry comman
 	u.options.Events.Committed = committed
 }
 
-// SetReplicas sets the Replicas, which disabling tiered storage needs. Call it before any task runs.
+// SetReplicas sets the Replicas, which tasks need when tiered storage is disabled for a topic. Call it before any task
+// runs.
 func (u *Uploader) SetReplicas(replicas Replicas) { u.replicas = replicas }
 
 // NewTask returns a partition's upload task. random jitters its retries.
@@ -146,13 +154,14 @@ func (u *Uploader) NewTask(partition Partition, settings Settings, random *rand.
 // errStuck means that a PUT has not returned long after its deadline.
 var errStuck = errors.New("the object store has not responded long after the deadline")
 
-// stuckAfter is how long a put may take to notice that its deadline is over.
+// stuckAfter is how long to wait for Bucket.Put to return after its context is done, before abandoning it with
+// errStuck.
 const stuckAfter = 10 * time.Second
 
-// flow is the objectstore.WithFlow key of all segment uploads.
+// flow is the key with which objectstore.WithFlow groups all segment uploads.
 type flow struct{}
 
-// source is an object to upload, with the function that releases its segment and slot.
+// source is an object to upload. release releases the files behind it, and free releases its upload slot.
 type source struct {
 	object  *segment.Object
 	options objectstore.PutOptions
@@ -160,8 +169,8 @@ type source struct {
 	free    func()
 }
 
-// put stores the object. Whatever the store does, put returns soon after ctx has ended or the transfer has stalled; a
-// put that hangs keeps its source and its slot until it returns, so that hanging ones cannot pile up.
+// put uploads an object. It returns soon after ctx is done or the transfer has stalled, even if Bucket.Put hangs. A
+// hung Put keeps its files and its upload slot until it returns, so hung uploads cannot pile up.
 func (u *Uploader) put(ctx context.Context, s source) error {
 	key := s.object.Tail.Key().String()
 	watch := newWatch(u.options.Logger, key, s.object.Size())

@@ -23,7 +23,7 @@ func newWatch(logger *slog.Logger, key string, size int64) *watch {
 	return &watch{logger: logger, key: key, size: size, begun: time.Now()}
 }
 
-// logProgress logs how far the upload has come.
+// logProgress logs the number of bytes sent, as a warning if it has not changed since the last call.
 func (w *watch) logProgress() {
 	sent := w.sent.Load()
 	attributes := []any{"key", w.key, "bytes", w.size, "sent", sent, "for", time.Since(w.begun).Round(time.Second)}

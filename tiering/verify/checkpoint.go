@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// verifyCheckpoint reads the newest checkpoint, in a verification of all topics at any depth. Its findings have no
-// topic. An initial scrub leaves it to the controller, which checks it at startup.
+// verifyCheckpoint reads the newest checkpoint and reports its damaged objects. It runs at any depth, but only when all
+// topics are verified. The initial scrub skips it, because the controller checks the checkpoint at startup.
 func (v *Verifier) verifyCheckpoint(ctx context.Context) error {
 	if at := v.Progress(); v.options.Checkpoint == nil || at.Initial || len(at.Topics) > 0 {
 		return ctx.Err()
@@ -26,7 +26,8 @@ func (v *Verifier) verifyCheckpoint(ctx context.Context) error {
 	return v.reportWhole(ctx, damage, "part of the latest checkpoint, which the controller writes again")
 }
 
-// verifyBackup is verifyCheckpoint for the newest restore point. It reads its objects at the depth Data.
+// verifyBackup is like verifyCheckpoint, but checks the newest restore point. It reads the contents of the backup
+// objects only at depth Data.
 func (v *Verifier) verifyBackup(ctx context.Context) error {
 	at := v.Progress()
 	if v.options.Backup == nil || at.Initial || len(at.Topics) > 0 {

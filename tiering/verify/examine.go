@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// readsBytes bounds the memory of all objects that are examined at a time.
+	// readsBytes limits the total memory of the objects that an Examiner reads concurrently.
 	readsBytes = 64 << 20
-	// minReadBytes covers the buffers for a small object.
+	// minReadBytes is the minimum memory reserved per object, which covers the buffers for a small one.
 	minReadBytes = 512 << 10
 	// The size of the blocks in which an object is read, and the number of concurrent reads.
 	blockBytes, blocksAtOnce = 2 << 20, 8
@@ -35,7 +35,8 @@ type Examiner struct {
 	onRead func(bytes int64)
 }
 
-// NewExaminer returns an Examiner. A rate of 0 is no limit, and pace may be nil.
+// NewExaminer returns an Examiner that reads segment data at up to bytesPerSecond (0 is unlimited). pace throttles its
+// CPU work, and may be nil.
 func NewExaminer(bucket segment.Getter, bytesPerSecond int64, pace *heavy.Budget) *Examiner {
 	return &Examiner{
 		bucket: bucket, budget: limit.NewBytes(float64(bytesPerSecond)), memory: semaphore.NewWeighted(readsBytes),
@@ -43,8 +44,8 @@ func NewExaminer(bucket segment.Getter, bytesPerSecond int64, pace *heavy.Budget
 	}
 }
 
-// Examine checks a segment at the depth Tails or Data. It returns a *segment.CorruptError if that is not the object
-// which the manifest describes.
+// Examine checks a segment at depth Tails or Data. It returns a *segment.CorruptError if the object is corrupt or does
+// not match its manifest entry.
 func (e *Examiner) Examine(ctx context.Context, key segment.Key, entry command.SegmentEntry, depth Depth) error {
 	tail, err := e.readTail(ctx, key.String(), entry, depth)
 	if errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, objectstore.ErrUnavailable) {
@@ -59,7 +60,8 @@ func (e *Examiner) Examine(ctx context.Context, key segment.Key, entry command.S
 	return nil
 }
 
-// reserve waits for the memory to read the given number of bytes.
+// reserve waits until memory is available for reading the given number of bytes. On success, the caller must call leave
+// to release it.
 func (e *Examiner) reserve(ctx context.Context, bytes int64) (leave func(), err error) {
 	bytes = min(max(bytes, minReadBytes), readsBytes)
 	return func() { e.memory.Release(bytes) }, e.memory.Acquire(ctx, bytes)
@@ -73,7 +75,7 @@ func (p *partition) examine(ctx context.Context, key segment.Key, entry command.
 	case errors.Is(err, objectstore.ErrArchived):
 		return p.finding(Missing, entry, key.String(), err.Error()), nil
 	case errors.Is(err, objectstore.ErrNotFound):
-		return nil, nil // the listing has reported it, or it was garbage-collected since
+		return nil, nil // The listing has already reported the missing object, or it has been garbage-collected since.
 	default:
 		return nil, err
 	}
@@ -111,11 +113,12 @@ func (e *Examiner) readTail(ctx context.Context, key string, entry command.Segme
 }
 
 func sameSegment(a, b command.SegmentEntry) bool {
-	a.Flags, b.Flags = a.Flags&0xff, b.Flags&0xff // the higher bits hold the object's origin
+	// Ignore the higher bits, which identify the cluster that wrote the object.
+	a.Flags, b.Flags = a.Flags&0xff, b.Flags&0xff
 	return a == b
 }
 
-// read accounts for bytes that were read.
+// read adds bytes read from the bucket to the metrics and the progress.
 func (v *Verifier) read(bytes int64) {
 	v.metrics.bytes.Add(float64(bytes))
 	v.note(func(progress *Progress) { progress.Bytes += bytes })
@@ -130,7 +133,8 @@ type block struct {
 
 func (b block) endPosition() int64 { return b.position + int64(len(b.data)) }
 
-// objectReader reads an object within the budget. It expects the data to be read in order, and reads ahead.
+// objectReader is an io.ReaderAt over an object in the bucket, subject to the Examiner's rate limit. It expects
+// sequential reads, and reads ahead.
 type objectReader struct {
 	examiner *Examiner
 	ctx      context.Context
@@ -166,7 +170,7 @@ func (r *objectReader) ReadAt(dst []byte, position int64) (n int, err error) {
 	return n, nil
 }
 
-// blockAt returns a block that has the start of a span.
+// blockAt returns a block that contains the first byte of s.
 func (r *objectReader) blockAt(s span) (block, error) {
 	switch {
 	case s.from >= r.end.position:

@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// compareMetadata compares the nodes' metadata, as the first step of a verification of all topics. It does not need the
-// bucket.
+// compareMetadata checks that the nodes have the same metadata, and records the result in the progress. It does so once
+// per verification, and only if all topics are verified. It does not access the bucket.
 func (v *Verifier) compareMetadata(ctx context.Context) error {
 	if at := v.Progress(); v.options.Compare == nil || at.Compared || len(at.Topics) > 0 {
 		return nil
@@ -35,14 +35,14 @@ func (v *Verifier) compareMetadata(ctx context.Context) error {
 	return nil
 }
 
-// notSuperseded returns the earlier comparisons worth keeping: for each node that the newest comparison lacks, the
-// latest one that included it.
+// notSuperseded returns the earlier metadata comparisons that are still relevant: for each node that newest does not
+// cover, the latest comparison that included it.
 func notSuperseded(newest *command.Comparison, earlier []command.Comparison) (kept []command.Comparison) {
 	if newest == nil {
 		return nil
 	}
 	open := slices.Clone(newest.Missing)
-	if len(newest.Compared) == 1 { // a single node had no other to compare with
+	if len(newest.Compared) == 1 { // a lone node was not compared with any other
 		open = append(open, newest.Compared...)
 	}
 	for _, made := range earlier {

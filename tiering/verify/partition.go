@@ -43,14 +43,15 @@ func comparePartitions(a, b kafka.TopicIDPartition) int {
 	return cmp.Or(slices.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// note changes the progress of the verification under way.
+// note calls change on the current verification's progress, with v.mu held.
 func (v *Verifier) note(change func(*Progress)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	change(&v.progress)
 }
 
-// windowItems is how many objects are compared with a listing before progress is saved: about one page of a listing.
+// windowItems is the number of segments in a window, the unit of verification after which progress is saved. It is
+// about one page of a listing.
 const windowItems = 1000
 
 // partition is the verification state of one partition. It buffers its results until all earlier partitions are done
@@ -60,8 +61,8 @@ type partition struct {
 	tp      kafka.TopicIDPartition
 	topic   *image.Topic
 	depth   Depth
-	initial bool  // as in Progress
-	offset  int64 // where the next window starts
+	initial bool  // copied from Progress.Initial
+	offset  int64 // offset at which the next call of verifyWindow starts
 	done    bool
 
 	hasTurn  bool
@@ -69,7 +70,8 @@ type partition struct {
 	findings []Finding // findings buffered until hasTurn is set
 }
 
-// verifyWindow verifies the next objects. A partition that has gone meanwhile has nothing to verify.
+// verifyWindow verifies the partition's next windowItems segments, and updates p.offset and p.done. A partition that no
+// longer exists counts as done.
 func (p *partition) verifyWindow(ctx context.Context) error {
 	tree, err := p.options.Manifests.Get(ctx, p.tp)
 	if p.done = errors.Is(err, kafka.NotLeaderOrFollower); p.done {
@@ -86,7 +88,7 @@ func (p *partition) verifyWindow(ctx context.Context) error {
 	return nil
 }
 
-// check runs a check of several items at a time, and reports their findings in order.
+// check calls one for each item, concurrently, and reports the findings in item order.
 func check[T any](ctx context.Context, p *partition, items []T, one func(context.Context, T) ([]Finding, error)) error {
 	window := limit.Window[T]{Items: objectstore.MaxRequests}
 	for findings, err := range limit.Ordered(ctx, window, limit.Each(items), one) {
@@ -98,12 +100,14 @@ func check[T any](ctx context.Context, p *partition, items []T, one func(context
 	return nil
 }
 
-// window verifies up to windowItems segments from an offset on, and returns where the next window starts.
+// window verifies up to windowItems segments, starting at offset from. It returns the offset at which to continue, and
+// whether it has reached the end of the manifest.
 func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64) (next int64, end bool, err error) {
 	wanted := map[string]command.Item{}
 	var segments []command.SegmentEntry
 	next, end = tree.End, true
-	// A sealed part still lists the segments below the log start offset, which garbage collection deletes.
+	// Start no lower than the log start offset. A manifest object may still list earlier segments, which garbage
+	// collection deletes.
 	for item, err := range tree.Scan(ctx, max(from, tree.Start), tree.End) {
 		if err != nil && !manifest.IsDamaged(err) {
 			return 0, false, err
@@ -119,7 +123,7 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 			next, end = summary.BaseOffset, false
 			break
 		}
-		if from > 0 && summary.BaseOffset < from { // the window before has seen it
+		if from > 0 && summary.BaseOffset < from { // already checked in the previous window
 			continue
 		}
 		wanted[tree.Key(item).String()] = item
@@ -141,7 +145,7 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	})
 }
 
-// findLost reports the lost offsets of the given segments.
+// findLost reports a Lost finding for each offset range of the given segments that was corrupt before its upload.
 func (p *partition) findLost(ctx context.Context, tree *manifest.Tree, segments []command.SegmentEntry) error {
 	complete := func(entry command.SegmentEntry) bool { return !manifest.HasLost(entry) }
 	segments = slices.DeleteFunc(slices.Clone(segments), complete)
@@ -170,7 +174,8 @@ func (p *partition) findLost(ctx context.Context, tree *manifest.Tree, segments 
 	})
 }
 
-// compare checks a window of the manifest against listings of the prefixes of all clusters that wrote to the topic.
+// compare checks wanted, the manifest items that start in [from, to), against listings of the bucket. It reports
+// missing, wrongly sized and unreferenced objects. It lists the prefix of every cluster that has written to the topic.
 func (p *partition) compare(ctx context.Context, wanted map[string]command.Item, from, to int64,
 ) error {
 	clusters := p.topic.Origins
@@ -212,10 +217,11 @@ func (p *partition) compare(ctx context.Context, wanted map[string]command.Item,
 	return p.confirmUnknown(ctx, unknown)
 }
 
-// prefixesAtOnce is the number of concurrent listings: one for each of a partition's prefixes in one cluster.
+// prefixesAtOnce is the number of concurrent listings per partition: one each for its segments, manifest leaves and
+// manifest nodes.
 const prefixesAtOnce = 3
 
-// list returns the objects under a prefix that start in a range.
+// list returns the objects under prefix whose base offsets are in [from, to).
 func (p *partition) list(ctx context.Context, prefix string, from, to int64) (found []objectstore.ObjectInfo, _ error) {
 	err := p.options.Bucket.List(ctx, prefix, segment.StartAfterIn(prefix, from),
 		func(object objectstore.ObjectInfo) error {
@@ -242,8 +248,8 @@ func (p *partition) checkSize(item command.Item, object objectstore.ObjectInfo) 
 	}
 }
 
-// confirmMissing reports an object as missing only if Stat confirms that, since a listing may be stale, and if the
-// object is still part of the log.
+// confirmMissing returns a Missing finding for an object that a listing omitted, provided that the object is still part
+// of the log. It first checks with Stat, because the listing may be stale.
 func (p *partition) confirmMissing(ctx context.Context, name string, item command.Item) ([]Finding, error) {
 	_, err := p.options.Bucket.Stat(ctx, name)
 	if err == nil || !errors.Is(err, objectstore.ErrNotFound) {
@@ -259,8 +265,8 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 	return p.finding(Missing, item, name, missingDetail), nil
 }
 
-// confirmUnreadable reports a manifest object that cannot be read. If it has been replaced and deleted since the window
-// began, it returns an error, so that the window is repeated with the new manifest.
+// confirmUnreadable reports a manifest object that cannot be read. If the object has been replaced and deleted since
+// the manifest was loaded, it returns an error instead, so that the verification retries with the new manifest.
 func (p *partition) confirmUnreadable(ctx context.Context, key segment.Key, item command.Item, cause error) error {
 	if errors.Is(cause, objectstore.ErrNotFound) {
 		still, err := p.stillListed(ctx, key)
@@ -275,7 +281,8 @@ func (p *partition) confirmUnreadable(ctx context.Context, key segment.Key, item
 	return nil
 }
 
-// stillListed reports whether the newest manifest lists an object that holds records of the log.
+// stillListed catches up with the metadata, and reports whether the manifest still lists an object and the object ends
+// above the log start offset.
 func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, error) {
 	if err := p.options.Metadata.WaitReady(ctx); err != nil {
 		return false, err
@@ -287,8 +294,9 @@ func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, err
 	return p.options.Manifests.Has(ctx, key)
 }
 
-// confirmUnknown reports the listed objects that nothing references. It reads the reservations before the manifest,
-// so that it cannot miss an upload that commits in between.
+// confirmUnknown reports an Unknown finding for each of the keys that nothing references and that still exists. It
+// reads the upload reservations before the manifest, so that it cannot miss an upload that commits in between. It does
+// nothing in an initial scrub.
 func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) error {
 	if len(keys) == 0 || p.initial {
 		return nil
@@ -300,7 +308,7 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 	return check(ctx, p, keys, func(ctx context.Context, key segment.Key) ([]Finding, error) {
 		_, err := p.options.Bucket.Stat(ctx, key.String())
 		if errors.Is(err, objectstore.ErrNotFound) {
-			return nil, nil // it was garbage, and has just gone
+			return nil, nil // garbage collection has just deleted the object
 		}
 		return []Finding{{
 			Kind: Unknown, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: key.BaseOffset,
@@ -341,7 +349,7 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	if len(unknown) == 0 {
 		return nil, nil
 	}
-	// An object may have moved from the manifest to the garbage since that was read.
+	// Read the garbage list again, because an object may have moved there from the manifest since the first read.
 	if unknown, err = p.withoutGarbage(unknown); err != nil {
 		return nil, err
 	}
@@ -351,7 +359,8 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	return unknown, nil
 }
 
-// withoutGarbage removes the keys of objects that wait for deletion. It reads only the partition's own garbage.
+// withoutGarbage returns keys without the objects that are awaiting deletion. It reads only this partition's entries in
+// the garbage list.
 func (p *partition) withoutGarbage(keys []segment.Key) ([]segment.Key, error) {
 	remaining := map[kafka.UUID]bool{}
 	for _, key := range keys {
@@ -376,7 +385,8 @@ func (p *partition) withoutGarbage(keys []segment.Key) ([]segment.Key, error) {
 	return slices.DeleteFunc(keys, func(key segment.Key) bool { return !remaining[key.UploadID] }), nil
 }
 
-// expiredWith reports whether an object is deleted with an expired part of the manifest.
+// expiredWith reports whether an object will be deleted as part of piece, the garbage entry for an expired range of the
+// manifest.
 func expiredWith(piece command.Garbage, key segment.Key) bool {
 	if piece.Whole {
 		return key.BaseOffset >= piece.Tree.BaseOffset && key.EndOffset <= piece.Tree.EndOffset
@@ -392,7 +402,7 @@ func (p *partition) finding(kind Kind, item command.Item, key, detail string) []
 	}}
 }
 
-// count accounts for objects that were compared with a listing.
+// count adds verified objects to the progress and metrics, or buffers the count until p.hasTurn is set.
 func (p *partition) count(objects int64) {
 	if !p.hasTurn {
 		p.objects += objects
@@ -413,12 +423,13 @@ func (p *partition) report(findings ...Finding) {
 	}
 }
 
-// publish records a finding. A repeated window may report the same finding again.
+// publish adds a finding to the progress and logs it. It ignores a finding that is already listed, because a retry may
+// verify the same objects again.
 func (p *partition) publish(finding Finding) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	same := func(f Finding) bool { return f.Kind == finding.Kind && f.Key == finding.Key }
-	if finding.Kind == Lost { // an object may have several ranges
+	if finding.Kind == Lost { // an object may have several lost ranges
 		same = func(f Finding) bool { return f == finding }
 	}
 	if slices.ContainsFunc(p.progress.Findings, same) {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// aheadBytes bounds the data that is verified beyond the saved progress, which a restart reads again.
+	// aheadBytes limits how much data is verified ahead of the saved progress, and would be read again after a restart.
 	aheadBytes = 256 << 20
 	// objectWeight is the minimum that an object counts toward aheadBytes. It limits the objects held in memory to 8 ×
 	// windowItems.
@@ -61,7 +61,8 @@ func (v *Verifier) verify(ctx context.Context) error {
 	return v.verifyBackup(ctx)
 }
 
-// weight estimates the cost of verifying the partition's first objects, as a share of aheadBytes.
+// weight estimates the cost of verifying the partition's first windowItems objects, in bytes that count toward
+// aheadBytes.
 func (p *partition) weight() int64 {
 	if p.done || int(p.tp.Partition) >= len(p.topic.Partitions) || p.topic.Partitions[p.tp.Partition].Tier == nil {
 		return 0
@@ -74,8 +75,8 @@ func (p *partition) weight() int64 {
 	return weight
 }
 
-// verifyAhead verifies a partition's first objects before its turn. It skips a large partition, so that its findings
-// are published as they are made.
+// verifyAhead verifies a partition's first windowItems objects while earlier partitions are still in progress, and
+// buffers the findings. It leaves a large partition for later, so that its findings can be published as they occur.
 func verifyAhead(ctx context.Context, p *partition) (*partition, error) {
 	if p.done || p.weight() > aheadBytes {
 		return p, nil
@@ -83,14 +84,16 @@ func verifyAhead(ctx context.Context, p *partition) (*partition, error) {
 	return p, p.verifyWindow(ctx)
 }
 
-// takeTurn publishes the results so far.
+// takeTurn publishes the partition's buffered results, and stops buffering. It is called once all earlier partitions
+// are done.
 func (p *partition) takeTurn() {
 	p.hasTurn = true
 	p.count(p.objects)
 	p.report(p.findings...)
 }
 
-// advance records the place that the verification has reached, and reports whether the partition has more windows.
+// advance saves the position at which a restart would resume, and reports whether verification of this partition should
+// continue.
 func (p *partition) advance(ctx context.Context) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -22,13 +22,14 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Metadata identifies the objects that must exist, and those that may.
+// Metadata is the cluster metadata that a Verifier needs to determine which objects must exist in the bucket, and which
+// may.
 type Metadata interface {
 	Image() *image.Image
 	// WaitReady blocks until this node has applied all commands that the controller acknowledged before the call.
 	WaitReady(ctx context.Context) error
 	GarbageFrom(first command.CollectedObject) iter.Seq2[command.Garbage, error]
-	// Reserved lists the upload ids of a partition under which there may be an object that is not committed yet.
+	// Reserved returns a partition's reserved upload ids. An object with such an id may exist without being committed yet.
 	Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 }
 
@@ -49,13 +50,13 @@ type Options struct {
 	Manifests  *manifest.Manifests
 	Store      Store
 	Tracker    Tracker // may be nil
-	// Compare compares the metadata of the nodes. It returns nil if there is nothing to compare, and may be nil.
+	// Compare, if set, compares the metadata of the nodes. It returns nil if there is nothing to compare.
 	Compare func(context.Context) (*command.Comparison, error)
 	Heavy   *heavy.Budget // paces decompression; it may be nil
-	// Checkpoint returns the errors of the newest checkpoint's unreadable objects by key. It may be nil.
+	// Checkpoint, if set, reads the newest checkpoint, and returns the error for each unreadable object, by key.
 	Checkpoint func(context.Context) (map[string]error, error)
-	// Backup returns the errors of the newest restore point's unreadable objects by key. It reads the objects only if pace
-	// is not nil. It may be nil.
+	// Backup, if set, checks the newest restore point, and returns the error for each unreadable object, by key. It reads
+	// the objects' contents only if pace, which throttles those reads, is not nil.
 	Backup func(ctx context.Context, pace func(context.Context, int64) error) (map[string]error, error)
 	// ScrubInterval is the time from the end of the last verification to the next scrub, an automatic verification of
 	// everything. 0 disables periodic scrubs.
@@ -71,8 +72,8 @@ type Depth string
 // The depths. Each includes the checks of the previous one.
 const (
 	Listing Depth = "listing" // each object exists with the right size, and none is unreferenced
-	Tails   Depth = "tails"   // the tail of each segment fits the manifest: a request for each
-	Data    Depth = "data"    // every byte is read, and every checksum is right
+	Tails   Depth = "tails"   // each segment's tail matches the manifest; one request per segment
+	Data    Depth = "data"    // every byte is read, and every checksum is verified
 )
 
 // Depths returns all depths.
@@ -84,11 +85,11 @@ type Kind string
 // The kinds of findings.
 const (
 	Missing  Kind = "missing"  // in the manifest, but archived or absent from the bucket
-	Size     Kind = "size"     // it has another size than the manifest says
-	Damaged  Kind = "damaged"  // its contents are corrupt
+	Size     Kind = "size"     // the object's size differs from the manifest's
+	Damaged  Kind = "damaged"  // the object's contents are corrupt
 	Unknown  Kind = "unknown"  // neither referenced nor pending deletion
 	Manifest Kind = "manifest" // a sealed manifest object is unreadable, so its items are not checked
-	Lost     Kind = "lost"     // it lacks records that were corrupt before their upload
+	Lost     Kind = "lost"     // the object lacks records that were corrupt before their upload
 )
 
 // Kinds returns all kinds of findings.
@@ -105,22 +106,22 @@ type Finding struct {
 	Detail     string
 }
 
-// Request is what to verify.
+// Request specifies what to verify.
 type Request struct {
 	Topics []string // empty means all tiered topics
 	Depth  Depth
 }
 
-// maxFindings is how many findings are kept in full; all are counted.
+// maxFindings limits the length of Progress.Findings. Further findings are only counted and logged.
 const maxFindings = 1000
 
 // Progress is the state of a verification. It is kept in the state database.
 type Progress struct {
 	Request
 	Scrub bool // started automatically, not on request
-	// Scheduled says that a scrub from Schedule follows this verification.
+	// Scheduled is true if Schedule has requested a scrub that will run after this verification.
 	Scheduled  bool `json:",omitempty"`
-	Initial    bool `json:",omitempty"` // a scrub from Schedule
+	Initial    bool `json:",omitempty"` // true for the scrub of a new store that Schedule requests
 	Running    bool
 	Partitions int // number of partitions to verify
 	Verified   int // partitions done so far
@@ -131,10 +132,12 @@ type Progress struct {
 	StartedAt  int64 // Unix ms
 	EndedAt    int64 // Unix ms; 0 while it runs
 	Err        string
-	// Metadata is the last comparison of the nodes' metadata, or nil. Compared says that this verification has made it.
+	// Metadata is the last comparison of the nodes' metadata, or nil. Compared is true if it was made by this
+	// verification.
 	Metadata *command.Comparison `json:",omitempty"`
 	Compared bool                `json:",omitempty"`
-	// Earlier holds older comparisons, newest first. Each is the latest to include some node that Metadata lacks.
+	// Earlier holds older metadata comparisons, newest first. Each is the latest one to include some node that the
+	// comparison in Metadata does not cover.
 	Earlier []command.Comparison `json:",omitempty"`
 
 	// The resume position: everything before this topic, partition and offset is done.
@@ -153,14 +156,14 @@ type Verifier struct {
 	options   Options
 	metrics   metrics
 	wake      chan struct{}         // capacity 1; wakes Run
-	requested func(context.Context) // may be nil
+	requested func(context.Context) // the callback set by OnRequest, or nil
 
 	mu       sync.Mutex // guards the fields below
 	progress Progress
-	stop     context.CancelFunc // ends the verification under way; nil if there is none
+	stop     context.CancelFunc // cancels the running verification; nil if there is none
 }
 
-// flow is the objectstore.WithFlow key of a verification's requests.
+// flow is the key with which objectstore.WithFlow groups a verification's requests.
 type flow struct{}
 
 // New returns a Verifier with its saved progress loaded.
@@ -177,9 +180,10 @@ func New(options Options) *Verifier {
 	return v
 }
 
-// Schedule starts a scrub of a store that this node has not used before, after any requested verification.
-// It outlasts a restart, and runs whether or not the node is the controller. It looks only for the objects that the
-// manifests name: a restore leaves unknown ones behind, and other nodes may not have joined yet.
+// Schedule requests a scrub (an automatic verification) of a store that this node has not used before. The scrub waits
+// for any running requested verification, survives a restart, and runs whether or not the node is the controller. It
+// only checks the objects that the manifests list: a restore leaves unreferenced objects behind, and other nodes may
+// not have joined yet for a metadata comparison.
 func (v *Verifier) Schedule() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -260,13 +264,15 @@ func (v *Verifier) Progress() Progress {
 	return shown
 }
 
-// progressKey is where Progress is in the state database.
+// progressKey is the key under which Progress is saved in the Store.
 var progressKey = []byte("progress")
 
-// retryAfter is the delay before a verification that could not continue tries again.
+// retryAfter is the delay before a failed verification is retried, and the polling interval of an idle node that is not
+// the controller.
 const retryAfter = 30 * time.Second
 
-// Run verifies until ctx ends. It resumes a verification that a shutdown interrupted.
+// Run executes requested verifications and scrubs until ctx is done. It resumes a verification that a shutdown
+// interrupted.
 func (v *Verifier) Run(ctx context.Context) {
 	ctx = objectstore.WithFlow(ctx, flow{})
 	for ctx.Err() == nil {
@@ -332,7 +338,7 @@ func (v *Verifier) step(ctx context.Context) time.Duration {
 	return 0
 }
 
-// never is the idle wait while scrubs are disabled.
+// never is how long Run sleeps between checks when periodic scrubs are disabled.
 const never = 24 * time.Hour
 
 // untilScrub returns the time until the next scrub. The caller must hold mu.

@@ -1,5 +1,5 @@
-// Typegen writes the documents and constants of the JSON API as TypeScript, so that the console and the broker have one
-// description of them. Usage: typegen DIRECTORY FILE.
+// Typegen translates the Go types and constants of the JSON API to TypeScript, so that the console and the broker share
+// one definition. Usage: typegen DIRECTORY FILE.
 package main
 
 import (
@@ -30,7 +30,7 @@ func run(args []string) error {
 	return os.WriteFile(args[1], []byte(text), 0o644) //nolint:gosec // whoever runs it names the file
 }
 
-// translate returns the exported types and string constants of the package in a directory.
+// translate returns TypeScript declarations for the exported types and string constants of the Go package in directory.
 func translate(directory string) (string, error) {
 	declarations, err := syntax.Read(directory)
 	if err != nil {
@@ -52,7 +52,7 @@ func translate(directory string) (string, error) {
 	return out.String(), nil
 }
 
-// writer translates types, and keeps the last error.
+// writer translates Go types to TypeScript, and records the last error.
 type writer struct {
 	err error
 }
@@ -75,7 +75,7 @@ func (w *writer) typeOf(expression ast.Expr) string {
 		return "(" + w.typeOf(e.X) + " | null)"
 	case *ast.ArrayType:
 		if element, ok := e.Elt.(*ast.Ident); ok && element.Name == "byte" {
-			return "string" // in base64
+			return "string" // JSON encodes []byte in base64
 		}
 		return w.typeOf(e.Elt) + "[]"
 	case *ast.MapType:

@@ -25,11 +25,12 @@ type Field struct {
 	Name     string // the JSON name; empty for an embedded struct
 	Type     ast.Expr
 	Doc      string // the field's comment, as one line
-	Optional bool   // it is omitted when empty
-	Quoted   bool   // it is encoded as a string
+	Optional bool   // true if the field is omitted when empty
+	Quoted   bool   // true if the field is encoded as a JSON string
 }
 
-// Read returns the declarations of the package in a directory, in source order and without those of its tests.
+// Read returns the exported types and string literal constants of the package in directory, in source order. It ignores
+// test files.
 func Read(directory string) ([]Declaration, error) {
 	names, err := filepath.Glob(filepath.Join(directory, "*.go"))
 	if err != nil {

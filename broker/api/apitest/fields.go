@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Fields visits the fields of a response at any depth.
+// Fields calls visit for every struct field of a response, including nested fields.
 func Fields(response kmsg.Response, visit func(name string, value reflect.Value)) {
 	walk(reflect.ValueOf(response), visit)
 }
@@ -31,7 +31,7 @@ func walk(value reflect.Value, visit func(name string, value reflect.Value)) {
 	}
 }
 
-// Errors returns the distinct error codes of a response in ascending order.
+// Errors returns the distinct nonzero values of a response's ErrorCode fields, in ascending order.
 func Errors(response kmsg.Response) (codes []kafka.Errno) {
 	Fields(response, func(name string, value reflect.Value) {
 		if name == "ErrorCode" && value.Int() != 0 {

@@ -16,14 +16,14 @@ type Names struct {
 	Group, TransactionalID string
 }
 
-// The member id and producer id in the requests. No broker knows them.
+// The member id and producer id in the generated requests. They match no real member or producer.
 const (
 	member   = "nobody"
 	producer = 1 << 40
 )
 
-// Request makes a request about partition 0, with the fields of all versions filled in. If it is carried out it changes
-// next to nothing, except that DeleteTopics deletes.
+// Request returns a request for the given API key that refers to n's resources and to partition 0, with the fields of
+// all versions filled in. The requests have minimal side effects, except for DeleteTopics, which deletes the topic.
 func (n Names) Request(key int16) kmsg.Request {
 	request := kmsg.RequestForKey(key)
 	n.ofRecords(request)
@@ -36,7 +36,7 @@ func (n Names) Request(key int16) kmsg.Request {
 	return request
 }
 
-// add appends an element with its defaults.
+// add appends an element with default values to list, and returns a pointer to it.
 func add[T any, P interface {
 	*T
 	Default()

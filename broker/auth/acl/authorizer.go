@@ -29,8 +29,8 @@ func (a *Authorizer) Policy() Policy {
 	return a.policy
 }
 
-// Decide authorizes an operation without auditing a denial. It is for filtering lists, and for the first of two
-// alternative permissions.
+// Decide authorizes an operation without writing a denial to the audit log. Use it where a denial is routine: to filter
+// a list, or to try the first of two alternative permissions.
 func (a *Authorizer) Decide(who audit.Who, op access.Operation, resource access.Resource) Decision {
 	if a == nil {
 		return Decision{Allowed: true, Reason: NoAuthorizer}
@@ -47,14 +47,15 @@ func (a *Authorizer) Authorize(who audit.Who, op access.Operation, resource acce
 	return decision.Allowed
 }
 
-// AllowsSome is Policy.AllowsSome. It writes no audit line.
+// AllowsSome reports whether a client may perform op on at least one resource of the given type (see
+// Policy.AllowsSome). It does not audit a denial.
 func (a *Authorizer) AllowsSome(who audit.Who, op access.Operation, kind access.ResourceType) bool {
 	return a == nil || a.policy.AllowsSome(a.image(), who, op, kind)
 }
 
-// AdmitsNode reports whether a client may use the controller listener, by which it can change all metadata. That
-// listener is open before the node has its metadata, when no resource seems to have ACLs. So
-// allow.everyone.if.no.acl.found does not apply.
+// AdmitsNode reports whether a client may use the controller listener, through which it can change all metadata. It
+// ignores allow.everyone.if.no.acl.found, because that listener opens before the node has loaded its metadata, when no
+// resource appears to have ACLs.
 func (a *Authorizer) AdmitsNode(who audit.Who) bool {
 	decision := a.Decide(who, access.ClusterAction, Cluster())
 	if decision.Allowed && decision.Reason != NoACL {

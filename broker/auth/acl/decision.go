@@ -9,18 +9,18 @@ type Reason uint8
 
 // The reasons for a Decision.
 const (
-	NoRuleMatches Reason = iota // the resource has ACLs, and none is for this client and operation
+	NoRuleMatches Reason = iota // the resource has ACLs, but none matches this client and operation
 	NoACL                       // the resource has no ACLs: allow.everyone.if.no.acl.found decides
 	ByRule
 	SuperUser
 	NoAuthorizer
 )
 
-// Decision says whether something is allowed, and why. The zero value denies.
+// Decision is the result of an authorization check, with its reason. The zero value denies access.
 type Decision struct {
 	Allowed bool
 	Reason  Reason
-	// Rule is set with ByRule. It is part of the image, and must not be changed.
+	// Rule is the deciding ACL if Reason is ByRule. It points into the metadata image, and must not be modified.
 	Rule *access.ACL
 }
 

@@ -14,15 +14,17 @@ import (
 
 // Policy holds the authorizer's settings. The zero value allows everything.
 type Policy struct {
-	// Enabled turns on ACL checks (authorizer.class.name, off).
+	// Enabled turns on ACL checks (authorizer.class.name; off by default).
 	Enabled bool
-	// SuperUsers are the principals that may do everything, whatever the ACLs say (super.users, none).
+	// SuperUsers are the principals that bypass all ACLs (super.users; none by default).
 	SuperUsers []string
-	// AllowWithoutACL opens a resource to everybody as long as no ACL covers it (allow.everyone.if.no.acl.found, false).
+	// AllowWithoutACL allows everyone to access a resource that no ACL covers (allow.everyone.if.no.acl.found; false by
+	// default).
 	AllowWithoutACL bool
 }
 
-// ParseSuperUsers reads super.users. Semicolons separate them, since the subject of a certificate has commas.
+// ParseSuperUsers parses the value of super.users. Principals are separated by semicolons, because certificate subjects
+// contain commas.
 func ParseSuperUsers(text string) []string {
 	var users []string
 	for user := range strings.SplitSeq(text, ";") {
@@ -33,7 +35,8 @@ func ParseSuperUsers(text string) []string {
 	return users
 }
 
-// Decide reports whether a client may do something. Any DENY that matches wins, whatever its pattern.
+// Decide determines whether a client may perform op on resource. A matching DENY rule overrides any ALLOW rule,
+// regardless of their resource patterns.
 func (p *Policy) Decide(img *image.Image, who audit.Who, op access.Operation, resource access.Resource) Decision {
 	switch {
 	case !p.Enabled:
@@ -41,7 +44,7 @@ func (p *Policy) Decide(img *image.Image, who audit.Who, op access.Operation, re
 	case slices.Contains(p.SuperUsers, who.Principal):
 		return Decision{Allowed: true, Reason: SuperUser}
 	}
-	var few [16]image.Rules // more patterns than these on one name cost an allocation
+	var few [16]image.Rules // avoids an allocation for up to 16 matching resource patterns
 	covering := img.RulesOn(few[:0], resource)
 	if len(covering) == 0 {
 		return Decision{Allowed: p.AllowWithoutACL, Reason: NoACL}
@@ -73,11 +76,12 @@ func (p *Policy) Explain(rules []access.ACL, who audit.Who, op access.Operation,
 	return p.Decide(img, who, op, resource)
 }
 
-// unnamed is appended to a prefix to form a name that no literal ACL has, which represents any name with that prefix.
+// unnamed is appended to a prefix to form a placeholder for any resource name with that prefix. The placeholder is not
+// expected to match a literal ACL.
 const unnamed = "\x00"
 
-// AllowsSome reports whether a client may do something with at least one resource of a type, whether or not it exists
-// (KIP-679).
+// AllowsSome reports whether a client may perform op on at least one resource of the given type, whether or not that
+// resource exists (KIP-679).
 func (p *Policy) AllowsSome(img *image.Image, who audit.Who, op access.Operation, kind access.ResourceType) bool {
 	if decision := p.Decide(img, who, op, access.Resource{Type: kind, Name: unnamed}); decision.Allowed ||
 		decision.Reason == ByRule { // a wildcard rule decides for all names
@@ -131,7 +135,8 @@ func coversAddress(rule *access.ACL, client netip.Addr) bool {
 	return err == nil && host.Unmap().WithZone("") == client
 }
 
-// CheckHost rejects a range of addresses (KIP-1276) that would match no client. As in Kafka, any other text passes.
+// CheckHost validates the host of an ACL. It rejects a CIDR range (KIP-1276) that is malformed or could match no
+// client. As in Kafka, any text without a slash is accepted.
 func CheckHost(host string) error {
 	if !strings.Contains(host, "/") {
 		return nil

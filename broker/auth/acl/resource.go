@@ -9,13 +9,13 @@ func Cluster() access.Resource {
 	return access.Resource{Type: access.Cluster, Name: access.ClusterName}
 }
 
-// Topic is the resource of a topic.
+// Topic returns the ACL resource for a topic.
 func Topic(name string) access.Resource { return access.Resource{Type: access.Topic, Name: name} }
 
-// Group is the resource of a group.
+// Group returns the ACL resource for a group.
 func Group(name string) access.Resource { return access.Resource{Type: access.Group, Name: name} }
 
-// TransactionalID is the resource of a transactional id.
+// TransactionalID returns the ACL resource for a transactional id.
 func TransactionalID(id string) access.Resource {
 	return access.Resource{Type: access.TransactionalID, Name: id}
 }

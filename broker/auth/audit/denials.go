@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// maxRecentDenials limits the remembered denials. It is twice maxOfOneClient, so that one client cannot evict all
-// others within an interval.
+// maxRecentDenials limits the denials kept for RecentDenials. It is twice maxOfOneClient, so that one client cannot
+// evict the denials of all other clients within an interval.
 const maxRecentDenials = 2 * maxOfOneClient
 
 // RecentDenial is a logged denial with its repetitions.
@@ -33,8 +33,8 @@ func (l *Log) RecentDenials() (all []RecentDenial) {
 	return all
 }
 
-// remember counts a denial for RecentDenials. One that was not logged has an empty reason, and only updates an existing
-// entry.
+// remember records a denial for RecentDenials. An empty reason means that no log line was written for the denial;
+// remember then only updates an existing entry.
 func (l *Log) remember(e event, api, reason string) {
 	if l == nil {
 		return
@@ -60,7 +60,7 @@ func (l *Log) remember(e event, api, reason string) {
 	}
 }
 
-// forgetOldest evicts the oldest denial if the map is full. It needs mu.
+// forgetOldest evicts the oldest entry of recentDenials if the map is full. The caller holds l.mu.
 func (l *Log) forgetOldest() {
 	if len(l.recentDenials) < maxRecentDenials {
 		return

@@ -13,20 +13,23 @@ import (
 const (
 	// interval is the period in which repeats of a logged event are only counted.
 	interval = time.Minute
-	// maxDistinct bounds the lines of each kind in an interval, and with maxText the memory: a few megabytes at most.
+	// maxDistinct limits the distinct denials, logins and failed logins logged per interval, separately for each kind.
+	// Together with maxText, it bounds the memory to a few megabytes.
 	maxDistinct = 1000
 	// maxOfOneClient limits one client's lines of each kind per interval, so that it cannot crowd out the events of
 	// other clients.
 	maxOfOneClient = 100
-	// maxChanges limits one user's logged changes per interval. It allows a line for each ACL of two maximal
-	// requests. The limit for all users is twice that, so that a user who may configure one topic cannot crowd out
-	// ACL changes.
+	// maxChanges limits one user's logged changes per interval. It is enough to log every ACL of two requests of the
+	// maximum size. The limit for all users together is twice as high, so that a single user with few permissions cannot
+	// crowd ACL changes out of the log.
 	maxChanges = 20_000
-	// maxText is how many bytes of a name or a reason are kept. The name of a topic has at most 249.
+	// maxText is the length in bytes to which names and reasons are truncated. Topic names, at up to 249 bytes, always
+	// fit.
 	maxText = 512
 )
 
-// kind is a kind of events. Each has its own limit, so that a flood of one does not hide the others.
+// kind is a category of audit events. Each kind has its own line limit, so that a flood of one kind does not hide the
+// others.
 type kind uint8
 
 const (
@@ -62,13 +65,13 @@ type window struct {
 	leftOut  [kinds]int
 }
 
-// Log is the audit log of a node. Its methods do nothing on nil.
+// Log is the audit log of a node. A nil *Log discards all events, but Run must not be called on it.
 type Log struct {
 	logger *slog.Logger
 	begun  chan struct{} // signals that a window has begun
 
 	mu            sync.Mutex // guards the fields below
-	window        *window    // nil while nothing happens
+	window        *window    // nil until the first event after a flush
 	recentDenials map[event]*RecentDenial
 }
 
@@ -77,7 +80,7 @@ func New(logger *slog.Logger) *Log {
 	return &Log{logger: logger.WithGroup("audit"), begun: make(chan struct{}, 1), recentDenials: map[event]*RecentDenial{}}
 }
 
-// Run writes the counts at the end of each interval, and when ctx ends.
+// Run logs the counts of repeated and suppressed events at the end of each interval, and once more when ctx ends.
 func (l *Log) Run(ctx context.Context) error {
 	defer l.flush()
 	for {
@@ -99,7 +102,7 @@ func (l *Log) Run(ctx context.Context) error {
 type Denial struct {
 	Operation, ResourceType, ResourceName string
 	API                                   string
-	// Reason names the rule, or says that there is none. It is called only if a line is written.
+	// Reason returns the explanation of the denial, such as the deciding ACL. It is called only if a log line is written.
 	Reason func() string
 }
 
@@ -121,14 +124,15 @@ func (l *Log) Login(who Who, listener, mechanism string) {
 	})
 }
 
-// LoginFailed records a failed authentication. The principal is the claimed one, if any.
+// LoginFailed records a failed authentication. who.Principal is the identity that the client claimed, if any.
 func (l *Log) LoginFailed(who Who, listener, mechanism, reason string) {
 	l.note(event{loginFailed, who, [3]string{listener, mechanism, reason}}, func(t [3]string) []any {
 		return []any{"listener", t[0], "mechanism", t[1], "reason", t[2]}
 	})
 }
 
-// Changed notes a change of ACLs, users, quotas or settings. Each has its own line, also one that repeats another.
+// Changed logs an administrative change, such as to topics, ACLs, users, quotas or settings. Changes are not
+// deduplicated, but their number per interval is limited (see maxChanges).
 func (l *Log) Changed(who Who, what string, attrs ...any) {
 	if l == nil {
 		return
@@ -153,7 +157,7 @@ func (l *Log) note(e event, describe func(texts [3]string) []any) {
 	}
 }
 
-// current returns the current window, and starts one if necessary. It needs mu.
+// current returns the current window, and starts one if necessary. The caller holds l.mu.
 func (l *Log) current() *window {
 	if l.window == nil {
 		l.window = &window{seen: map[event]*repeats{}, byClient: map[event]int{}}

@@ -11,8 +11,8 @@ type Who struct {
 	Address   netip.Addr // zero if it is not known
 }
 
-// AddressOf is the IP address of one end of a connection, or zero if it has none. An IPv4 client of an IPv6 socket gets
-// its IPv4 address.
+// AddressOf returns the IP address of one end of a connection, or the zero Addr if it has none. An IPv4-mapped IPv6
+// address is converted to IPv4.
 func AddressOf(end net.Addr) netip.Addr {
 	var address netip.AddrPort
 	switch end := end.(type) {

@@ -9,8 +9,8 @@ import (
 )
 
 // Accept is the server side of Client.LogIn, for a listener that does not use the Kafka protocol afterwards. It reads
-// nothing beyond the login. The connection that it returns takes the place of conn, and is closed when its user is
-// deleted.
+// nothing beyond the login. The caller must use the returned connection instead of conn; it is closed if the
+// authenticated user is deleted.
 func (l *Listener) Accept(ctx context.Context, conn net.Conn) (_ net.Conn, principal string, err error) {
 	info := &wire.Conn{Listener: l.name, Local: conn.LocalAddr(), Remote: conn.RemoteAddr()}
 	open, cut := context.WithCancel(context.WithoutCancel(ctx))
@@ -24,11 +24,12 @@ func (l *Listener) Accept(ctx context.Context, conn net.Conn) (_ net.Conn, princ
 		session.Close()
 		return nil, "", err
 	}
-	context.AfterFunc(open, func() { _ = conn.Close() }) // asynchronous, because closing TLS may block and cut must not
+	// Close asynchronously: closing a TLS connection may block, and the session's cut callback must not.
+	context.AfterFunc(open, func() { _ = conn.Close() })
 	return &accepted{Conn: conn, session: session}, info.Principal(), nil
 }
 
-// serveOne serves one request of a login.
+// serveOne reads one request of the SASL exchange from conn, and writes its response.
 func (s *Session) serveOne(conn net.Conn) error {
 	frame, err := readFrame(conn)
 	if err != nil {
@@ -53,7 +54,7 @@ func (s *Session) serveOne(conn net.Conn) error {
 	return reply.Close
 }
 
-// accepted is a connection with its session.
+// accepted is an authenticated connection. Closing it also closes its SASL session.
 type accepted struct {
 	net.Conn
 	session *Session

@@ -11,10 +11,10 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// maxTokenBytes limits the size of a bearer token. It has room for the token of a user in a thousand groups.
+// maxTokenBytes limits the size of a bearer token. It is enough for a token that lists a thousand group memberships.
 const maxTokenBytes = 128 << 10
 
-// bearerStep is the exchange of OAUTHBEARER (RFC 7628). Extensions (KIP-342) are ignored.
+// bearerStep handles the client's message in an OAUTHBEARER exchange (RFC 7628). SASL extensions (KIP-342) are ignored.
 func (l *Listener) bearerStep(ctx context.Context, message []byte) ([]byte, *identity, *rejection) {
 	actsFor, pairs, ok := cutHeader(string(message))
 	_, value, _ := strings.Cut(pairs, "\x01auth=")
@@ -42,7 +42,8 @@ func algorithms() []jose.SignatureAlgorithm {
 	}
 }
 
-// verify checks the signature of a token, and then its claims. The library's errors are dropped: they quote the token.
+// verify checks a JWT's signature and then its claims. It does not pass on the JWT library's errors, because they quote
+// the token.
 func (l *Listener) verify(ctx context.Context, text string) (*identity, error) {
 	if len(text) > maxTokenBytes {
 		return nil, errors.New("the token is too long")

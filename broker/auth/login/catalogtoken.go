@@ -15,14 +15,17 @@ import (
 )
 
 const (
-	// CatalogTokenPrefix starts a token for the Iceberg catalog: PREFIX USER~EXPIRY~SIGNATURE. No JWT starts with it.
+	// CatalogTokenPrefix is the prefix of an Iceberg catalog token, and is followed by USER~EXPIRY~SIGNATURE. No JWT
+	// starts with it.
 	CatalogTokenPrefix = "firn1~"
-	// CatalogTokenLifetime bounds the use of a stolen token. Getting a new token requires the password.
+	// CatalogTokenLifetime is how long a catalog token is valid. It bounds the use of a stolen token, because getting a
+	// new one requires the password.
 	CatalogTokenLifetime = time.Hour
 )
 
-// IssueCatalogToken checks a password like CheckPassword, and returns a token for later requests. Nothing is stored:
-// the token is valid on all nodes and across restarts, until it expires or the user's password changes.
+// IssueCatalogToken checks a password like CheckPassword, and returns a signed token that is valid until it expires or
+// the user's password changes. Tokens are not stored. If the cluster has its shared secret, the token is valid on all
+// nodes and across restarts; otherwise it is valid only in this process.
 func (l *Listener) IssueCatalogToken(ctx context.Context, remote, name, password string) (string, error) {
 	// Sign before checking the password, so that a concurrent password change invalidates the token.
 	token, _ := l.catalogToken(l.signingSecret(), name, time.Now().Add(CatalogTokenLifetime))
@@ -32,12 +35,13 @@ func (l *Listener) IssueCatalogToken(ctx context.Context, remote, name, password
 	return token, nil
 }
 
-// CatalogTicket is like PasswordTicket, but for a token of IssueCatalogToken.
+// CatalogTicket verifies a token from IssueCatalogToken, and returns a Ticket for the token's user.
 func (l *Listener) CatalogTicket(ctx context.Context, remote, token string) (Ticket, error) {
 	const how = "HTTP catalog token"
 	encoded, rest, _ := strings.Cut(strings.TrimPrefix(token, CatalogTokenPrefix), "~")
 	digits, _, _ := strings.Cut(rest, "~")
-	name, _ := base64.RawURLEncoding.DecodeString(encoded) // a malformed token differs from the expected one
+	// Parse errors can be ignored: a malformed token fails the comparison with the expected token below.
+	name, _ := base64.RawURLEncoding.DecodeString(encoded)
 	seconds, _ := strconv.ParseInt(digits, 10, 64)
 	expires := time.Unix(seconds, 0)
 	signedWith := func(secret string) bool {
@@ -62,10 +66,11 @@ func (l *Listener) signingSecret() string {
 	return string(l.checked.key)
 }
 
-// catalogToken returns a token whose signature covers the user's current credentials, and reports whether the user has
-// any.
+// catalogToken builds a catalog token whose signature covers the user's current credentials. known is false if the user
+// has no credentials.
 func (l *Listener) catalogToken(secret, name string, expires time.Time) (token string, known bool) {
-	key := sha256.Sum256([]byte(CatalogTokenPrefix + secret)) // derive a key: the secret also seeds decoy salts
+	// Derive a separate key, because the secret also seeds the fake SCRAM salts of unknown users.
+	key := sha256.Sum256([]byte(CatalogTokenPrefix + secret))
 	token = fmt.Sprintf("%s%s~%d~", CatalogTokenPrefix, base64.RawURLEncoding.EncodeToString([]byte(name)), expires.Unix())
 	plain, known := l.passwords[name]
 	mac := hmac.New(sha256.New, key[:])

@@ -14,18 +14,20 @@ import (
 )
 
 const (
-	// hashingTurn is the key held while a password is hashed. Hashing one at a time leaves the other CPU cores free,
-	// however many passwords unauthenticated clients send.
+	// hashingTurn is the key in checkedPasswords.hashing that every password check must hold while it hashes. Hashing one
+	// password at a time leaves the other CPU cores free, however many passwords unauthenticated clients send.
 	hashingTurn = ""
 	// checkedFor is how long a correct password is cached, so that only the first of a series of HTTP requests hashes
 	// it.
 	checkedFor = time.Minute
-	// maxChecked limits that cache. It exceeds the expected number of HTTP users within checkedFor.
+	// maxChecked limits the entries in the cache of correct passwords. It exceeds the expected number of HTTP users within
+	// checkedFor.
 	maxChecked = 1024
 )
 
-// CheckPassword checks a login that comes by HTTP, from HOST:PORT, against the users of the mechanisms that the
-// listener offers. Its error is ErrRejected, after the delay of failed logins, or that of ctx.
+// CheckPassword checks an HTTP client's user name and password against the listener's PLAIN and SCRAM users. remote is
+// the client's HOST:PORT. It returns ErrRejected, after the configured failure delay, for wrong credentials, or ctx's
+// error if ctx ends before the check.
 func (l *Listener) CheckPassword(ctx context.Context, remote, name, password string) (principal string, err error) {
 	const how = "HTTP Basic"
 	right, known := l.checkPlain(name, password)
@@ -54,7 +56,7 @@ func (l *Listener) letIn(remote, how, user string) (principal string) {
 }
 
 func (l *Listener) turnAway(ctx context.Context, remote, how string, rejected *rejection) error {
-	_ = l.report(addressOf(remote), how, rejected) // the cause is not for the client
+	_ = l.report(addressOf(remote), how, rejected) // do not reveal the cause to the client
 	await(ctx, after(l.config.FailureDelay))
 	return ErrRejected
 }
@@ -89,8 +91,9 @@ func (c *checkedPasswords) has(credential access.Credential, password string) bo
 	return time.Now().Before(c.until[mark])
 }
 
-// check reports whether the password fits one of a user's credentials. Addresses take turns, and so do the users of
-// one address: a client that sends many wrong passwords delays mainly itself.
+// check reports whether password matches one of a user's credentials. Checks run one at a time, queued fairly among
+// client addresses and among the users of each address, so a client that sends many wrong passwords mainly delays
+// itself.
 func (c *checkedPasswords) check(ctx context.Context, from netip.Addr, credentials []access.Credential, password string,
 ) (bool, error) {
 	release, err := c.hashing.take(ctx, from.String()+"/"+credentials[0].User, from.String(), hashingTurn)

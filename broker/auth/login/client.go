@@ -21,9 +21,10 @@ import (
 const (
 	// nodeClientID is the client id with which nodes authenticate.
 	nodeClientID = "firn-node"
-	// maxNodeFrame bounds the frames of a login between nodes, which has no tokens.
+	// maxNodeFrame limits the frame size in a SASL exchange between nodes. It can be small, because nodes do not use
+	// bearer tokens.
 	maxNodeFrame = 2 * maxScramMessage
-	// correlationIDSize is the whole header of a response in a version that is not flexible.
+	// correlationIDSize is the size of a correlation id, which is the entire response header in non-flexible versions.
 	correlationIDSize = 4
 )
 
@@ -34,7 +35,8 @@ type Client struct {
 	Password  Secret
 }
 
-// LogIn logs in on a new connection. It reads nothing beyond the login. After an error the connection is of no use.
+// LogIn performs the SASL exchange on a new connection. It reads nothing beyond that exchange. After an error, the
+// connection must not be used.
 func (c *Client) LogIn(ctx context.Context, conn net.Conn) error {
 	if err := bounded(ctx, conn, func(ctx context.Context) error { return c.logIn(ctx, conn) }); err != nil {
 		return fmt.Errorf("authenticate as %s with %s: %w", c.User, c.Mechanism, err)
@@ -74,7 +76,7 @@ func (c *Client) mechanism() sasl.Mechanism {
 	return plain.Auth{User: c.User, Pass: string(c.Password)}.AsMechanism()
 }
 
-// bounded ends the reads and writes of a login when ctx ends, or after Timeout.
+// bounded runs talk, and interrupts its reads and writes on conn when ctx ends or Timeout elapses.
 func bounded(ctx context.Context, conn net.Conn, talk func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

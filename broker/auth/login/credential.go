@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// NewCredentials derives SCRAM credentials from a password, for the given mechanisms or by default for both. The
-// password is taken as it is, without SASLprep, as in Kafka.
+// NewCredentials derives a SCRAM credential from a password for each given mechanism, or for both SCRAM-SHA-256 and
+// SCRAM-SHA-512 if none is given. As in Kafka, the password is not normalized with SASLprep.
 func NewCredentials(user, password string, iterations int32, mechanisms ...access.Mechanism) (
 	[]access.Credential, error,
 ) {
@@ -34,15 +34,16 @@ func NewCredentials(user, password string, iterations int32, mechanisms ...acces
 	return all, nil
 }
 
-// blank is a credential without keys. Its salt looks like those of Kafka's tools.
+// blank returns a SCRAM credential with a random salt and no keys yet. The salt is alphanumeric, like the salts that
+// Kafka's tools generate.
 func blank(user string, mechanism access.Mechanism) access.Credential {
-	salt := make([]byte, 26) // more than 128 bits
+	salt := make([]byte, 26) // 26 base-36 characters hold more than 128 random bits
 	_, _ = rand.Read(salt)   // it never fails
 	spell(salt)
 	return access.Credential{User: user, Mechanism: mechanism, Iterations: access.MinIterations, Salt: salt}
 }
 
-// spell turns random bytes into digits and small letters.
+// spell replaces each random byte, in place, with a digit or lowercase letter.
 func spell(random []byte) {
 	const letters = "0123456789abcdefghijklmnopqrstuvwxyz"
 	for i := range random {
@@ -58,7 +59,7 @@ func SaltPassword(user, password string, mechanism access.Mechanism) (access.Cre
 	return credential, salted, err
 }
 
-// derive gives a credential the keys of a password.
+// derive returns credential with its StoredKey and ServerKey derived from password.
 func derive(credential access.Credential, password string) (access.Credential, error) {
 	salted, err := saltedPassword(credential, password)
 	if err != nil {

@@ -33,7 +33,8 @@ type firstCredential struct {
 	ServerKey  []byte `json:"server_key"`
 }
 
-// ReadFirstUsers reads the first users of a data directory, which need not have any.
+// ReadFirstUsers reads the bootstrap users from a data directory. It returns no users and no error if the file does not
+// exist.
 func ReadFirstUsers(fsys vfs.FS, dataDir string) (credentials []access.Credential, err error) {
 	name := path.Join(dataDir, FirstUsersName)
 	data, err := vfs.ReadFile(fsys, name)
@@ -74,7 +75,7 @@ func decodeFirstUsers(data []byte) (credentials []access.Credential, err error) 
 	return credentials, nil
 }
 
-// WriteFirstUsers replaces the first users of a data directory, which it makes if need be.
+// WriteFirstUsers atomically replaces the bootstrap users in a data directory. It creates the directory if necessary.
 func WriteFirstUsers(fsys vfs.FS, dataDir string, credentials []access.Credential) error {
 	file := firstUsersFile{Version: firstUsersVersion, Credentials: []firstCredential{}}
 	for _, one := range credentials {
@@ -92,7 +93,8 @@ func WriteFirstUsers(fsys vfs.FS, dataDir string, credentials []access.Credentia
 	return vfs.WriteFileAtomic(fsys, path.Join(dataDir, FirstUsersName), append(data, '\n'))
 }
 
-// AddFirstUsers adds to the first users of a data directory, as Merge does.
+// AddFirstUsers adds credentials to the bootstrap users in a data directory, replacing any with the same user and
+// mechanism.
 func AddFirstUsers(fsys vfs.FS, dataDir string, credentials []access.Credential) error {
 	before, err := ReadFirstUsers(fsys, dataDir)
 	if err != nil {

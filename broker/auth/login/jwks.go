@@ -35,7 +35,7 @@ type publicJWK struct {
 	Y         string `json:"y,omitempty"`
 }
 
-// readKeys reads a key set. With errNoUsableKey it still returns the dropped keys.
+// readKeys parses a JSON Web Key Set. keys.dropped is valid even if the error is errNoUsableKey.
 func readKeys(from io.Reader) (keys fetchedKeys, err error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`

@@ -22,22 +22,23 @@ import (
 )
 
 const (
-	// extraFetchEvery is the minimum interval between key fetches that are triggered by an unknown key id. Anybody can
-	// send such a token.
+	// extraFetchEvery is the minimum interval between key fetches triggered by tokens with an unknown key id. The limit is
+	// needed because anybody can send such a token.
 	extraFetchEvery = 10 * time.Second
-	// fetchTimeout limits a fetch of the keys, and a login's wait for it. Clients give up after 10 s or more.
+	// fetchTimeout limits a fetch of the issuer's keys, and a login's wait for that fetch. It is shorter than the timeouts
+	// of clients, which are 10 s or more.
 	fetchTimeout = 8 * time.Second
-	// maxKeySetBytes limits the size of a key set. It has room for hundreds of keys with their certificates.
+	// maxKeySetBytes limits the size of a key set. It is enough for hundreds of keys with their certificates.
 	maxKeySetBytes = 1 << 20
-	// maxKeysTried bounds the signatures that are checked for a token that does not name its key.
+	// maxKeysTried limits the keys against which one token's signature is checked. It matters for tokens without a key id.
 	maxKeysTried = 8
 	// maxRedirects stops redirect loops.
 	maxRedirects = 5
-	// maxKeysLogged keeps the line about dropped keys short.
+	// maxKeysLogged limits how many unusable keys are listed in the warning about them.
 	maxKeysLogged = 10
 )
 
-// keySet has the public keys of an issuer of tokens.
+// keySet fetches and caches the public keys of a token issuer.
 type keySet struct {
 	logger  *slog.Logger
 	config  *TokenConfig
@@ -80,8 +81,8 @@ func newKeySet(logger *slog.Logger, via network.Network, config *TokenConfig, me
 	return k, nil
 }
 
-// find returns the keys with an id, or any keys if id is empty. An unknown id triggers a fetch, because the key may
-// be new.
+// find returns up to maxKeysTried keys with the given id; an empty id matches every key. If the id is unknown, the key
+// may be new, so find triggers a rate-limited fetch and waits for it.
 func (k *keySet) find(ctx context.Context, id string) []jose.JSONWebKey {
 	if fetched := k.ask(id); fetched != nil {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -93,7 +94,7 @@ func (k *keySet) find(ctx context.Context, id string) []jose.JSONWebKey {
 	return k.known(id)
 }
 
-// known is find without a fetch. The lock is held.
+// known returns up to maxKeysTried cached keys with the given id; an empty id matches every key. The caller holds k.mu.
 func (k *keySet) known(id string) (keys []jose.JSONWebKey) {
 	for _, key := range k.keys {
 		if (id == "" || key.KeyID == id) && len(keys) < maxKeysTried {
@@ -118,9 +119,10 @@ func (k *keySet) ask(id string) <-chan struct{} {
 	return k.awaited
 }
 
-// run fetches the keys at once, and again and again until ctx ends.
+// run fetches the keys immediately, and then periodically and on demand until ctx ends. It retries failures with
+// backoff.
 func (k *keySet) run(ctx context.Context) {
-	var pause time.Duration // 0 after a success
+	var pause time.Duration // the current retry delay; 0 after a successful fetch
 	var backoff retry.Backoff
 	for ctx.Err() == nil {
 		switch err := k.refresh(ctx); {
@@ -135,18 +137,18 @@ func (k *keySet) run(ctx context.Context) {
 		case pause > 0:
 			pause = backoff.Next()
 		}
-		_ = retry.SleepUntil(ctx, cmp.Or(pause, k.config.Refresh), k.wanted) // its error ends the loop
+		_ = retry.SleepUntil(ctx, cmp.Or(pause, k.config.Refresh), k.wanted) // the loop condition checks ctx
 	}
 }
 
-// withoutCredentials omits the user and the query of a URL, as either may be a token.
+// withoutCredentials formats a URL without its user info and query, either of which may contain a secret.
 func withoutCredentials(at url.URL) string {
 	at.User, at.RawQuery = nil, ""
 	return at.String()
 }
 
-// refresh replaces all keys, so that those which the issuer has withdrawn are gone. A set without a usable key is a
-// failure, and replaces nothing.
+// refresh fetches the key set and replaces all cached keys, so that keys withdrawn by the issuer are no longer
+// accepted. If the fetch fails or yields no usable key, refresh keeps the cached keys and returns an error.
 func (k *keySet) refresh(ctx context.Context) error {
 	k.mu.Lock()
 	awaited := k.awaited
@@ -170,7 +172,7 @@ func (k *keySet) refresh(ctx context.Context) error {
 	return err
 }
 
-// report counts the dropped keys of a fetch, and logs them unless they are those of the fetch before.
+// report counts the unusable keys of a fetch in the metrics, and logs them if they differ from the previous fetch.
 func (k *keySet) report(dropped []string) {
 	k.metrics.keysDropped.Add(float64(len(dropped)))
 	if len(dropped) > 0 && !slices.Equal(dropped, k.dropped) {

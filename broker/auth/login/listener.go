@@ -12,17 +12,18 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// ErrRejected is all that a client learns of a login that has failed, whatever the cause.
+// ErrRejected is the error reported to a client whose credentials are rejected. It deliberately does not reveal the
+// cause.
 var ErrRejected = errors.New("Authentication failed: invalid user name, password or token")
 
-// Listener checks the logins at one listener.
+// Listener authenticates the clients of one SASL listener.
 type Listener struct {
 	name      string
 	config    Config
 	audit     *audit.Log
 	metrics   *metrics
 	users     *users
-	passwords map[string][sha256.Size]byte // for PLAIN; hashed, so that all have the same length
+	passwords map[string][sha256.Size]byte // PLAIN passwords by user, hashed to equal length for constant-time comparison
 	own       access.Credential            // this node's credential, on a controller listener with SCRAM
 	keys      *keySet                      // nil without OAUTHBEARER
 	checked   *checkedPasswords
@@ -59,12 +60,12 @@ type identity struct {
 
 func principalOf(user string) string { return "User:" + user }
 
-// exchange is the server side of one SASL exchange. It takes a client message, which it must not retain. The exchange
-// continues until it returns an identity or a rejection. A rejection that comes with a challenge is reported after
-// the client's next message.
+// exchange is the server side of one SASL exchange. It is called with each client message, which it must not retain,
+// until it returns an identity or a rejection. If it returns a response together with a rejection, the response is sent
+// first, and the failure is reported after the client's next message.
 type exchange func(ctx context.Context, message []byte) (response []byte, who *identity, rejected *rejection)
 
-// begin starts a login by a mechanism that is offered.
+// begin starts a SASL exchange for the named mechanism, which the listener must offer.
 func (l *Listener) begin(name string) exchange {
 	if mechanism, ok := scramMechanism(name); ok {
 		return (&scramExchange{listener: l, mechanism: mechanism}).step
@@ -128,7 +129,7 @@ func after(wait time.Duration) <-chan struct{} {
 	return over
 }
 
-// await waits for a channel, if there is one, as long as ctx lasts.
+// await blocks until done is closed or ctx ends. It returns at once if done is nil.
 func await(ctx context.Context, done <-chan struct{}) {
 	if done != nil {
 		select {

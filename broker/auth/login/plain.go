@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// plainStep is the exchange of PLAIN (RFC 4616), which has one message.
+// plainStep handles the single client message of a SASL PLAIN exchange (RFC 4616).
 func (l *Listener) plainStep(_ context.Context, message []byte) ([]byte, *identity, *rejection) {
 	parts := strings.SplitN(string(message), "\x00", 4)
 	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {

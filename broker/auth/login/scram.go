@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxScramMessage limits the size of a SCRAM message, because the first is kept in memory until the second arrives.
-	// It is far more than a name and a nonce need.
+	// maxScramMessage limits the size of a SCRAM message, because the client-first message stays in memory until the
+	// client-final message arrives. It is far more than a name and a nonce need.
 	maxScramMessage = 8 << 10
 	// usualBinding is the GS2 header "n,," as encoded in the client-final message. Some clients send it regardless of
 	// their actual header.
@@ -29,7 +29,7 @@ type scramExchange struct {
 	credential access.Credential
 	binding    string
 	nonce      string // the client nonce followed by the server nonce
-	transcript string // the first two messages; empty before them
+	transcript string // the client-first and server-first messages; empty until they are exchanged
 }
 
 func (e *scramExchange) step(_ context.Context, message []byte) ([]byte, *identity, *rejection) {
@@ -110,7 +110,8 @@ func (l *Listener) credential(id access.CredentialID) (credential access.Credent
 	return l.users.credential(id)
 }
 
-// cutHeader takes the GS2 header (RFC 5801) off a first message of SCRAM or OAUTHBEARER.
+// cutHeader removes the GS2 header (RFC 5801) from a client's first SCRAM or OAUTHBEARER message. actsFor is the
+// header's authorization id, if any.
 func cutHeader(message string) (actsFor, rest string, ok bool) {
 	fields := strings.SplitN(message, ",", 3)
 	if len(fields) != 3 || fields[0] != "n" && fields[0] != "y" {

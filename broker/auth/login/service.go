@@ -21,19 +21,20 @@ type Options struct {
 	Audit      *audit.Log
 	// Network is used to connect to token issuers.
 	Network network.Network
-	// Listeners are those with SASL, by name.
+	// Listeners holds the configuration of each SASL listener, by listener name.
 	Listeners map[string]Config
-	// FirstUsers can authenticate until the metadata has a user. Nodes need them to fetch the metadata.
+	// FirstUsers are the bootstrap users, which can authenticate until the metadata contains a user. Nodes need them to
+	// fetch the metadata in the first place.
 	FirstUsers []access.Credential
 }
 
-// Service serves the logins of one node.
+// Service holds a node's SASL listeners and the SCRAM users that they share.
 type Service struct {
 	users     *users
 	listeners map[string]*Listener
 }
 
-// New returns a Service. Apply gives it the users from the metadata, and Run fetches the issuers' keys.
+// New returns a Service. The caller must pass metadata changes to Apply, and call Run to fetch the token issuers' keys.
 func New(options Options) (*Service, error) {
 	s := &Service{users: newUsers(options.FirstUsers), listeners: map[string]*Listener{}}
 	for name := range options.Listeners {
@@ -46,7 +47,7 @@ func New(options Options) (*Service, error) {
 	return s, nil
 }
 
-// Listener finds a listener by its name; nil if it has no SASL, or if s is nil.
+// Listener returns the named listener. It returns nil if that listener does not use SASL, or if s is nil.
 func (s *Service) Listener(name string) *Listener {
 	if s == nil {
 		return nil
@@ -61,7 +62,7 @@ func (s *Service) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// Run keeps the keys of issuers fresh until ctx ends.
+// Run periodically fetches the public keys of the token issuers until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	for _, listener := range s.listeners {

@@ -18,7 +18,8 @@ import (
 const (
 	// Timeout is how long a new connection may take to log in.
 	Timeout = 30 * time.Second
-	// maxGreetings bounds the ApiVersions before a login. A client asks again if its version was too high.
+	// maxGreetings limits the ApiVersions requests before authentication. A client needs more than one if its first
+	// request uses an unsupported version.
 	maxGreetings = 3
 	// renewEvery is the minimum interval between reauthentications (KIP-368).
 	renewEvery = time.Second
@@ -29,8 +30,9 @@ var (
 	errRevoked = errors.New("the user was deleted")
 )
 
-// Session is the login of one connection: ApiVersions, SaslHandshake, the messages of a mechanism, and then all other
-// requests, until a further SaslHandshake renews it. It belongs to the connection's reader.
+// Session is the SASL state of one connection. A client may send ApiVersions, and must then send SaslHandshake and
+// complete the mechanism's exchange before any other request. Another SaslHandshake starts reauthentication. The
+// connection's reader goroutine owns the Session.
 type Session struct {
 	listener *Listener
 	conn     *wire.Conn
@@ -41,20 +43,20 @@ type Session struct {
 	mechanism string
 	exchange  exchange  // nil unless a login is under way
 	bare      bool      // SASL tokens come without request headers, after SaslHandshake v0
-	ofNode    bool      // the client says that it is a node
+	ofNode    bool      // the handshake's client id was nodeClientID
 	failure   error     // why the login has failed
-	rejected  bool      // a response reports the failure to the client
+	rejected  bool      // a SASL_AUTHENTICATION_FAILED response was returned
 	who       *identity // nil before the first login
 	renewed   time.Time
 }
 
-// NewSession begins the session of a connection; Close ends it. cut is called, from any goroutine, when the user is
-// deleted, and must not wait.
+// NewSession returns the SASL session for a new connection; the caller must Close it. cut is called to close the
+// connection when its user is deleted. It may be called from any goroutine, and must not block.
 func (l *Listener) NewSession(conn *wire.Conn, cut func()) *Session {
 	return &Session{listener: l, conn: conn, cut: cut}
 }
 
-// Close forgets the session.
+// Close unregisters the session, so that deleting its user no longer revokes it.
 func (s *Session) Close() {
 	if s.who != nil {
 		s.listener.users.leave(s.who.stored, s)
@@ -73,8 +75,8 @@ func (s *Session) LoggedIn() bool { return s.who != nil }
 // Rejected reports whether the last response was SASL_AUTHENTICATION_FAILED.
 func (s *Session) Rejected() bool { return s.rejected }
 
-// Bare reports whether the next frame is a message of the mechanism without a header, which Admit and Handle take as a
-// SaslAuthenticate and its body.
+// Bare reports whether the next frame is a raw SASL token without a request header, as sent after SaslHandshake v0.
+// Pass such a frame to Admit and Handle as the body of a SaslAuthenticate request.
 func (s *Session) Bare() bool { return s.bare }
 
 // Handles reports whether requests of an API are for Session.Handle.
@@ -108,7 +110,7 @@ func (s *Session) expects(key int16) bool {
 	return s.who != nil || key == wire.KeySASLHandshake || key == wire.KeyApiVersions && s.greetings < maxGreetings
 }
 
-// Handle serves SaslHandshake v0–v1 and SaslAuthenticate v0–v2, once they are admitted.
+// Handle serves a SaslHandshake v0–v1 or SaslAuthenticate v0–v2 request that Admit has accepted.
 func (s *Session) Handle(req *wire.Request) wire.Reply {
 	if s.bare {
 		return s.handleBare(req.Body)
@@ -182,8 +184,8 @@ func (s *Session) handleBare(message []byte) wire.Reply {
 	return reply
 }
 
-// step passes a message to the mechanism. reply has the delay of the response, and whether the connection then
-// closes.
+// step passes a client message to the SASL mechanism, and returns the mechanism's response. After a failure, reply
+// specifies the response's delay and whether to close the connection.
 func (s *Session) step(message []byte) (response []byte, reply wire.Reply) {
 	if s.failure != nil {
 		return nil, wire.Reply{Close: s.failure}
@@ -235,7 +237,8 @@ func (s *Session) ends() time.Time {
 	return s.who.expires
 }
 
-// fail reports the failure of a login, once.
+// fail records a failed login in the metrics and the audit log, unless the session has already failed. It returns the
+// error of the first failure.
 func (s *Session) fail(rejected *rejection) error {
 	if s.failure == nil {
 		s.outcomes().failed.Inc()
@@ -244,7 +247,7 @@ func (s *Session) fail(rejected *rejection) error {
 	return s.failure
 }
 
-// delayed closes the connection after a delay that slows down password guessing (KIP-306).
+// delayed returns a reply that closes the connection after FailureDelay, to slow down password guessing (KIP-306).
 func (s *Session) delayed(failure error) wire.Reply {
 	return wire.Reply{Wait: after(s.listener.config.FailureDelay), Close: failure}
 }

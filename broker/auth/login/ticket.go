@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// Ticket is a login that outlasts the request by which it was made. It keeps neither password nor token.
+// Ticket represents a successful HTTP login, and can be rechecked after the request has ended.
 type Ticket struct {
 	Principal string
 	Expires   time.Time // the token's expiry; zero for a password
@@ -28,7 +28,8 @@ func (l *Listener) PasswordTicket(ctx context.Context, remote, name, password st
 				}
 			}
 		}
-		if len(stored) == 0 { // so that a user who is added during the check gets no valid ticket
+		// Add a credential that matches nothing, so that the ticket is invalid if the user is created during the check.
+		if len(stored) == 0 {
 			stored = append(stored, blank(name, access.ScramSHA256))
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// turns lets one caller at a time hold each key, in the order of arrival. Its zero value is ready.
+// turns is a set of mutexes, one per key, each granted in order of arrival. The zero value is ready to use.
 type turns struct {
 	mu    sync.Mutex // guards the field below, and turn.callers; no other lock is taken under it
 	byKey map[string]*turn

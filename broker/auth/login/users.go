@@ -12,12 +12,12 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// users are the SCRAM users of a cluster, and the sessions that they have on this node.
+// users holds the cluster's SCRAM credentials, and tracks the sessions on this node that authenticated with them.
 type users struct {
 	mu       sync.Mutex          // guards the fields below; no other lock is taken under it
 	image    *image.Image        // nil before the first apply
-	first    []access.Credential // the bootstrap users, until an image has a user
-	secret   string              // the seed for the salts of decoys
+	first    []access.Credential // the bootstrap users; dropped once the metadata contains a user
+	secret   string              // the seed for the fake salts of unknown users
 	sessions map[access.CredentialID]map[*Session]struct{}
 }
 
@@ -29,8 +29,8 @@ func newUsers(first []access.Credential) *users {
 func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	// A decoy must be the same on every node and after every start. Older releases use the cluster id, which all
-	// authenticated users know.
+	// An unknown user's fake salt must be the same on every node and across restarts. Fall back to the cluster id, which
+	// older releases use as the seed, although all authenticated users know it.
 	if stored := img.BrokerConfig(SecretResource)[secretKey]; stored != "" && !hasOlderBroker(img) {
 		u.secret = stored
 	} else if !img.ClusterID.IsZero() {
@@ -52,7 +52,7 @@ func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) 
 	return revoked
 }
 
-// find looks a user up. The lock is held.
+// find looks up a credential among the bootstrap users and in the metadata. The caller holds u.mu.
 func (u *users) find(id access.CredentialID) (access.Credential, bool) {
 	if i := slices.IndexFunc(u.first, withID(id)); i >= 0 {
 		return u.first[i], true
@@ -67,8 +67,8 @@ func withID(id access.CredentialID) func(access.Credential) bool {
 	return func(credential access.Credential) bool { return credential.ID() == id }
 }
 
-// credential returns a user's credential, or a decoy. It always computes the decoy, so that timing does not reveal
-// whether the user exists.
+// credential returns a user's credential or, for an unknown user, a decoy that matches no password. It always computes
+// the decoy, so that timing does not reveal whether the user exists.
 func (u *users) credential(id access.CredentialID) (credential access.Credential, known bool) {
 	u.mu.Lock()
 	credential, known = u.find(id)
@@ -80,8 +80,9 @@ func (u *users) credential(id access.CredentialID) (credential access.Credential
 	return credential, known
 }
 
-// model returns the credential that the decoy for an unknown user imitates. It looks among the cluster's first eight
-// credentials, and prefers one with the given mechanism.
+// model returns the credential whose iteration count and salt format an unknown user's decoy imitates. It searches the
+// cluster's first eight credentials for the given mechanism. Without a match it returns the eighth, or a default
+// credential if there are fewer.
 func model(img *image.Image, mechanism access.Mechanism) access.Credential {
 	const few = 8
 	if seen := 0; img != nil {
@@ -94,7 +95,8 @@ func model(img *image.Image, mechanism access.Mechanism) access.Credential {
 	return blank("", mechanism)
 }
 
-// decoy stands in for a user who does not exist. It has the iterations of a model, and a salt of the same kind.
+// decoy returns a fake credential for an unknown user, so that SCRAM does not reveal whether the user exists. Its
+// iteration count and salt format match the credential like, and its salt is derived from secret and id.
 func decoy(id access.CredentialID, like access.Credential, secret string) access.Credential {
 	salt := sha3.SumSHAKE256([]byte(secret+id.Mechanism.String()+id.User), len(like.Salt))
 	if !bytes.ContainsFunc(like.Salt, func(r rune) bool { return r < '0' || r > 'z' }) {

@@ -15,8 +15,8 @@ import (
 // second.
 const maxListedUsers = 100
 
-// ParseUserList reads the file of firn.bootstrap.user.file. Each line is NAME:PASSWORD, which gets both mechanisms, or
-// what ParseAddScram takes. Errors never quote the text.
+// ParseUserList parses the contents of firn.bootstrap.user.file. Each line is either NAME:PASSWORD, which yields
+// credentials for both SCRAM mechanisms, or in the format of ParseAddScram. Errors never quote the input.
 func ParseUserList(text string) (all []access.Credential, err error) {
 	users := 0
 	for i, line := range strings.Split(text, "\n") {

@@ -17,7 +17,7 @@ const (
 // of its subscribers. Members without partitions get an empty assignment.
 type Func func(Group) map[string]Assignment
 
-// Named returns an assignor; false if there is none of that name.
+// Named returns the consumer group assignor with the given name, or false if there is none.
 func Named(name string) (Func, bool) {
 	switch name {
 	case UniformName:
@@ -28,17 +28,18 @@ func Named(name string) (Func, bool) {
 	return nil, false
 }
 
-// Assignment holds partitions by topic, ascending. A topic without partitions is not in it.
+// Assignment maps each topic to its assigned partitions, in ascending order. Topics without assigned partitions have no
+// entry.
 type Assignment map[kafka.TopicID][]int32
 
 // Group is the input of an assignor.
 type Group struct {
 	Members []Member // in any order
-	// Topics has the number of partitions of each topic that a member subscribes to.
+	// Topics holds the partition count of each subscribed topic.
 	Topics map[kafka.TopicID]int32
 }
 
-// Member is what an assignor knows of a member.
+// Member describes a group member to an assignor.
 type Member struct {
 	ID         string
 	InstanceID string // set for a static member; empty otherwise
@@ -61,7 +62,7 @@ func (a Assignment) Equal(b Assignment) bool {
 	return true
 }
 
-// Size is the number of partitions.
+// Size returns the total number of assigned partitions.
 func (a Assignment) Size() int {
 	size := 0
 	for _, partitions := range a {

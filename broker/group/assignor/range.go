@@ -42,7 +42,7 @@ func Range(group Group) map[string]Assignment {
 	return result
 }
 
-// numbers lists [start, end).
+// numbers returns the integers in [start, end).
 func numbers(start, end int32) []int32 {
 	list := make([]int32, 0, end-start)
 	for n := start; n < end; n++ {

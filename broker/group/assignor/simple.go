@@ -9,8 +9,8 @@ import (
 // SimpleName is the name of the assignor of share groups.
 const SimpleName = "simple"
 
-// Simple assigns the partitions of a share group. Uniform gives each partition one member. Each remaining member
-// then shares one of the partitions with the fewest members, preferably the one that it had.
+// Simple assigns the partitions of a share group. It first uses Uniform to give each partition one member. Each member
+// left without a partition then shares one of the least shared partitions, preferably its previous one.
 func Simple(group Group) map[string]Assignment {
 	members := slices.SortedFunc(slices.Values(group.Members), compareMembers)
 	target := Uniform(Group{Members: soleOwners(members), Topics: group.Topics})
@@ -25,7 +25,8 @@ func Simple(group Group) map[string]Assignment {
 			}
 		}
 	}
-	for _, moving := range []bool{false, true} { // newcomers first: they may even out the load without a move
+	// Place the members without a previous partition first: that may even out the load without moving anyone.
+	for _, moving := range []bool{false, true} {
 		for _, m := range spare {
 			at, isPlaced := placed[m.ID]
 			if isPlaced != moving {
@@ -45,7 +46,8 @@ func Simple(group Group) map[string]Assignment {
 	return target
 }
 
-// soleOwners returns a copy of the members in which only the first holder of a partition has it.
+// soleOwners returns a copy of members in which each shared partition remains only in the Current assignment of the
+// first member that holds it.
 func soleOwners(members []Member) []Member {
 	owners, taken := slices.Clone(members), map[kafka.TopicIDPartition]bool{}
 	for i, m := range members {

@@ -7,10 +7,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Uniform balances the number of partitions of the members, and moves as few as possible. If all members subscribe to
-// the same topics, any two of them differ by one partition at most, and no member loses a partition that it could have
-// kept. Otherwise, for at most maxRounds rounds, it moves partitions to subscribers that have at least two fewer than
-// the owner.
+// Uniform balances the members' partition counts, and avoids moving partitions. If all members subscribe to the same
+// topics, their counts differ by at most one, and no member loses a partition that it could have kept. Otherwise, for
+// at most maxRounds rounds, it moves partitions to subscribers that have at least two partitions fewer than the current
+// owner.
 func Uniform(group Group) map[string]Assignment {
 	b := newBalance(group)
 	alike := b.alike()
@@ -24,8 +24,9 @@ func Uniform(group Group) map[string]Assignment {
 	return b.result()
 }
 
-// maxRounds bounds the rounds over all topics in which partitions are moved. Where the subscribers of each topic
-// subscribe to the same topics one round is enough; overlapping subscriptions get closer to balance with each.
+// maxRounds limits the rebalancing passes that Uniform makes over all topics. One pass is enough if any two
+// subscriptions are either identical or disjoint. With partly overlapping subscriptions, each pass improves the
+// balance.
 const maxRounds = 16
 
 // balance is the working state of Uniform. Members are identified by their index, in id order.
@@ -37,7 +38,8 @@ type balance struct {
 	subscribers map[kafka.TopicID][]int
 }
 
-// newBalance starts from the members' current partitions that are still valid.
+// newBalance returns a balance in which members keep those of their current partitions that still exist and that they
+// still subscribe to.
 func newBalance(group Group) *balance {
 	b := &balance{
 		members: slices.SortedFunc(slices.Values(group.Members), compareMembers),
@@ -90,8 +92,8 @@ func (b *balance) alike() bool {
 	return true
 }
 
-// shrinkToQuota unassigns the partitions that exceed each member's share. The remainder stays with the first members
-// that are above the quota, which avoids needless moves.
+// shrinkToQuota unassigns each member's partitions beyond its equal share. If the total does not divide evenly, the
+// first members above that share keep one extra partition each, which avoids needless moves.
 func (b *balance) shrinkToQuota() {
 	total := 0
 	for _, owners := range b.owners {
@@ -131,7 +133,8 @@ func (b *balance) handOut() {
 	}
 }
 
-// even moves partitions from members with many to subscribers of the same topic with at least two fewer.
+// even moves partitions from heavily loaded members to subscribers of the same topic that have at least two partitions
+// fewer.
 func (b *balance) even() {
 	for range maxRounds {
 		moved := false

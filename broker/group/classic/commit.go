@@ -8,8 +8,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// CheckCommit accepts a commit from a member of the current generation, or one without a generation if the group is
-// empty. Transactional commits from old clients name no member, and are always accepted. A commit renews the session.
+// CheckCommit validates the sender of an offset commit. It accepts a commit without a generation if the group is empty,
+// and a transactional commit that names no member, as old clients send. Any other commit must come from a member of the
+// current generation. A member's non-transactional commit is rejected in CompletingRebalance, and otherwise renews its
+// session.
 func (g *Group) CheckCommit(now time.Time, by machine.Committer) (machine.PartitionCheck, error) {
 	if by.Generation < 0 && g.state == Empty {
 		return nil, nil
@@ -38,11 +40,12 @@ func (g *Group) CheckCommit(now time.Time, by machine.Committer) (machine.Partit
 // CheckFetch allows any client to fetch offsets.
 func (g *Group) CheckFetch(*string, int32) error { return nil }
 
-// Expiry keeps all offsets during a rebalance, or if the subscriptions are unknown. A stable consumer group keeps those
-// of its subscribed topics. In an empty group, retention counts from when it became empty.
+// Expiry returns the rules by which the group's offsets expire. No offset expires during a rebalance, or while the
+// members' subscriptions are unknown. A stable group of consumers keeps the offsets of its subscribed topics. In an
+// empty group, retention counts from when it became empty.
 func (g *Group) Expiry() machine.Expiry {
 	switch {
-	case g.protocolType == "": // it stores offsets and never had a member
+	case g.protocolType == "": // the group only stores offsets, and has never had a member
 		return machine.Expiry{}
 	case g.state == Empty && g.stateSince == unknownTime:
 		return machine.Expiry{}
@@ -62,8 +65,8 @@ func (g *Group) Summary() machine.Summary {
 	}
 }
 
-// subscribed returns a function that reports whether the group subscribes to a topic. An unknown subscription matches
-// all topics, and other protocol types match none.
+// subscribed returns a function that reports whether the group subscribes to a topic. It matches no topic if the
+// protocol type is not "consumer", and otherwise all topics if the subscriptions are unknown.
 func (g *Group) subscribed() func(topic string) bool {
 	if g.protocolType != consumerProtocol {
 		return func(string) bool { return false }
@@ -78,5 +81,5 @@ func (g *Group) subscribed() func(topic string) bool {
 	}
 }
 
-// Tombstones remove the group's record.
+// Tombstones returns the tombstone that deletes the group's record.
 func (g *Group) Tombstones() []coordinator.Record { return []coordinator.Record{{Key: g.key()}} }

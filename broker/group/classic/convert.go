@@ -17,7 +17,7 @@ type Consumer struct {
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
 	Protocols        []records.ClassicProtocol
-	Subscription     []byte // for the chosen protocol or, if none is chosen yet, for the first
+	Subscription     []byte // the member's metadata for the chosen protocol or, failing that, for its first protocol
 	Assignment       []byte
 }
 

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Describe returns the group's entry for DescribeGroups. It includes the protocol and its member metadata only for a
-// stable group, because the protocol may change until then.
+// Describe returns the group's entry for DescribeGroups. It includes the protocol and the members' protocol metadata
+// only if the group is stable, because a rebalance may change the protocol.
 func (g *Group) Describe() kmsg.DescribeGroupsResponseGroup {
 	description := kmsg.NewDescribeGroupsResponseGroup()
 	description.Group, description.State, description.ProtocolType = g.id, string(g.state), g.protocolType

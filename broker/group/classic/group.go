@@ -8,12 +8,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Settings bound the groups of a broker.
+// Settings holds the broker's settings for classic groups.
 type Settings struct {
-	MinSessionTimeout     time.Duration // group.min.session.timeout.ms
-	MaxSessionTimeout     time.Duration // group.max.session.timeout.ms
-	InitialRebalanceDelay time.Duration // group.initial.rebalance.delay.ms: how long an empty group waits for others
-	MaxSize               int           // group.max.size, in members
+	MinSessionTimeout time.Duration // group.min.session.timeout.ms
+	MaxSessionTimeout time.Duration // group.max.session.timeout.ms
+	// group.initial.rebalance.delay.ms: how long the first rebalance waits for more members.
+	InitialRebalanceDelay time.Duration
+	MaxSize               int // group.max.size, in members
 }
 
 // State is a group state, with Kafka's name.
@@ -22,9 +23,9 @@ type State string
 // The states of a group.
 const (
 	Empty               State = "Empty"               // no members, but possibly pending member ids (KIP-394)
-	PreparingRebalance  State = "PreparingRebalance"  // waits until all members have joined anew
+	PreparingRebalance  State = "PreparingRebalance"  // waits until all members have rejoined
 	CompletingRebalance State = "CompletingRebalance" // waits for the leader's assignment
-	Stable              State = "Stable"              // every member can have its assignment
+	Stable              State = "Stable"              // the assignments are available to all members
 	Dead                State = "Dead"                // there is no such group; no Group is ever in this state
 )
 
@@ -35,7 +36,7 @@ const consumerProtocol = "consumer"
 // would otherwise stay forever. A live one retries.
 const newMemberTimeout = 5 * time.Minute
 
-// unknownTime is the state timestamp of a group whose record is too old to have one.
+// unknownTime is the state timestamp of a group loaded from a record version that lacks this field.
 const unknownTime = -1
 
 // Group is the state machine of one classic group.
@@ -44,23 +45,23 @@ type Group struct {
 	settings Settings
 
 	state      State
-	stateSince int64 // Unix milliseconds; unknownTime for a group of an old record
+	stateSince int64 // time of the last state change in Unix milliseconds, or unknownTime
 	generation int32
 	leader     string // member id; empty if there is none
 
 	protocolType string     // set by the member that joins the empty group
 	protocol     *string    // the protocol chosen for this generation; nil if the group is empty
 	topics       topicSet   // what the members of the generation subscribe to; nil if that is not known
-	support      votes      // how many members support a protocol
-	members      []*member  // in the order in which they joined, so that equal histories lead to equal groups
+	support      votes      // the number of members that support each protocol
+	members      []*member  // in join order, which keeps the state machine deterministic
 	byID         memberByID // all members, by member id
 	static       memberByID // static members, by instance id
 
 	pending map[string]time.Time // member ids that were issued but have not joined, with their deadlines
 
-	// The initial rebalance delay. initial is set while a rebalance that started from an empty group waits; only its timer
-	// ends it. prolong is set if a member has joined during the current delay. extension is the time left for further
-	// delays.
+	// The state of the initial rebalance delay. initial is true while the first rebalance of an empty group waits for more
+	// members; only its timer ends that wait. prolong is true if a member has joined during the current delay. extension
+	// is the time left for further delays.
 	initial      bool
 	prolong      bool
 	delay        time.Duration
@@ -91,7 +92,7 @@ func New(id string, settings Settings, now time.Time) *Group {
 // State returns the group's state.
 func (g *Group) State() State { return g.state }
 
-// Generation is the number of the last rebalance.
+// Generation returns the group's current generation id.
 func (g *Group) Generation() int32 { return g.generation }
 
 // enter changes the state, and records the time.
@@ -99,7 +100,8 @@ func (g *Group) enter(state State, now time.Time) {
 	g.state, g.stateSince = state, now.UnixMilli()
 }
 
-// member returns the sender of a request. A static member is fenced unless it has its instance's latest member id.
+// member looks up the sender of a request. It returns UNKNOWN_MEMBER_ID if there is no such member, and
+// FENCED_INSTANCE_ID if the instance id now belongs to another member id.
 func (g *Group) member(memberID string, instanceID *string) (*member, error) {
 	if instanceID != nil {
 		static, found := g.static[*instanceID]
@@ -149,7 +151,7 @@ func (g *Group) remove(m *member, step *machine.Step) {
 	}
 }
 
-// count adds by to the support count of each of a member's protocols.
+// count adjusts g.support for each of m's protocols. by is 1 to add the member, and -1 to remove it.
 func (g *Group) count(m *member, by int) {
 	for _, p := range m.protocols {
 		if g.support[p.name] += by; g.support[p.name] == 0 {
@@ -163,7 +165,7 @@ func (g *Group) allJoined() bool {
 	return len(g.pending) == 0 && g.joining() == len(g.members)
 }
 
-// joining is the number of members that wait in JoinGroup.
+// joining returns the number of members with a pending JoinGroup request.
 func (g *Group) joining() int {
 	count := 0
 	for _, m := range g.members {

@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Heartbeat keeps a member's session alive. The error is a kafka.Errno; REBALANCE_IN_PROGRESS tells the member to join
-// anew.
+// Heartbeat keeps a member's session alive. The error is a kafka.Errno; REBALANCE_IN_PROGRESS tells the member to
+// rejoin.
 func (g *Group) Heartbeat(now time.Time, request *kmsg.HeartbeatRequest) error {
 	m, err := g.member(request.MemberID, request.InstanceID)
 	switch {

@@ -20,7 +20,7 @@ type Join struct {
 	Waiter  machine.Waiter
 	Request *kmsg.JoinGroupRequest
 	Client  machine.Client
-	// NewID makes a new member's id unique: a random UUID. Unused if the request brings a member id.
+	// NewID is a random UUID that becomes the suffix of a new member's id. It is unused if the request has a member id.
 	NewID string
 }
 
@@ -34,7 +34,8 @@ func (g *Group) Join(now time.Time, j Join) machine.Step {
 	return step
 }
 
-// joinGroup returns the response, or nil if the request must wait.
+// joinGroup implements Join. It returns an immediate response, or nil if the reply is deferred or was already added to
+// step.
 func (g *Group) joinGroup(now time.Time, j Join, step *machine.Step) *kmsg.JoinGroupResponse {
 	request := j.Request
 	if timeout := milliseconds(request.SessionTimeoutMillis); timeout < g.settings.MinSessionTimeout ||
@@ -75,7 +76,8 @@ func (g *Group) hasRoomFor(memberID string) bool {
 	return true
 }
 
-// turnAway removes a member that exceeds the size limit, so that the rebalance does not wait for it.
+// turnAway removes a member that does not fit within the group's size limit, so that the rebalance does not wait for
+// it.
 func (g *Group) turnAway(now time.Time, memberID string, step *machine.Step) {
 	delete(g.pending, memberID)
 	if m, known := g.byID[memberID]; known {
@@ -142,10 +144,10 @@ func (g *Group) joinAgain(now time.Time, j Join, m *member, step *machine.Step) 
 	unchanged := m.hasProtocols(newProtocols(j.Request.Protocols))
 	switch {
 	case g.state == CompletingRebalance && unchanged:
-		return g.joined(m) // it may have missed the first response
+		return g.joined(m) // the member may have missed the first response
 	case g.state == Stable && unchanged && g.leader != m.id:
-		// Only the leader can trigger a rebalance with unchanged metadata, because it sees other changes, such as new
-		// partitions.
+		// A follower that rejoins with unchanged metadata does not trigger a rebalance. The leader does, because it may have
+		// seen other changes, such as new partitions.
 		return g.joined(m)
 	}
 	why := "a member rejoined with different protocols"
@@ -188,7 +190,7 @@ func (g *Group) joined(m *member) *kmsg.JoinGroupResponse {
 	return response
 }
 
-// memberList lists all members for the leader, itself among them.
+// memberList returns all members, including the leader, for the leader's JoinGroup response.
 func (g *Group) memberList() []kmsg.JoinGroupResponseMember {
 	list := make([]kmsg.JoinGroupResponseMember, len(g.members))
 	for i, m := range g.members {

@@ -9,12 +9,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// manyLeaveVersion is the first version of LeaveGroup in which several members leave, each with its own error
-// (KIP-345).
+// manyLeaveVersion is the first LeaveGroup version with a list of members, each with its own error code (KIP-345).
 const manyLeaveVersion = 3
 
-// Leave removes members. An admin client may identify static members by instance id alone. If the group becomes empty,
-// the response waits for its record, so that it stays empty after a crash.
+// Leave handles LeaveGroup, which removes members. An admin client may identify static members by instance id alone. If
+// the group becomes empty, the response waits until the group's record is committed, so that the group stays empty
+// after a crash.
 func (g *Group) Leave(now time.Time, waiter machine.Waiter, request *kmsg.LeaveGroupRequest) machine.Step {
 	var step machine.Step
 	leaving := request.Members

@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 )
 
-// member is one member of a group.
 type member struct {
 	id         string
 	instanceID *string // set for a static member (KIP-345)
@@ -21,10 +20,10 @@ type member struct {
 	protocols        []protocol // in the member's order of preference
 	assignment       []byte
 
-	isNew    bool           // its first JoinGroup is still pending
+	isNew    bool           // true while the member's first JoinGroup is pending
 	join     machine.Waiter // the JoinGroup that waits for the end of a rebalance; 0 if there is none
 	sync     machine.Waiter // the SyncGroup that waits for the assignment; 0 if there is none
-	unsynced bool           // it has joined the generation and not asked for its assignment yet
+	unsynced bool           // true until the member sends SyncGroup in the current generation
 	session  time.Time      // session deadline; zero if it passed while a request was pending
 }
 
@@ -56,7 +55,7 @@ func (m *member) metadata(name *string) []byte {
 	return nil
 }
 
-// hasProtocols reports whether the member has joined with just these protocols.
+// hasProtocols reports whether the member's protocols equal the given ones in names, metadata and order.
 func (m *member) hasProtocols(protocols []protocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b protocol) bool {
 		return a.name == b.name && bytes.Equal(a.metadata, b.metadata)

@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// rebalance starts a rebalance. If one is being prepared, it completes the join phase once all members have joined.
+// rebalance starts a rebalance. If the group is already in PreparingRebalance, it only checks whether the join phase
+// can end.
 func (g *Group) rebalance(now time.Time, step *machine.Step, why machine.Rebalance) {
 	if g.state == PreparingRebalance {
 		g.maybeCompleteJoin(now, step)
@@ -119,8 +120,8 @@ func (g *Group) electLeader() bool {
 	return false
 }
 
-// choose lets each member vote for the first of its protocols that all support. The one with most votes is chosen; of
-// equals, the one that was voted for first.
+// choose selects the group's protocol. Each member votes for its most preferred protocol among those that all members
+// support. The protocol with the most votes wins, and a tie goes to the protocol that received a vote first.
 func (g *Group) choose() string {
 	cast := votes{}
 	var order []string
@@ -162,7 +163,8 @@ func (g *Group) subscription() topicSet {
 	return topics
 }
 
-// subscribedTopics reads a consumer's subscription as far as version 0 goes: version, topics, user data.
+// subscribedTopics returns the topics in a consumer's subscription metadata, or false if it is malformed. It parses
+// only the version 0 fields, with which all versions begin.
 func subscribedTopics(metadata []byte) ([]string, bool) {
 	if len(metadata) < 2 || metadata[0]&0x80 != 0 {
 		return nil, false

@@ -55,8 +55,8 @@ func loadMember(record *kmsg.GroupMetadataValueMember, chosen *string) *member {
 	return m
 }
 
-// write makes the step append the group's record, with the given assignments or, if they are nil, the members' current
-// ones. durable is told the outcome; it may be nil.
+// write adds the group's record to step, with the given assignments or, if they are nil, the members' current ones.
+// durable, if not nil, is called with the outcome of the write.
 func (g *Group) write(step *machine.Step, assignments map[string][]byte,
 	durable func(now time.Time, err error) machine.Step,
 ) {

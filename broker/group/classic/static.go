@@ -49,8 +49,9 @@ func (g *Group) rename(m *member, newID string) {
 	g.byID[newID] = m
 }
 
-// replaced completes a replacement after its write. It does nothing if the member has left or a rebalance has started,
-// because that responds to the request.
+// replaced responds to a restarted static member's JoinGroup once its new member id is written, and restores the old id
+// if the write failed. It does nothing if the member has left or a rebalance has started, since those events answer the
+// request themselves.
 func (g *Group) replaced(now time.Time, r replacement, err error) machine.Step {
 	var step machine.Step
 	m := r.member

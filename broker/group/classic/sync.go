@@ -10,9 +10,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Sync gives a member its assignment, once the leader has sent it and it is written.
+// Sync handles SyncGroup. It responds with the member's assignment once the leader has sent the assignments and they
+// are committed.
 func (g *Group) Sync(waiter machine.Waiter, request *kmsg.SyncGroupRequest) machine.Step {
-	step := machine.Step{AfterEarlier: true} // the assignment may come from an uncommitted downgrade
+	// Wait for earlier records: the assignment may come from a downgrade from the consumer protocol that is not committed
+	// yet.
+	step := machine.Step{AfterEarlier: true}
 	if response := g.syncGroup(waiter, request, &step); response != nil {
 		step.Replies = append(step.Replies, machine.Reply{Waiter: waiter, Response: response})
 	}
@@ -40,7 +43,8 @@ func (g *Group) syncGroup(waiter machine.Waiter, request *kmsg.SyncGroupRequest,
 	if g.state == Stable {
 		return g.assigned(m)
 	}
-	g.respondToSync(m, syncError(kafka.RebalanceInProgress), step) // an earlier request that the client has abandoned
+	// Fail any earlier SyncGroup, which the client has abandoned.
+	g.respondToSync(m, syncError(kafka.RebalanceInProgress), step)
 	m.sync = waiter
 	if m.id == g.leader && !g.writing {
 		g.assign(request.GroupAssignment, step)
@@ -66,7 +70,8 @@ func (g *Group) assign(list []kmsg.SyncGroupRequestGroupAssignment, step *machin
 	})
 }
 
-// written ends a rebalance, unless the next one has begun before the assignment was written.
+// written handles the outcome of writing a generation's assignments. On success the group becomes Stable, and after an
+// error it rebalances again. It does nothing if another rebalance has already begun.
 func (g *Group) written(now time.Time, generation int32, assignments map[string][]byte, err error) machine.Step {
 	var step machine.Step
 	if g.state != CompletingRebalance || g.generation != generation {

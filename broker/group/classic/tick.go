@@ -7,10 +7,11 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 )
 
-// NextDeadline is when Tick is due. It may be too early, since heartbeats do not move it: then Tick does nothing.
+// NextDeadline returns when Tick should next be called, or false if there is no deadline. The time may be too early,
+// because heartbeats do not postpone it; Tick then only recomputes it.
 func (g *Group) NextDeadline() (time.Time, bool) { return g.next, !g.next.IsZero() }
 
-// arm makes sure that Tick is due at a deadline.
+// arm makes sure that NextDeadline is no later than deadline.
 func (g *Group) arm(deadline time.Time) {
 	if g.next.IsZero() || deadline.Before(g.next) {
 		g.next = deadline
@@ -70,7 +71,7 @@ func (g *Group) expirePending(now time.Time, step *machine.Step) {
 	}
 }
 
-// expireSync removes the members that have joined the generation but do not ask for their assignment.
+// expireSync removes the members that did not send SyncGroup in time, and starts a rebalance.
 func (g *Group) expireSync(now time.Time, step *machine.Step) {
 	g.syncDeadline = time.Time{}
 	why := machine.Rebalance{Cause: "a member did not send SyncGroup in time"}

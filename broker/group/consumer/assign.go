@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// assign computes the target assignment for the group epoch. Within the assignment interval it leaves that to Tick, so
-// that a burst of joins causes few assignments.
+// assign computes a new target assignment if the group epoch has advanced. If the assignment interval has not yet
+// elapsed, it leaves the work to Tick, so that a burst of joins causes few assignments.
 func (c *change) assign() {
 	if c.epoch <= c.targetEpoch {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// change is what one event does to a group.
+// change applies one event to a group. It collects the resulting records and replies, and can roll back its
+// modifications.
 type change struct {
 	*Group
 	membership.Change
@@ -32,7 +33,7 @@ func (g *Group) regexKey(regex string) records.Key {
 	return key
 }
 
-// setEpoch begins a new epoch.
+// setEpoch sets the group epoch and the hash of the subscribed topics' metadata, and writes their record.
 func (c *change) setEpoch(epoch int32, hash int64) {
 	membership.Set(&c.Change, &c.epoch, epoch)
 	membership.Set(&c.Change, &c.metadataHash, hash)
@@ -83,7 +84,8 @@ func (c *change) setTarget(memberID string, target assignor.Assignment) {
 	c.Write(c.memberKey(records.ConsumerTargetMember, memberID), value.Append(nil))
 }
 
-// setTargetEpoch records that the target is that of the current epoch, and when it was computed.
+// setTargetEpoch marks the target assignment as current for the group epoch. at is the time of its computation, in Unix
+// milliseconds.
 func (c *change) setTargetEpoch(at int64) {
 	membership.Set(&c.Change, &c.targetEpoch, c.epoch)
 	membership.Set(&c.Change, &c.targetAt, at)
@@ -91,7 +93,7 @@ func (c *change) setTargetEpoch(at int64) {
 	c.Write(c.key(records.ConsumerTarget), value.Append(nil))
 }
 
-// setExpression records what a regular expression matches.
+// setExpression stores the topics that a regular expression matches, and writes their record.
 func (c *change) setExpression(regex string, e *expression) {
 	membership.Put(&c.Change, c.expressions, regex, e)
 	value := records.ConsumerRegularExpressionValue{Topics: e.topics, TimestampMs: c.Now.UnixMilli()}
@@ -124,7 +126,8 @@ func (g *Group) index(before, next *member) {
 	}
 }
 
-// count adds by to the subscriber counts of a member's topics and regular expression.
+// count adjusts the subscriber counts of m's topics and regular expression. by is 1 to add the member, and -1 to remove
+// it.
 func (g *Group) count(m *member, by int) {
 	for _, name := range m.subscription.Topics {
 		membership.Count(g.names, name, by)

@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// memberIDRequiredVersion is the first version of JoinGroup in which a new member is told its id first (KIP-394).
+// memberIDRequiredVersion is the first JoinGroup version in which a new member gets its id with MEMBER_ID_REQUIRED, and
+// must join again (KIP-394).
 const memberIDRequiredVersion = 4
 
 // Join handles JoinGroup from a classic member, which rejoins whenever its assignment must change. The assignment comes
@@ -72,8 +73,8 @@ func (g *Group) Join(now time.Time, j classic.Join) (machine.Step, error) {
 	return c.Step(), nil
 }
 
-// supports reports whether a joining member shares an assignor with all classic members. It will need one if the group
-// is downgraded.
+// supports reports whether a joining classic member has an assignor in common with all classic members of the group. A
+// common assignor is needed if the group is downgraded to the classic protocol.
 func (g *Group) supports(request *kmsg.JoinGroupRequest) bool {
 	if request.ProtocolType != consumerProtocolType || len(request.Protocols) == 0 {
 		return false
@@ -136,8 +137,8 @@ func (m *member) subscribeClassic(j classic.Join, subscription *kmsg.ConsumerMem
 	}
 }
 
-// ownedByName returns the partitions that a classic member reports as owned. Older subscription versions report none,
-// which is correct because they revoke everything before they rejoin.
+// ownedByName converts the partitions that a classic member reports as owned from topic names to topic ids. Clients
+// with an old subscription version report none, which is correct because they revoke all partitions before they rejoin.
 func (g *Group) ownedByName(list []kmsg.ConsumerMemberMetadataOwnedPartition) owned {
 	topics, has := g.topics(), owned{}
 	for _, one := range list {
@@ -158,7 +159,7 @@ func joined(version int16, m *member) kmsg.Response {
 	return response
 }
 
-// Sync tells a classic member its assignment.
+// Sync handles SyncGroup from a classic member, and responds with its current assignment.
 func (g *Group) Sync(now time.Time, waiter machine.Waiter, request *kmsg.SyncGroupRequest) (machine.Step, error) {
 	c := g.begin(now)
 	m, err := g.classicMember(request.MemberID, request.InstanceID, request.Generation)
@@ -169,7 +170,8 @@ func (g *Group) Sync(now time.Time, waiter machine.Waiter, request *kmsg.SyncGro
 	if differs(request.ProtocolType, consumerProtocolType) || differs(request.Protocol, protocol) {
 		return c.Rejected(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
 	}
-	// A member that must revoke partitions gets its assignment first. It moves to the next epoch when it rejoins.
+	// Make a member that is behind the group epoch rejoin, unless it must revoke partitions. Such a member needs its
+	// assignment first, to learn which partitions to revoke.
 	if g.epoch > m.epoch && m.state != unrevoked {
 		c.Then(func() { c.expectJoin(m) })
 		step := c.Step()
@@ -287,8 +289,7 @@ func (g *Group) LeaveClassic(now time.Time, waiter machine.Waiter, request *kmsg
 	return c.Step()
 }
 
-// manyLeaveVersion is the first version of LeaveGroup in which several members leave, each with its own error
-// (KIP-345).
+// manyLeaveVersion is the first LeaveGroup version with a list of members, each with its own error code (KIP-345).
 const manyLeaveVersion = 3
 
 func (g *Group) sentAway(leaving kmsg.LeaveGroupRequestMember) (*member, error) {
@@ -302,14 +303,15 @@ func (g *Group) sentAway(leaving kmsg.LeaveGroupRequestMember) (*member, error) 
 	return g.staticOwner(id, *leaving.InstanceID)
 }
 
-// expectJoin gives a classic member its rebalance timeout to join again, unless it has been told already.
+// expectJoin starts the timer within which a classic member must rejoin, unless it is already running. The timer lasts
+// for the member's rebalance timeout.
 func (c *change) expectJoin(m *member) {
 	if !c.timers.IsSet(m.id, membership.Join) {
 		c.timers.Set(m.id, membership.Join, c.Now.Add(m.rebalanceTimeout()))
 	}
 }
 
-// expectSync gives a classic member that has joined its rebalance timeout to ask for its assignment.
+// expectSync stops a classic member's join timer, and requires its SyncGroup within its rebalance timeout.
 func (c *change) expectSync(m *member) {
 	c.timers.Clear(m.id, membership.Join)
 	c.timers.Set(m.id, membership.Sync, c.Now.Add(m.rebalanceTimeout()))

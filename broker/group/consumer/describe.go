@@ -12,8 +12,8 @@ const (
 	consumerMember int8 = 1
 )
 
-// Describe returns the group's entry for ConsumerGroupDescribe. Partitions of topics that are deleted are left out:
-// they have no name.
+// Describe returns the group's entry for ConsumerGroupDescribe. It omits the partitions of deleted topics, whose names
+// are no longer known.
 func (g *Group) Describe() kmsg.ConsumerGroupDescribeResponseGroup {
 	topics := g.topics()
 	description := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -49,7 +49,7 @@ func named(topics Topics, a assignor.Assignment) kmsg.Assignment {
 	return described
 }
 
-// assignment is the partitions without their epochs.
+// assignment converts p to an assignor.Assignment, dropping the epochs.
 func (p partitions) assignment() assignor.Assignment {
 	a := assignor.Assignment{}
 	for _, one := range p.list() {

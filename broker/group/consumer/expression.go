@@ -12,13 +12,13 @@ import (
 	"github.com/firnlog/firn/internal/pattern"
 )
 
-// resolveInterval is the minimum time between two resolutions of the regular expressions, as in Kafka. The metadata
-// changes often, but the set of topics rarely does.
+// resolveInterval is the minimum time between two evaluations of a group's regular expressions against the topics, as
+// in Kafka. It saves work, because the metadata changes often but the set of topics rarely does.
 const resolveInterval = 10 * time.Second
 
 // expression is a regular expression and the topics that it matches.
 type expression struct {
-	pattern *regexp.Regexp // nil for a stored pattern above today's limits; its topics are not refreshed
+	pattern *regexp.Regexp // nil if a stored pattern exceeds this release's limits; topics is then never refreshed
 	topics  []string       // the matching topics, sorted
 }
 
@@ -40,8 +40,8 @@ func match(compiled *regexp.Regexp, topics Topics, sight machine.Sight) []string
 	return matched
 }
 
-// resolve resolves a regular expression that is new to the group. Known ones are refreshed together by refresh, so that
-// a new topic causes only one rebalance.
+// resolve compiles a regular expression that is new to the group, and records the topics that it matches. Known
+// expressions are left to refresh, which updates them together so that a new topic causes only one rebalance.
 func (c *change) resolve(regex string, topics Topics, sight machine.Sight) error {
 	if _, known := c.expressions[regex]; known || regex == "" {
 		return nil
@@ -75,7 +75,7 @@ func (c *change) refresh(topics Topics, sight machine.Sight) bool {
 	return changed
 }
 
-// topicNames are the topics that the group reads, ascending.
+// topicNames returns the sorted names of the topics that the group subscribes to, by name or by regular expression.
 func (g *Group) topicNames() []string {
 	names := maps.Clone(g.names)
 	for regex := range g.regexs {

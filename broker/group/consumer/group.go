@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Settings bound the groups of a broker.
+// Settings holds the broker's settings for consumer groups.
 type Settings struct {
 	MaxSize   int       // group.consumer.max.size, in members
 	Assignors []string  // group.consumer.assignors; the first is the default
@@ -42,35 +42,36 @@ type Topics interface {
 	Names() iter.Seq[string]
 }
 
-// Topic is a topic as far as groups are concerned.
+// Topic holds the metadata of a topic that groups need.
 type Topic struct {
 	ID         kafka.TopicID
 	Name       string
 	Partitions int32
 }
 
-// Group is the state machine of one consumer group. Its members are replaced, never modified.
+// Group is the state machine of one consumer group. Its member values are immutable: a change replaces them with
+// modified copies.
 type Group struct {
 	id       string
 	settings Settings
 	cluster  Cluster
 
-	// Stored in records.
+	// These fields are persisted in the group's records.
 	epoch        int32 // grows with each change that requires a new target assignment
 	metadataHash int64 // hash of the subscribed topics' metadata in this epoch
 	members      map[string]*member
 	targetEpoch  int32 // the epoch for which the target was computed
-	targetAt     int64 // when it was computed, or when the group became empty; Unix ms
+	targetAt     int64 // when the target was computed, or when the group became empty; Unix ms
 	target       map[string]assignor.Assignment
 	expressions  map[string]*expression
 
-	// Derived from the records.
+	// These fields are indexes derived from the members.
 	static membership.Static
 	owners map[kafka.TopicIDPartition]string
-	names  map[string]int // how many members name a topic
-	regexs map[string]int // how many members subscribe to a regular expression
+	names  map[string]int // the number of members that subscribe to each topic by name
+	regexs map[string]int // the number of members that subscribe to each regular expression
 
-	// Lost when the coordinator changes.
+	// These fields exist only in memory, and are reset when the group is loaded.
 	timers     membership.Timers
 	hashed     Topics // the topic metadata that metadataHash was last checked against
 	resolved   Topics // the topic metadata that expressions were last matched against
@@ -135,8 +136,9 @@ func (g *Group) subscribed() func(topic string) bool {
 	}
 }
 
-// Expiry keeps the offsets of subscribed topics. For others, retention counts from the commit, as in Kafka. In an empty
-// group, it starts no earlier than when the last member left.
+// Expiry returns the rules by which the group's offsets expire. Offsets of subscribed topics are kept. For other
+// topics, retention counts from the commit, as in Kafka. In an empty group, it starts no earlier than when the last
+// member left.
 func (g *Group) Expiry() machine.Expiry {
 	if len(g.members) == 0 {
 		return machine.Expiry{NotBefore: time.UnixMilli(g.targetAt)}
@@ -144,9 +146,10 @@ func (g *Group) Expiry() machine.Expiry {
 	return machine.Expiry{Keep: g.subscribed()}
 }
 
-// CheckCommit accepts a commit from a member in its current epoch, or from a non-member if the group is empty.
-// Transactional commits that name no member are always accepted. With an older epoch, a member may commit for the
-// partitions that it has owned since that epoch (KIP-1251).
+// CheckCommit validates the sender of an offset commit. It accepts a non-member if the group is empty, and a
+// transactional commit that names no member. A member may commit in its current epoch, though only for unowned
+// partitions while it awaits its first assignment. With an older epoch, it may commit for the partitions that it has
+// owned since that epoch (KIP-1251).
 func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
 	if membership.CommitsFromOutside(by, len(g.members)) {
 		return nil, nil
@@ -167,14 +170,15 @@ func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.Partitio
 	return g.sinceEpoch(m, by.Generation), nil
 }
 
-// awaitsFirstAssignment reports whether a member may be in an epoch that it has had before: a removed member that
-// rejoins before the next assignment gets its former epoch again. Classic members rejoin under a new id.
+// awaitsFirstAssignment reports whether a member has just joined, owns no partitions, and is still behind the group
+// epoch. Its epoch cannot fence stale commits then: a removed member that rejoins before the next assignment gets its
+// former epoch again. Classic members are excluded, because they rejoin under a new id.
 func (g *Group) awaitsFirstAssignment(m *member) bool {
 	return !m.classic() && m.previousEpoch == membership.JoinEpoch && m.epoch < g.epoch &&
 		len(m.assigned) == 0 && len(m.revoking) == 0
 }
 
-// unowned accepts commits for the partitions that no member has.
+// unowned returns a check that accepts commits only for partitions that no member owns.
 func (g *Group) unowned() machine.PartitionCheck {
 	topics := g.topics()
 	return func(topic string, _ kafka.TopicID, partition int32) error {
@@ -194,7 +198,7 @@ func (m *member) stale() error {
 	return kafka.StaleMemberEpoch
 }
 
-// sinceEpoch accepts commits for the partitions that a member has owned since an epoch.
+// sinceEpoch returns a check that accepts commits only for partitions that m has owned since the given epoch.
 func (g *Group) sinceEpoch(m *member, epoch int32) machine.PartitionCheck {
 	topics := g.topics()
 	return func(topic string, id kafka.TopicID, partition int32) error {
@@ -235,7 +239,7 @@ func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
 	return m.stale()
 }
 
-// Tombstones remove the group from the journal, its members included.
+// Tombstones returns the tombstones that delete all records of the group and its members.
 func (g *Group) Tombstones() []coordinator.Record {
 	c := &change{}
 	memberIDs := sortedKeys(g.members)

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/pattern"
 )
 
-// consumerProtocolType is the protocol type of all groups of this protocol.
+// consumerProtocolType is the protocol type of every KIP-848 consumer group.
 const consumerProtocolType = "consumer"
 
 // Heartbeat is a ConsumerGroupHeartbeat request.
@@ -23,11 +23,12 @@ type Heartbeat struct {
 	Waiter  machine.Waiter
 	Request *kmsg.ConsumerGroupHeartbeatRequest
 	Client  machine.Client
-	// NewID is the id of a member that brings none, as in version 0: a random UUID.
+	// NewID is a random UUID that becomes the member id if the request has none, which version 0 allows.
 	NewID string
 }
 
-// CheckHeartbeat rejects a request that is invalid in any group. assignors are the configured ones.
+// CheckHeartbeat does the validation of a request that does not depend on the group's state. assignors lists the names
+// of the broker's enabled assignors.
 func CheckHeartbeat(request *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) error {
 	sender := membership.Identity{
 		Group: request.Group, Member: request.MemberID, Instance: request.InstanceID, Rack: request.RackID,
@@ -117,8 +118,9 @@ func (c *change) identify(h Heartbeat) (*member, error) {
 	return nil, err
 }
 
-// joinStatic returns the member that joins with an instance id. It inherits the assignment of the instance's previous
-// member, which must have left temporarily unless either of them uses the classic protocol.
+// joinStatic returns the member that joins with an instance id. A new member id replaces the instance's previous member
+// and inherits its assignment. The previous member must have left with StaticLeaveEpoch, unless either member uses the
+// classic protocol.
 func (c *change) joinStatic(id, instanceID string, classic bool) (*member, error) {
 	before := c.staticMember(instanceID)
 	switch {
@@ -213,7 +215,8 @@ func (c *change) update(before, after *member, sight machine.Sight) error {
 // hash returns HashTopics for the group's subscribed topics.
 func (g *Group) hash(topics Topics) int64 { return HashTopics(topics, g.topicNames()) }
 
-// HashTopics returns a hash of the ids and partition counts of those named topics that exist.
+// HashTopics returns a hash of the names, ids and partition counts of the named topics. It skips topics that do not
+// exist.
 func HashTopics(topics Topics, names []string) int64 {
 	h := fnv.New64a()
 	for _, name := range names {

@@ -33,8 +33,8 @@ func (c *change) leaving(request *kmsg.ConsumerGroupHeartbeatRequest) (*member, 
 	return c.staticOwner(request.MemberID, *request.InstanceID)
 }
 
-// fence removes members and begins a new epoch without them. If all that remain are of the classic protocol the group
-// becomes a classic one.
+// fence removes members and begins a new group epoch. If only classic members remain and the settings allow it, the
+// group is downgraded to a classic group instead.
 func (c *change) fence(members ...*member) {
 	for _, m := range members {
 		c.removeMember(m)
@@ -44,7 +44,8 @@ func (c *change) fence(members ...*member) {
 	}
 	c.forgetExpressions()
 	c.setEpoch(c.epoch+1, c.hash(c.topics()))
-	if len(c.members) == 0 { // no target to compute; its timestamp records when the group became empty
+	// There is no target to compute, but the target's timestamp records when the group became empty.
+	if len(c.members) == 0 {
 		c.setTargetEpoch(c.Now.UnixMilli())
 	}
 }

@@ -63,7 +63,8 @@ func (g *Group) replayExpression(regex string, value []byte) error {
 	if err := v.Parse(value); err != nil {
 		return err
 	}
-	compiled, _ := pattern.CompileWhole(regex) // a pattern above the limits must not keep the group from loading
+	// Ignore the error: a stored pattern that exceeds the current limits must not keep the group from loading.
+	compiled, _ := pattern.CompileWhole(regex)
 	g.expressions[regex] = &expression{pattern: compiled, topics: nameSet(v.Topics)}
 	return nil
 }

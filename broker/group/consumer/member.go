@@ -11,16 +11,16 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// memberState is a member's reconciliation state. The numbers are stored.
+// memberState is a member's reconciliation state. The numeric values are persisted in records.
 type memberState int8
 
 const (
-	stable     memberState = 0 // it has the target assignment of its epoch
-	unrevoked  memberState = 1 // it has not yet confirmed a revocation
-	unreleased memberState = 2 // it waits for partitions that others still have
+	stable     memberState = 0 // the member has the target assignment of its epoch
+	unrevoked  memberState = 1 // the member has not yet confirmed a revocation
+	unreleased memberState = 2 // the member waits for partitions that other members still own
 )
 
-// partitions are partitions by topic, each with the epoch in which its member got it.
+// partitions maps a topic id and partition number to the epoch in which the partition was assigned to a member.
 type partitions map[kafka.TopicID]map[int32]int32
 
 // member is an immutable member state. Each change makes a copy.
@@ -38,7 +38,7 @@ func newMember(id string) *member {
 	return &member{id: id, subscription: records.ConsumerMemberValue{Regex: new(string), RebalanceTimeoutMs: -1}}
 }
 
-// with returns a copy that is modified by change.
+// with returns a shallow copy of m, after applying change to the copy.
 func (m *member) with(change func(next *member)) *member {
 	next := *m
 	change(&next)
@@ -48,7 +48,7 @@ func (m *member) with(change func(next *member)) *member {
 // classic reports whether the member speaks the classic protocol.
 func (m *member) classic() bool { return m.subscription.Classic != nil }
 
-// regex is the regular expression that the member subscribes to; empty if it does not.
+// regex returns the member's subscribed regular expression, or "" if it has none.
 func (m *member) regex() string {
 	if m.subscription.Regex == nil {
 		return ""
@@ -56,7 +56,7 @@ func (m *member) regex() string {
 	return *m.subscription.Regex
 }
 
-// instanceID is empty for a dynamic member.
+// instanceID returns a static member's instance id, or "" for a dynamic member.
 func (m *member) instanceID() string {
 	if m.subscription.InstanceID == nil {
 		return ""
@@ -80,7 +80,7 @@ func (m *member) isAt(other *member) bool {
 // member returns a member, or UNKNOWN_MEMBER_ID.
 func (g *Group) member(id string) (*member, error) { return membership.Find(g.id, g.members, id) }
 
-// staticMember finds the member of an instance id; nil if there is none.
+// staticMember returns the member with the given instance id, or nil if there is none.
 func (g *Group) staticMember(instanceID string) *member {
 	if id, ok := g.static[instanceID]; ok {
 		return g.members[id]
@@ -119,7 +119,8 @@ func (p partitions) list() []records.TopicPartitions {
 	return list
 }
 
-// parsePartitions converts from record form. Older records have no assignment epochs, and get the member epoch.
+// parsePartitions converts partitions from their record form. Older records have no assignment epochs, so their
+// partitions get memberEpoch.
 func parsePartitions(list []records.TopicPartitions, memberEpoch int32) partitions {
 	p := partitions{}
 	for _, one := range list {

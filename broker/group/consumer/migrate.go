@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Migration is group.consumer.migration.policy: which groups with members may go over to the other protocol. Groups
-// without members always may.
+// Migration is a value of group.consumer.migration.policy. It determines in which direction a group with members may be
+// converted between the classic and consumer protocols. Empty groups can always be converted.
 type Migration string
 
 // The migration policies.
@@ -27,8 +27,9 @@ const (
 	Bidirectional Migration = "bidirectional"
 )
 
-// Upgrade converts a classic group when a member joins with the consumer protocol. The classic members keep their
-// partitions, and those with pending requests are told to rejoin. After an error the classic group is unchanged.
+// Upgrade converts the classic group from into the new consumer group g, when heartbeat h joins it with the consumer
+// protocol. The classic members keep their partitions, and those with pending requests are told to rejoin. After an
+// error the classic group is unchanged.
 func Upgrade(now time.Time, from *classic.Group, g *Group, h Heartbeat) (machine.Step, error) {
 	c := g.begin(now)
 	if err := c.takeOver(from); err != nil {
@@ -81,7 +82,7 @@ func (c *change) takeOver(from *classic.Group) error {
 	return nil
 }
 
-// fromClassic converts a member of a classic group.
+// fromClassic converts a member of a classic group to a member of a consumer group, keeping its assignment.
 func fromClassic(topics Topics, consumer classic.Consumer, generation int32) (*member, error) {
 	unreadable := func(what string, err error) error {
 		return fmt.Errorf("failed to parse the %s of classic member %q (%w): %w", what, consumer.ID, err,
@@ -143,7 +144,7 @@ func (c *change) downgrade() bool {
 	return true
 }
 
-// consumers is the number of members that speak the consumer protocol.
+// consumers returns the number of members that use the consumer protocol rather than the classic one.
 func (g *Group) consumers() int {
 	count := 0
 	for _, m := range g.members {

@@ -33,7 +33,8 @@ func (o owned) within(p partitions) bool {
 	return true
 }
 
-// anyOf reports whether the member may still own any partition in p. That is assumed if it does not report them.
+// anyOf reports whether the member may still own any partition in p. If o is nil, the member has not reported its
+// partitions, and is assumed to own all of p.
 func (o owned) anyOf(p partitions) bool {
 	if o == nil {
 		return len(p) > 0
@@ -46,8 +47,9 @@ func (o owned) anyOf(p partitions) bool {
 	return false
 }
 
-// reconcile moves a member as far towards its target as is safe now. subscribed is set if its subscription has changed:
-// it then revokes unsubscribed topics without waiting for a new target.
+// reconcile moves a member as far towards its target assignment as is currently safe, and returns its new state. has
+// holds the partitions that the member reports as owned. subscribed is true if its subscription has changed; the
+// partitions of unsubscribed topics are then revoked without waiting for a new target.
 func (c *change) reconcile(m *member, has owned, subscribed bool) *member {
 	if m.reconciledTo(c.targetEpoch) && !subscribed {
 		return m
@@ -103,8 +105,9 @@ func dropUnsubscribed(m *member, has owned, subscribed map[kafka.TopicID]bool) *
 	})
 }
 
-// approach returns the member's next step. First it revokes partitions in its old epoch. Then it enters the target
-// epoch, gets the partitions that are free, and waits for the others.
+// approach returns the member's next state on the way to its target assignment. The member first revokes partitions, in
+// its old epoch. It then enters the target epoch, receives the target partitions that are free, and waits for the rest
+// to be released.
 func (c *change) approach(m *member, has owned, subscribed map[kafka.TopicID]bool) *member {
 	target := c.target[m.id]
 	keeps, revoking := partitions{}, partitions{}
@@ -143,7 +146,7 @@ func (c *change) approach(m *member, has owned, subscribed map[kafka.TopicID]boo
 	})
 }
 
-// isFree reports whether no other member owns a partition. A member may get back one that it was revoking.
+// isFree reports whether no member other than m owns a partition. A partition that m itself is revoking counts as free.
 func (g *Group) isFree(m *member, topic kafka.TopicID, partition int32) bool {
 	owner, taken := g.owners[kafka.TopicIDPartition{ID: topic, Partition: partition}]
 	return !taken || owner == m.id
@@ -158,7 +161,7 @@ func contains(a assignor.Assignment, topic kafka.TopicID, partition int32) bool 
 	return false
 }
 
-// subscribedTopics are the topics that a member subscribes to and that exist.
+// subscribedTopics returns the ids of the existing topics that a member subscribes to.
 func (g *Group) subscribedTopics(m *member) map[kafka.TopicID]bool {
 	topics, subscribed := g.topics(), map[kafka.TopicID]bool{}
 	for _, name := range g.namesOf(m) {
@@ -169,7 +172,8 @@ func (g *Group) subscribedTopics(m *member) map[kafka.TopicID]bool {
 	return subscribed
 }
 
-// namesOf are the topics that a member subscribes to, by name or by its expression; some may be there twice.
+// namesOf returns the topics that a member subscribes to, by name or by regular expression. The result may contain
+// duplicates.
 func (g *Group) namesOf(m *member) []string {
 	e, ok := g.expressions[m.regex()]
 	switch {

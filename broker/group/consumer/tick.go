@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/broker/group/membership"
 )
 
-// NextDeadline is when Tick is due. It may be too early, since heartbeats do not move it: then Tick does nothing.
+// NextDeadline returns when Tick should next be called, or false if there is no deadline. The time may be too early,
+// because heartbeats do not postpone it; Tick then only recomputes it.
 func (g *Group) NextDeadline() (time.Time, bool) {
 	next := g.timers.Next()
 	if len(g.members) > 0 && g.epoch > g.targetEpoch {
@@ -30,13 +31,13 @@ func (g *Group) Tick(now time.Time) machine.Step {
 	return c.Step()
 }
 
-// expectWithin begins a member's session anew.
+// expectWithin restarts a member's session timer with the given timeout.
 func (c *change) expectWithin(memberID string, timeout time.Duration) {
 	c.timers.Set(memberID, membership.Session, c.Now.Add(timeout))
 }
 
-// expectRevocation gives a member its rebalance timeout to revoke partitions. Classic members use the join and sync
-// deadlines instead.
+// expectRevocation resets a member's revocation timer: a member with partitions to revoke must do so within its
+// rebalance timeout. Classic members use the join and sync timers instead.
 func (c *change) expectRevocation(m *member) {
 	c.timers.Clear(m.id, membership.Revocation)
 	if m.state == unrevoked && m.epoch != membership.StaticLeaveEpoch && !m.classic() {

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Type is the protocol of a group as ListGroups names it.
+// Type is a group type, as reported by ListGroups.
 type Type string
 
 // The types of groups.
@@ -22,35 +22,40 @@ const (
 // JoinGroup or ConsumerGroupHeartbeat, are methods of the concrete types. The interface is large because its only
 // caller needs all of it.
 type Group interface {
-	// NextDeadline returns the group's earliest deadline, when Tick is due. The coordinator calls it after each event.
+	// NextDeadline returns when Tick should next be called, or false if the group has no deadline. The coordinator calls
+	// it after each event.
 	NextDeadline() (time.Time, bool)
 	// Tick handles the deadlines that have expired by now.
 	Tick(now time.Time) Step
-	// CheckCommit validates an offset commit, and renews the member's session if its protocol requires that. A KIP-848
-	// member may commit with an older epoch for partitions that it has owned since then. The returned check tests each
-	// partition, and nil accepts all. An error from either has a Kafka code, and fails the whole request.
+	// CheckCommit validates the sender of an offset commit, and renews its session if the protocol requires that. If the
+	// returned check is not nil, each partition must pass it; for example, a KIP-848 member with an older epoch may commit
+	// only for partitions that it has owned since then. An error from CheckCommit or the check has a Kafka code, and fails
+	// the whole request.
 	CheckCommit(now time.Time, by Committer) (PartitionCheck, error)
-	// CheckFetch validates an offset fetch. Classic groups allow all. A nil member id means a client outside the group.
+	// CheckFetch validates the sender of an offset fetch. A client outside the group has a nil memberID. Classic groups
+	// accept every fetch.
 	CheckFetch(memberID *string, memberEpoch int32) error
 	// Summary describes the group as it is now.
 	Summary() Summary
-	// Expiry says which offsets of the group may expire.
+	// Expiry returns the rules by which the group's offsets expire.
 	Expiry() Expiry
 	// Tombstones returns the records that delete the group, but not its offsets. The coordinator calls it only for an
-	// empty group, and drops the state machine once they are appended.
+	// empty group, and drops the state machine once the records are appended.
 	Tombstones() []coordinator.Record
 }
 
-// PartitionCheck reports whether one partition's offset may be committed. The topic id is zero below OffsetCommit v10.
+// PartitionCheck returns an error if a partition's offset may not be committed. If id is zero, the topic is identified
+// by its name.
 type PartitionCheck func(topic string, id kafka.TopicID, partition int32) error
 
 // Committer identifies the sender of an offset commit.
 type Committer struct {
 	MemberID   string
 	InstanceID *string
-	// Generation is the generation of a classic member or the epoch of a KIP-848 one; negative: none.
+	// Generation is a classic member's generation or a KIP-848 member's epoch. It is negative if the request has neither.
 	Generation int32
-	// Transactional is set for TxnOffsetCommit, Version is that of the equivalent OffsetCommit. Errors depend on both.
+	// Transactional is true for TxnOffsetCommit. Version is the OffsetCommit version or, for TxnOffsetCommit, the
+	// equivalent one. Both affect which error a rejected commit gets.
 	Transactional bool
 	Version       int16
 }
@@ -61,7 +66,7 @@ type Summary struct {
 	State        string // as Kafka spells it: "Stable", "PreparingRebalance", "Assigning", ...
 	ProtocolType string // "consumer", "connect", ...; empty for a group that only stores offsets
 	Members      int
-	// Empty says that the group has no members: its offsets may be changed from outside, and it may be deleted.
+	// Empty is true if the group has no members. Non-members may then change its offsets, and it may be deleted.
 	Empty bool
 	// Subscribed reports whether a member reads a topic. It may be nil if the subscriptions are unknown or the group has
 	// no members.
@@ -70,7 +75,7 @@ type Summary struct {
 
 // Expiry defines when the retention period (offsets.retention.minutes) of a group's offsets starts.
 type Expiry struct {
-	// Never keeps all offsets, as while members of a classic group rebalance.
+	// Never is true if no offset may expire, for example while a classic group rebalances.
 	Never bool
 	// Since, if not zero, is when the group became empty. Retention counts from it instead of from the commit time.
 	Since time.Time

@@ -23,7 +23,7 @@ type Reply struct {
 type Client struct {
 	ID   string // client.id of the request's header
 	Host string // the peer's address, as Kafka writes it: "/127.0.0.1"
-	// Principal is the user whose share of memory a group counts against.
+	// Principal is the client's user, who is charged for the memory of a group that the client is the first to join.
 	Principal string
 	// Sight limits the topics that the client's regular expressions match. Nil allows all.
 	Sight Sight
@@ -49,16 +49,17 @@ type Rebalance struct {
 // All callbacks run with the shard's lock held. Other events may occur between Appended and Durable.
 type Step struct {
 	Records []coordinator.Record
-	// Appended changes the machine's state to what the records say, for a machine that does not change it before they are
-	// appended. May be nil.
+	// Appended is called once Records are appended, for state changes that must not happen if the append fails. It may be
+	// nil.
 	Appended func()
-	// Durable receives the outcome of the records, unless the shard was lost meanwhile. It may be nil.
+	// Durable is called with nil once Records are committed, or with the error if they fail. It is not called if this
+	// broker has stopped serving the shard. It may be nil.
 	Durable func(now time.Time, err error) Step
 	Replies []Reply
-	// AfterEarlier makes Replies wait for the records of the group's earlier steps, also if this one has none. A machine
-	// that changes before its records are committed sets it.
+	// AfterEarlier makes Replies wait until the records of the group's earlier steps are committed, even if this step has
+	// no records. Set it if the replies may reflect state that is not committed yet.
 	AfterEarlier bool
-	// Rebalance, if not nil, says that members have to join anew from now on, and why.
+	// Rebalance, if not nil, is the reason why this step starts a rebalance. The coordinator logs it.
 	Rebalance *Rebalance
 	// Successor, if not nil, replaces the machine, as when the group changes its protocol.
 	Successor Group

@@ -11,8 +11,9 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
-// Change is the effect of one event on a group. The group changes immediately, so that each part of an event sees the
-// earlier parts. The old values are kept until the records are appended, in case the event or the append fails.
+// Change collects the effects of one event on a group. The group is modified immediately, so that the rest of the
+// event's handling sees the new state. The old values are kept until the records are appended, to roll back if the
+// event or the append fails.
 type Change struct {
 	Now       time.Time
 	Records   []coordinator.Record
@@ -24,7 +25,8 @@ type Change struct {
 	replies  []machine.Reply
 }
 
-// Step completes the change. It is rolled back if its records cannot be appended.
+// Step returns the machine.Step that carries out the change. The step rolls the change back if its records cannot be
+// appended.
 func (c *Change) Step() machine.Step {
 	return machine.Step{
 		Records: c.Records, Replies: c.replies, Rebalance: c.Rebalance, Successor: c.Successor, AfterEarlier: true,
@@ -60,7 +62,8 @@ func (c *Change) RollBack() {
 // OnRollBack registers a function that reverts a part of the change.
 func (c *Change) OnRollBack(undo func()) { c.undo = append(c.undo, undo) }
 
-// Then registers a function that runs once the records are appended. Timers are changed this way.
+// Then registers a function to run once the records are appended. It is for effects that are not rolled back, such as
+// setting timers.
 func (c *Change) Then(do func()) { c.appended = append(c.appended, do) }
 
 // Write adds a record. A nil value is a tombstone.
@@ -73,14 +76,14 @@ func (c *Change) Reply(waiter machine.Waiter, response kmsg.Response) {
 	c.replies = append(c.replies, machine.Reply{Waiter: waiter, Response: response})
 }
 
-// Set assigns a value as part of a change.
+// Set assigns value to *place, and restores the old value if c is rolled back.
 func Set[V any](c *Change, place *V, value V) {
 	before := *place
 	c.OnRollBack(func() { *place = before })
 	*place = value
 }
 
-// Put sets a map entry as part of a change.
+// Put sets m[key] to value, and reverts that if c is rolled back.
 func Put[K comparable, V any](c *Change, m map[K]V, key K, value V) {
 	before, had := m[key]
 	c.OnRollBack(func() {
@@ -93,7 +96,7 @@ func Put[K comparable, V any](c *Change, m map[K]V, key K, value V) {
 	m[key] = value
 }
 
-// Remove deletes a map entry as part of a change.
+// Remove deletes m[key], and restores the entry if c is rolled back.
 func Remove[K comparable, V any](c *Change, m map[K]V, key K) {
 	if before, had := m[key]; had {
 		c.OnRollBack(func() { m[key] = before })

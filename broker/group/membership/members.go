@@ -19,7 +19,7 @@ const (
 // CommitEpochVersion is the first version of OffsetCommit that carries a member epoch.
 const CommitEpochVersion = 9
 
-// Identity has the fields of a heartbeat that identify its sender.
+// Identity holds the fields of a heartbeat that identify its sender.
 type Identity struct {
 	Group, Member    string
 	Instance, Rack   *string
@@ -30,7 +30,7 @@ type Identity struct {
 // Invalid returns an INVALID_REQUEST error.
 func Invalid(what string) error { return fmt.Errorf("%s: %w", what, kafka.InvalidRequest) }
 
-// Check rejects an identity that is invalid in any group.
+// Check returns INVALID_REQUEST if the identity is malformed. The check does not depend on the group's state.
 func (i Identity) Check() error {
 	isEmpty := func(text *string) bool { return text != nil && strings.TrimSpace(*text) == "" }
 	switch {
@@ -70,7 +70,7 @@ func CheckRoom[M any](group string, members map[string]M, id string, maxSize int
 // Static maps the instance ids of a group's static members to their member ids.
 type Static map[string]string
 
-// Add registers a member. The instance id of a dynamic member is empty.
+// Add maps an instance id to a member id. It does nothing for a dynamic member, whose instance id is empty.
 func (s Static) Add(instance, member string) {
 	if instance != "" {
 		s[instance] = member
@@ -95,7 +95,8 @@ func (s Static) CheckOwner(group, member, instance string) error {
 	return nil
 }
 
-// CheckReleased rejects the takeover of an instance id whose owner, in the given epoch, has not left.
+// CheckReleased returns UNRELEASED_INSTANCE_ID unless the instance id's current owner has left the group temporarily.
+// ownerEpoch is that owner's member epoch.
 func (s Static) CheckReleased(instance string, ownerEpoch int32) error {
 	if ownerEpoch == StaticLeaveEpoch {
 		return nil
@@ -104,8 +105,9 @@ func (s Static) CheckReleased(instance string, ownerEpoch int32) error {
 		kafka.UnreleasedInstanceID)
 }
 
-// CheckEpoch fences a member that claims a wrong epoch. The previous epoch is accepted, because the response with the
-// current one may have been lost, if the member owns only what is assigned to it. With JoinEpoch it owns nothing.
+// CheckEpoch returns FENCED_MEMBER_EPOCH unless claimed, the epoch in a heartbeat, is valid. It accepts the current
+// epoch, and JoinEpoch, with which a member rejoins owning nothing. It also accepts the previous epoch if
+// ownsOnlyAssigned returns true, because the response with the current epoch may have been lost.
 func CheckEpoch(member string, claimed, current, previous int32, ownsOnlyAssigned func() bool) error {
 	if claimed == JoinEpoch || claimed == current || claimed == previous && claimed < current && ownsOnlyAssigned() {
 		return nil
@@ -114,13 +116,13 @@ func CheckEpoch(member string, claimed, current, previous int32, ownsOnlyAssigne
 		member, current, claimed, kafka.FencedMemberEpoch)
 }
 
-// CommitsFromOutside reports whether a commit needs no membership: the group is empty, or the commit is part of a
-// transaction whose client names no member.
+// CommitsFromOutside reports whether a commit is allowed without group membership. It must have no generation, and
+// either the group is empty, or the commit is transactional and names no member.
 func CommitsFromOutside(by machine.Committer, members int) bool {
 	return by.Generation < 0 && (members == 0 || by.Transactional && by.MemberID == "" && by.InstanceID == nil)
 }
 
-// Count adds to a counter in an index of the members, and deletes a counter that becomes 0.
+// Count increments counts[key] by the given amount, which may be negative, and deletes the entry if it becomes 0.
 func Count[K comparable](counts map[K]int, key K, by int) {
 	if counts[key] += by; counts[key] == 0 {
 		delete(counts, key)

@@ -17,10 +17,10 @@ const (
 	timerCount
 )
 
-// Timers holds the deadlines of a group's members. They are not stored. The zero value has none.
+// Timers holds the deadlines of a group's members. They are not persisted. The zero value is ready to use.
 type Timers struct {
 	byMember map[string]*[timerCount]time.Time
-	next     time.Time // no deadline is earlier; zero if there is none
+	next     time.Time // lower bound of all deadlines; zero if none is set
 }
 
 // Set sets a deadline.
@@ -46,7 +46,8 @@ func (t *Timers) IsSet(member string, timer Timer) bool {
 // Forget removes all deadlines of a member.
 func (t *Timers) Forget(member string) { delete(t.byMember, member) }
 
-// Next returns a time that no deadline precedes, or zero if there is none. Only Rearm moves it forward.
+// Next returns a lower bound of all deadlines; zero means that there are none. After a deadline is postponed or
+// cleared, the result stays too early until Rearm is called.
 func (t *Timers) Next() time.Time { return t.next }
 
 // Rearm recomputes Next as the earliest deadline.
@@ -84,8 +85,8 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// MustWait reports whether now is before allowed, the earliest time for the next assignment. A wait longer than
-// interval comes from a coordinator whose clock was ahead, and is ignored.
+// MustWait reports whether the next assignment must be delayed until allowed. It returns false if allowed is more than
+// interval away, because such a time comes from a coordinator whose clock was ahead.
 func MustWait(now, allowed time.Time, interval time.Duration) bool {
 	wait := allowed.Sub(now)
 	return wait > 0 && wait <= interval

@@ -8,11 +8,11 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// valueVersion is the version of all KIP-848 values. They use the flexible encoding, and unknown tagged fields are
-// ignored.
+// valueVersion is the version of all record values defined in this package. They use the flexible encoding, and unknown
+// tagged fields are ignored.
 const valueVersion int16 = 0
 
-// TopicPartitions are partitions of a topic.
+// TopicPartitions lists the partitions of one topic in a stored assignment.
 type TopicPartitions struct {
 	TopicID    kafka.TopicID
 	Partitions []int32
@@ -21,13 +21,13 @@ type TopicPartitions struct {
 	Epochs []int32
 }
 
-// ConsumerMetadataValue is the value of ConsumerMetadata.
+// ConsumerMetadataValue is the value of a ConsumerMetadata record, which holds a consumer group's epoch.
 type ConsumerMetadataValue struct {
 	Epoch        int32
 	MetadataHash int64 // hash of the subscribed topics' metadata (tag 0); 0 if it is unknown
 }
 
-// ConsumerMemberValue is the value of ConsumerMember.
+// ConsumerMemberValue is the value of a ConsumerMember record, which holds a member's identity and subscription.
 type ConsumerMemberValue struct {
 	InstanceID         *string
 	RackID             *string
@@ -40,28 +40,29 @@ type ConsumerMemberValue struct {
 	Classic            *ClassicMember // set if the member uses the classic protocol (tag 0)
 }
 
-// ClassicMember is what is kept of a member of a KIP-848 group that speaks the classic protocol.
+// ClassicMember holds the additional fields stored for a classic protocol member of a KIP-848 group.
 type ClassicMember struct {
 	SessionTimeoutMs int32
 	Protocols        []ClassicProtocol
 }
 
-// ClassicProtocol is an assignor that a classic member offers, with its metadata for it.
+// ClassicProtocol is an assignor that a classic member supports, with the member's metadata for that assignor.
 type ClassicProtocol struct {
 	Name     string
 	Metadata []byte
 }
 
-// ConsumerTargetValue is the value of ConsumerTarget.
+// ConsumerTargetValue is the value of a ConsumerTarget record, which holds the epoch of the target assignment.
 type ConsumerTargetValue struct {
 	Epoch       int32
 	TimestampMs int64 // when the target assignment was computed (tag 0); 0 if it is unknown
 }
 
-// ConsumerTargetMemberValue is the value of ConsumerTargetMember.
+// ConsumerTargetMemberValue is the value of a ConsumerTargetMember record, which holds a member's target assignment.
 type ConsumerTargetMemberValue struct{ Assigned []TopicPartitions }
 
-// ConsumerCurrentMemberValue is the value of ConsumerCurrentMember.
+// ConsumerCurrentMemberValue is the value of a ConsumerCurrentMember record, which holds a member's epoch and current
+// assignment.
 type ConsumerCurrentMemberValue struct {
 	Epoch             int32
 	PreviousEpoch     int32
@@ -70,10 +71,11 @@ type ConsumerCurrentMemberValue struct {
 	PendingRevocation []TopicPartitions
 }
 
-// ConsumerRegularExpressionValue is the value of ConsumerRegularExpression: what it was resolved to.
+// ConsumerRegularExpressionValue is the value of a ConsumerRegularExpression record, which holds the topics that the
+// expression matched.
 type ConsumerRegularExpressionValue struct {
 	Topics      []string
-	Version     int64 // the version of the metadata that the expression was matched against
+	Version     int64 // in Kafka, the metadata version that the expression was matched against; firn writes 0
 	TimestampMs int64
 }
 
@@ -104,7 +106,7 @@ func (v *ConsumerMemberValue) Append(dst []byte) []byte {
 	if v.Classic == nil {
 		return appendTags(dst, nil)
 	}
-	const present = 1 // a nullable struct is a byte that says whether it is there, and its fields
+	const present = 1 // a nullable struct is encoded as a presence byte followed by its fields
 	return appendTags(dst, v.Classic.append([]byte{present}))
 }
 
@@ -209,7 +211,7 @@ func (v *ConsumerRegularExpressionValue) Parse(encoded []byte) error {
 
 func appendVersion(dst []byte) []byte { return kbin.AppendInt16(dst, valueVersion) }
 
-// parse reads a value of version 0.
+// parse checks a value's version, calls fields to read the rest, and returns an error if the value is truncated.
 func parse(encoded []byte, fields func(b *kbin.Reader)) error {
 	b := kbin.Reader{Src: encoded}
 	if version := b.Int16(); version != valueVersion {
@@ -219,7 +221,7 @@ func parse(encoded []byte, fields func(b *kbin.Reader)) error {
 	return damaged("value", &b)
 }
 
-// appendTags appends the tagged fields: tag 0, unless it is empty.
+// appendTags appends a tagged fields section with tag0 as the content of tag 0, or an empty section if tag0 is empty.
 func appendTags(dst, tag0 []byte) []byte {
 	if len(tag0) == 0 {
 		return append(dst, 0)

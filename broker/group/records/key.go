@@ -13,13 +13,13 @@ type Kind int16
 
 // The record types of offsets, classic groups and consumer groups. See share.go and streams.go for the others.
 const (
-	LegacyOffsetCommit        Kind = 0 // as OffsetCommit, written before Kafka 0.8.2
+	LegacyOffsetCommit        Kind = 0 // the same key as OffsetCommit, written before Kafka 0.8.2
 	OffsetCommit              Kind = 1 // a committed offset
 	GroupMetadata             Kind = 2 // a group of the classic protocol with its members
-	ConsumerMetadata          Kind = 3 // a KIP-848 group: its epoch
-	ConsumerPartitions        Kind = 4 // the group's topic metadata; Kafka 4.1 and later only remove it
-	ConsumerMember            Kind = 5 // a member: its subscription
-	ConsumerTarget            Kind = 6 // the target assignment: its epoch
+	ConsumerMetadata          Kind = 3 // the epoch of a KIP-848 group
+	ConsumerPartitions        Kind = 4 // the group's topic metadata; Kafka 4.1 and later write only tombstones
+	ConsumerMember            Kind = 5 // a member's subscription
+	ConsumerTarget            Kind = 6 // the epoch of the target assignment
 	ConsumerTargetMember      Kind = 7 // the target assignment of a member
 	ConsumerCurrentMember     Kind = 8 // a member's current assignment and epoch
 	ConsumerRegularExpression Kind = 16
@@ -89,13 +89,13 @@ func (k Kind) known() bool {
 		k.ofStreams() || k.ofShareGroup()
 }
 
-// Prefix is what the keys of all records of a kind begin with.
+// Prefix returns the key prefix shared by all records of a kind.
 func Prefix(kind Kind) []byte { return kbin.AppendInt16(nil, int16(kind)) }
 
-// GroupPrefix is what the keys of all records of a kind of one group begin with.
+// GroupPrefix returns the key prefix shared by one group's records of a kind.
 func GroupPrefix(kind Kind, group string) []byte { return kbin.AppendString(Prefix(kind), group) }
 
-// TopicPrefix is what the keys of the offsets of one group in one topic begin with.
+// TopicPrefix returns the key prefix shared by one group's committed offsets in a topic.
 func TopicPrefix(group, topic string) []byte {
 	return kbin.AppendString(GroupPrefix(OffsetCommit, group), topic)
 }

@@ -17,13 +17,13 @@ func (k Kind) ofShareGroup() bool {
 	return k >= ShareMember && k <= ShareCurrentMember || k == ShareState
 }
 
-// ShareMetadataValue is the value of ShareMetadata.
+// ShareMetadataValue is the value of a ShareMetadata record, which holds a share group's epoch.
 type ShareMetadataValue struct {
 	Epoch        int32
 	MetadataHash int64 // hash of the subscribed topics' metadata
 }
 
-// ShareMemberValue is the value of ShareMember.
+// ShareMemberValue is the value of a ShareMember record, which holds a member's identity and subscription.
 type ShareMemberValue struct {
 	RackID     *string
 	ClientID   string
@@ -31,7 +31,8 @@ type ShareMemberValue struct {
 	Topics     []string
 }
 
-// ShareCurrentMemberValue is the value of ShareCurrentMember.
+// ShareCurrentMemberValue is the value of a ShareCurrentMember record, which holds a member's epoch and current
+// assignment.
 type ShareCurrentMemberValue struct {
 	Epoch         int32
 	PreviousEpoch int32

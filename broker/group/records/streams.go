@@ -22,16 +22,16 @@ func (k Kind) ofStreams() bool {
 // KeyValue is a setting or a client tag.
 type KeyValue = kmsg.TopicInfoConfig
 
-// StreamsMetadataValue is the value of StreamsMetadata.
+// StreamsMetadataValue is the value of a StreamsMetadata record, which holds a streams group's epoch and related state.
 type StreamsMetadataValue struct {
 	Epoch                  int32
 	MetadataHash           int64      // hash of the metadata of the topology's topics
-	ValidatedTopologyEpoch int32      // -1 while the existing topics do not fit the topology
+	ValidatedTopologyEpoch int32      // -1 while the existing topics do not match the topology
 	AssignmentConfigs      []KeyValue // the settings that affect the assignment, as of this epoch
-	ShutdownRequestedBy    string     // a member id, or empty; Kafka does not store it
+	ShutdownRequestedBy    string     // the member that requested an application shutdown, or empty; not stored by Kafka
 }
 
-// The tagged fields of StreamsMetadataValue. The last is firn's own, and Kafka's tools skip it.
+// The tag numbers of StreamsMetadataValue's tagged fields. tagShutdown is specific to firn, and Kafka's tools skip it.
 const (
 	tagValidatedTopology = 0
 	tagAssignmentConfigs = 1
@@ -84,7 +84,7 @@ type Endpoint struct {
 	Port uint16
 }
 
-// StreamsMemberValue is the value of StreamsMember.
+// StreamsMemberValue is the value of a StreamsMember record, which holds a member's identity, process and client tags.
 type StreamsMemberValue struct {
 	InstanceID         *string
 	RackID             *string
@@ -130,7 +130,7 @@ func (v *StreamsMemberValue) Parse(encoded []byte) error {
 	})
 }
 
-// TaskIDs are tasks of one subtopology.
+// TaskIDs identifies tasks of one subtopology by their partition numbers.
 type TaskIDs struct {
 	Subtopology string
 	Partitions  []int32
@@ -165,7 +165,7 @@ func parseTasks(b *kbin.Reader) (t Tasks) {
 	return t
 }
 
-// StreamsTargetMemberValue is the value of StreamsTargetMember.
+// StreamsTargetMemberValue is the value of a StreamsTargetMember record, which holds a member's target tasks.
 type StreamsTargetMemberValue struct{ Tasks Tasks }
 
 // Append appends the encoded value.
@@ -181,7 +181,8 @@ func (v *StreamsTargetMemberValue) Parse(encoded []byte) error {
 	})
 }
 
-// StreamsCurrentMemberValue is the value of StreamsCurrentMember.
+// StreamsCurrentMemberValue is the value of a StreamsCurrentMember record, which holds a member's epoch and current
+// tasks.
 type StreamsCurrentMemberValue struct {
 	Epoch             int32
 	PreviousEpoch     int32
@@ -210,11 +211,11 @@ func (v *StreamsCurrentMemberValue) Parse(encoded []byte) error {
 
 // A topology is stored with the same fields as in a StreamsGroupHeartbeat request.
 type (
-	// StreamsTopologyValue is the value of StreamsTopology.
+	// StreamsTopologyValue is the value of a StreamsTopology record.
 	StreamsTopologyValue kmsg.StreamsGroupHeartbeatRequestTopology
 	// Subtopology is a part of a topology that runs as one task for each input partition.
 	Subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
-	// CopartitionGroup has the indexes of a subtopology's inputs that need equal partition counts.
+	// CopartitionGroup lists, by index, the input topics of a subtopology that must have equal partition counts.
 	CopartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 )
 

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// assign starts a new epoch with a new target if the subscriptions or the subscribed topics have changed.
+// assign increments the group epoch and computes a new target assignment if the subscriptions or the metadata of the
+// subscribed topics have changed.
 func (g *Group) assign(c *membership.Change, subscriptionsChanged bool) {
 	topics := g.cluster.Topics()
 	if !subscriptionsChanged && topics == g.hashed {
@@ -53,7 +54,7 @@ func (g *Group) assign(c *membership.Change, subscriptionsChanged bool) {
 	c.Write(g.key(records.ShareTarget, ""), value.Append(nil))
 }
 
-// subscribed returns the existing topics that members subscribe to, by name.
+// subscribed returns the existing topics that members subscribe to, sorted by name.
 func (g *Group) subscribed(topics consumer.Topics) (existing []consumer.Topic) {
 	names := map[string]bool{}
 	for _, m := range g.members {

@@ -23,7 +23,8 @@ type Settings struct {
 	MaxSize int // group.share.max.size
 }
 
-// Group is one share group. Its target assignment always belongs to its current epoch.
+// Group is one share group. Its target assignment is recomputed whenever the group epoch changes, so the assignment
+// epoch always equals the group epoch.
 type Group struct {
 	id       string
 	settings Settings
@@ -34,15 +35,15 @@ type Group struct {
 	states   map[kafka.TopicIDPartition]sharestate.State
 
 	timers      membership.Timers
-	hashed      consumer.Topics // the topics that the metadata hash was last compared with
-	initialized int32           // the last epoch in which all subscribed partitions had a state
+	hashed      consumer.Topics // the snapshot of the topics for which assign last computed the metadata hash
+	initialized int32           // the last group epoch in which every subscribed partition was found in states
 }
 
 type member struct {
 	id           string
 	subscription records.ShareMemberValue
 	target       assignor.Assignment
-	current      records.ShareCurrentMemberValue // as sent to the member
+	current      records.ShareCurrentMemberValue // the epoch and assignment last sent to the member
 }
 
 // New returns a group without members or state.
@@ -62,7 +63,7 @@ func (g *Group) Record() coordinator.Record {
 	return coordinator.Record{Key: g.key(records.ShareMetadata, "").Encode(), Value: g.metadata.Append(nil)}
 }
 
-// Tombstones implements machine.Group. The states of the partitions must be deleted first.
+// Tombstones implements machine.Group. It omits the share partition states, which the caller must delete first.
 func (g *Group) Tombstones() []coordinator.Record {
 	return []coordinator.Record{{Key: g.key(records.ShareTarget, "").Encode()}, {Key: g.Record().Key}}
 }
@@ -126,7 +127,8 @@ func (g *Group) CheckCommit(time.Time, machine.Committer) (machine.PartitionChec
 	return nil, kafka.GroupIDNotFound
 }
 
-// CheckFetch implements machine.Group. Lag monitors fetch the offsets of every listed group, and find none here.
+// CheckFetch implements machine.Group. It allows every OffsetFetch, although a share group has no committed offsets,
+// because lag monitors query every listed group.
 func (g *Group) CheckFetch(*string, int32) error { return nil }
 
 // Describe returns the group for ShareGroupDescribe, without the partitions of deleted topics.

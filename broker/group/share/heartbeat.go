@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
-// CheckHeartbeat rejects a request that is invalid in any group.
+// CheckHeartbeat validates a request as far as that is possible without the group's state.
 func CheckHeartbeat(request *kmsg.ShareGroupHeartbeatRequest) error {
 	switch {
 	case request.MemberEpoch < membership.LeaveEpoch:
@@ -27,8 +27,8 @@ func CheckHeartbeat(request *kmsg.ShareGroupHeartbeatRequest) error {
 	}.Check()
 }
 
-// Heartbeat lets a member join, stay or leave. The request has passed CheckHeartbeat. The response is not part of the
-// step, because it also has to wait for the states of new partitions (Uninitialized).
+// Heartbeat lets a member join, stay or leave. The request must have passed CheckHeartbeat. The response is returned
+// separately from the step, because the caller must also store the states from Uninitialized before sending it.
 func (g *Group) Heartbeat(now time.Time, request *kmsg.ShareGroupHeartbeatRequest, client machine.Client) (
 	machine.Step, *kmsg.ShareGroupHeartbeatResponse, error,
 ) {
@@ -57,7 +57,8 @@ func (g *Group) Heartbeat(now time.Time, request *kmsg.ShareGroupHeartbeatReques
 	return c.Step(), response, nil
 }
 
-// identify returns the sender of a heartbeat, which is a new member if it joins for the first time.
+// identify returns the member that sent a heartbeat, or a new member on the first join. It checks the group size for a
+// joining member, and the member epoch for one that stays.
 func (g *Group) identify(request *kmsg.ShareGroupHeartbeatRequest) (member, error) {
 	m, err := membership.Find(g.id, g.members, request.MemberID)
 	switch {
@@ -71,7 +72,8 @@ func (g *Group) identify(request *kmsg.ShareGroupHeartbeatRequest) (member, erro
 	return m, membership.CheckEpoch(m.id, request.MemberEpoch, m.current.Epoch, m.current.PreviousEpoch, ownsNothing)
 }
 
-// subscribe stores the fields of a heartbeat, and reports whether the member's topics have changed.
+// subscribe stores the member's rack, client and subscribed topics from a heartbeat, and reports whether the topics
+// have changed.
 func (g *Group) subscribe(c *membership.Change, m member, request *kmsg.ShareGroupHeartbeatRequest,
 	client machine.Client,
 ) bool {
@@ -89,7 +91,7 @@ func (g *Group) subscribe(c *membership.Change, m member, request *kmsg.ShareGro
 	return !slices.Equal(before.Topics, m.subscription.Topics)
 }
 
-// reconcile moves a member to the group's epoch and to its target.
+// reconcile advances a member to the group epoch and its target assignment, and returns the updated member.
 func (g *Group) reconcile(c *membership.Change, m member) member {
 	if m.current.Epoch != g.metadata.Epoch {
 		m.current = records.ShareCurrentMemberValue{

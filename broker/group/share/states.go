@@ -13,13 +13,14 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// maxBatchBytes keeps the states in one batch well below the default max.message.bytes.
+// maxBatchBytes is the size at which Store starts a new batch of state records. It is well below the default
+// max.message.bytes.
 const maxBatchBytes = 256 << 10
 
-// Updates are new states of partitions. A nil state deletes the stored one.
+// Updates maps share partitions to their new states. A nil state deletes the stored one.
 type Updates map[kafka.TopicIDPartition]*sharestate.State
 
-// StateRecord returns the record of a state, or its tombstone.
+// StateRecord returns the record that stores a share partition's state, or a tombstone if state is nil.
 func StateRecord(group string, tp kafka.TopicIDPartition, state *sharestate.State) coordinator.Record {
 	key := records.Key{Kind: records.ShareState, Group: group, TopicID: tp.ID, Partition: tp.Partition}
 	if state == nil {
@@ -28,14 +29,16 @@ func StateRecord(group string, tp kafka.TopicIDPartition, state *sharestate.Stat
 	return coordinator.Record{Key: key.Encode(), Value: state.Append(nil)}
 }
 
-// State returns the state of a partition, which may not be committed yet.
+// State returns the latest state of a share partition, and whether it has one. The state's record may not be committed
+// yet.
 func (g *Group) State(tp kafka.TopicIDPartition) (sharestate.State, bool) {
 	state, found := g.states[tp]
 	return state, found
 }
 
-// Store returns the steps that store updates. One step is enough unless there are thousands of partitions. The highest
-// partition of a topic is stored first and deleted last, so that after an interruption no partition looks newly added.
+// Store returns the steps that write updates, one for each record batch. One step is enough unless there are thousands
+// of partitions. The highest partition of a topic is stored first and deleted last, so that after an interruption
+// initialize does not mistake a partition without a state for a newly added one.
 func (g *Group) Store(updates Updates) (steps []machine.Step) {
 	rank := func(tp kafka.TopicIDPartition) int32 {
 		if updates[tp] == nil {
@@ -59,7 +62,8 @@ func (g *Group) Store(updates Updates) (steps []machine.Step) {
 					g.states[tp] = *state
 				} else {
 					delete(g.states, tp)
-					g.initialized = -1 // an attached topic can return with the same id, within one epoch
+					// Make Uninitialized check again: on a read replica, a topic can reappear with the same id within one group epoch.
+					g.initialized = -1
 				}
 			}
 		}})
@@ -82,8 +86,9 @@ func (g *Group) Uninitialized(stateEpoch int32) Updates {
 	return updates
 }
 
-// initialize adds the missing states of a topic. Partitions that were added after the group started with the topic
-// start at 0: share.auto.offset.reset=latest would skip their first records (KAFKA-20742).
+// initialize adds an initial state to updates for each partition of topic that has none. Its start offset is undecided,
+// unless the partition was added after the group began to consume the topic. Such a partition starts at 0, because
+// share.auto.offset.reset=latest would skip its first records (KAFKA-20742).
 func (g *Group) initialize(updates Updates, topic consumer.Topic, stateEpoch int32) {
 	highest := int32(-1)
 	var missing []kafka.TopicIDPartition
@@ -103,8 +108,8 @@ func (g *Group) initialize(updates Updates, topic consumer.Topic, stateEpoch int
 	}
 }
 
-// Reset returns the updates that replace states and fence their writers. It also initializes the other partitions of
-// the same topics.
+// Reset returns the updates that replace the states of the given partitions. Each gets a new state epoch, which fences
+// writes based on the old state. The updates also initialize any partitions of the same topics that have no state.
 func (g *Group) Reset(partitions []sharestate.Partition, stateEpoch int32) Updates {
 	updates, seen := Updates{}, map[kafka.TopicID]bool{}
 	for _, p := range partitions {
@@ -112,7 +117,8 @@ func (g *Group) Reset(partitions []sharestate.Partition, stateEpoch int32) Updat
 			seen[p.ID] = true
 			g.initialize(updates, topic, stateEpoch)
 		}
-		if p.Epoch = stateEpoch; g.states[p.TopicIDPartition].Epoch == stateEpoch { // possible after a lost journal
+		// stateEpoch derives from the journal's end offset, so it can repeat after the journal has lost records.
+		if p.Epoch = stateEpoch; g.states[p.TopicIDPartition].Epoch == stateEpoch {
 			p.Epoch ^= 1
 		}
 		updates[p.TopicIDPartition] = &p.State

@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/broker/group/streams/topology"
 )
 
-// notValidated is the validated topology epoch of a group that is not ready.
+// notValidated is the value of ValidatedTopologyEpoch while the topology's topics are missing or wrongly partitioned.
 const notValidated = -1
 
-// layout is a topology's layout for one version of the cluster's metadata.
+// layout is a cached topology.Layout, together with the topology and topic metadata from which it was derived.
 type layout struct {
 	*topology.Layout
 	of     *topology.Topology
@@ -22,7 +22,8 @@ type layout struct {
 	hash   int64 // hash of the metadata of the topology's topics
 }
 
-// layout returns the layout for the current topics.
+// layout returns the tasks and internal topics derived from the group's topology. The result is cached until the
+// topology or the metadata of its topics changes.
 func (g *Group) layout() *layout {
 	topics, l := g.cluster.Topics(), g.laidOut
 	if l != nil && l.of == g.topology && l.topics == topics {
@@ -42,7 +43,8 @@ func (g *Group) layout() *layout {
 	return l
 }
 
-// refresh starts a new epoch if the members, the topics or the settings of the assignment have changed.
+// refresh increments the group epoch if the members, the topic metadata, the topology's readiness or the number of
+// standbys have changed.
 func (c *change) refresh(l *layout, membersChanged bool) {
 	next := c.metadata
 	next.MetadataHash, next.ValidatedTopologyEpoch = l.hash, notValidated
@@ -60,7 +62,8 @@ func (c *change) refresh(l *layout, membersChanged bool) {
 
 func (g *Group) awaitsTarget() bool { return g.metadata.Epoch > g.assignment.Epoch }
 
-// nextAssignment returns when the next target may be computed, and the longest possible wait for that.
+// nextAssignment returns the earliest time at which the next target assignment may be computed, and the full length of
+// the delay or interval that ends then.
 func (g *Group) nextAssignment() (at time.Time, longest time.Duration) {
 	settings := g.settings()
 	switch {
@@ -72,8 +75,8 @@ func (g *Group) nextAssignment() (at time.Time, longest time.Duration) {
 	return time.UnixMilli(g.assignment.TimestampMs).Add(settings.Assignment), settings.Assignment
 }
 
-// assign computes the target assignment for the group epoch. During the initial delay or the assignment interval, it
-// leaves that to Tick. A group that is not ready has no tasks.
+// assign computes the target assignment if it is behind the group epoch. During the initial delay or the assignment
+// interval it does nothing, and Tick tries again later. If l is not ready, the assignment is empty.
 func (c *change) assign(l *layout) {
 	if !c.awaitsTarget() {
 		return

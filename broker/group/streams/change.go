@@ -24,7 +24,7 @@ func (c *change) setMetadata(value records.StreamsMetadataValue) {
 	c.write(records.StreamsMetadata, "", value.Append(nil))
 }
 
-// replace sets the member with an id to next, or removes it if next is nil.
+// replace replaces the member with the given id by next, or removes it if next is nil. It writes no record.
 func (c *change) replace(id string, next *member) {
 	before := c.members[id]
 	c.index(before, next)
@@ -64,7 +64,7 @@ func (c *change) setTarget(memberID string, target tasks) {
 	c.write(records.StreamsTargetMember, memberID, value.Append(nil))
 }
 
-// setAssigned stores that the target belongs to the group's current epoch.
+// setAssigned advances the assignment epoch to the group epoch, and stores it with the current time.
 func (c *change) setAssigned() {
 	value := records.ConsumerTargetValue{Epoch: c.metadata.Epoch, TimestampMs: c.Now.UnixMilli()}
 	membership.Set(&c.Change, &c.assignment, value)

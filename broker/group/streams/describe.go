@@ -12,7 +12,8 @@ import (
 
 type describedSubtopology = kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology
 
-// Describe returns the group's entry for StreamsGroupDescribe. withStatus adds the statuses in a tagged field.
+// Describe returns the group's entry for StreamsGroupDescribe. If withStatus is set and the group has members, a tagged
+// field carries the group-wide statuses that heartbeat responses report.
 func (g *Group) Describe(withStatus bool) kmsg.StreamsGroupDescribeResponseGroup {
 	l, described := g.layout(), kmsg.NewStreamsGroupDescribeResponseGroup()
 	described.Group, described.State, described.AssignorName = g.id, g.state(), new(sticky.Name)
@@ -34,7 +35,8 @@ func (g *Group) Describe(withStatus bool) kmsg.StreamsGroupDescribeResponseGroup
 	return described
 }
 
-// withCounts returns internal topics with their partition counts, if the topology is ready.
+// withCounts returns a copy of topics with the derived partition counts filled in. If the layout is not ready, it
+// returns topics unchanged.
 func (l *layout) withCounts(topics []kmsg.TopicInfo) []kmsg.TopicInfo {
 	if !l.Ready() {
 		return topics

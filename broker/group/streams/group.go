@@ -15,14 +15,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Settings are the settings of a group: its own streams.*, or else the broker's group.streams.*.
+// Settings are the effective settings of a group: its streams.* configs, which default to the broker's group.streams.*
+// configs.
 type Settings struct {
 	consumer.Intervals
 	InitialDelay          time.Duration // how long an empty group waits for more members before it assigns tasks
 	Standbys              int
 	MaxSize               int
-	TaskOffsetInterval    time.Duration // passed on to members
-	AcceptableRecoveryLag int64         // passed on to members
+	TaskOffsetInterval    time.Duration // how often members should report task offsets; sent in heartbeat responses
+	AcceptableRecoveryLag int64         // sent to members in heartbeat responses
 	RequiredTags          []string      // members that lack one of these client tags get a warning
 }
 
@@ -38,22 +39,25 @@ type Group struct {
 	cluster Cluster
 
 	// Stored in records.
-	metadata   records.StreamsMetadataValue
-	topology   *topology.Topology
-	members    map[string]*member
-	assignment records.ConsumerTargetValue // epoch and time of the target; in an empty group, when it became empty
+	metadata records.StreamsMetadataValue
+	topology *topology.Topology
+	members  map[string]*member
+	// The epoch and timestamp of the target assignment; in an empty group, the timestamp is when the last member left.
+	assignment records.ConsumerTargetValue
 	target     map[string]tasks
 
 	// Derived from the records.
-	static    membership.Static
-	running   map[sticky.Task]int   // the number of members that have a task active, or are revoking it
-	inProcess map[taskInProcess]int // like running, but per process and for any role
-	laidOut   *layout               // caches the result of layout
-	routes    *routes               // caches the result of currentRoutes
+	static membership.Static
+	// For each task, the number of members on which it is active, including those that are revoking it.
+	running map[sticky.Task]int
+	// For each task and process, the number of replicas in any role that are assigned or being revoked.
+	inProcess map[taskInProcess]int
+	laidOut   *layout // caches the result of layout
+	routes    *routes // caches the result of currentRoutes
 
 	// Lost when the coordinator changes.
 	timers       membership.Timers
-	delayedUntil time.Time // the end of the initial delay
+	delayedUntil time.Time // the end of the initial rebalance delay; zero once tasks have been assigned
 	progress     map[string]progress
 }
 
@@ -87,7 +91,7 @@ func (g *Group) Summary() machine.Summary {
 	return summary
 }
 
-// NotReady is the state of a group whose topics do not fit its topology.
+// NotReady is the state of a group whose topology needs topics that are missing or wrongly partitioned.
 const NotReady = "NotReady"
 
 func (g *Group) state() string {
@@ -115,9 +119,10 @@ func (g *Group) Expiry() machine.Expiry {
 	return machine.Expiry{Keep: g.topology.Reads}
 }
 
-// CheckCommit implements machine.Group. With an earlier epoch, a member may commit for the tasks that it has had active
-// since then (KAFKA-19779). In its first epoch it may not commit for the tasks of others, because a removed member that
-// rejoins before the next assignment gets its former epoch again.
+// CheckCommit implements machine.Group. A commit with an outdated member epoch is allowed for the tasks that have been
+// active on the member since that epoch (KAFKA-19779). In its first epoch, a member may not commit for tasks that are
+// active on other members: a removed member that rejoins before the next assignment gets its former epoch again, so the
+// epoch alone would not fence its old commits.
 func (g *Group) CheckCommit(_ time.Time, by machine.Committer) (machine.PartitionCheck, error) {
 	if membership.CommitsFromOutside(by, len(g.members)) {
 		return nil, nil

@@ -60,7 +60,7 @@ func (g *Group) sender(h Heartbeat) (*member, error) {
 	return membership.Find(g.id, g.members, h.request.MemberID)
 }
 
-// identify returns the sender if its epoch is valid.
+// identify returns the member that sent a heartbeat. It fails if the member is unknown or its epoch is not valid.
 func (g *Group) identify(h Heartbeat) (*member, error) {
 	m, err := g.sender(h)
 	if err != nil {
@@ -68,7 +68,8 @@ func (g *Group) identify(h Heartbeat) (*member, error) {
 	}
 	return m, membership.CheckEpoch(m.id, h.request.MemberEpoch, m.epoch, m.previousEpoch, func() bool {
 		for r := range h.owned {
-			if !m.assigned.has(r.Task, r.role) && !m.assigned.has(r.Task, active) { // the lost response may have promoted it
+			// A response that the member missed may have promoted the task to active.
+			if !m.assigned.has(r.Task, r.role) && !m.assigned.has(r.Task, active) {
 				return false
 			}
 		}
@@ -76,7 +77,8 @@ func (g *Group) identify(h Heartbeat) (*member, error) {
 	})
 }
 
-// admit returns the member that joins: a new one, one that was fenced (KAFKA-19233), or a static member's successor.
+// admit returns the member for a joining heartbeat. It is a new member, an existing member that rejoins after being
+// fenced (KAFKA-19233), or the successor of a static member.
 func (c *change) admit(h Heartbeat) (*member, error) {
 	if err := c.adopt(h.topology); err != nil {
 		return nil, err
@@ -108,7 +110,7 @@ func (c *change) adopt(sent *topology.Topology) error {
 	return nil
 }
 
-// succeed gives the tasks of a static member that has left to a new member id.
+// succeed replaces old, a static member that has left, by a member with the given id, which inherits its tasks.
 func (c *change) succeed(old *member, id string) (*member, error) {
 	if err := c.static.CheckReleased(old.instanceID(), old.epoch); err != nil {
 		return nil, err
@@ -125,7 +127,8 @@ func (c *change) succeed(old *member, id string) (*member, error) {
 	return next, nil
 }
 
-// checkOwned rejects tasks that the topology does not have. A member may still run some that it was given earlier.
+// checkOwned returns an error if a member reports a task that is not in the layout, unless the task is still assigned
+// to the member or being revoked from it. It checks nothing while the layout is not ready.
 func checkOwned(m *member, owned tasks, l *layout) error {
 	if !l.Ready() {
 		return nil
@@ -147,7 +150,8 @@ func (c *change) updateMember(before *member, h Heartbeat) (after *member, rebal
 	}
 	c.setMember(after)
 	if known && h.request.MemberEpoch == membership.JoinEpoch && after.metadata.ProcessID != before.metadata.ProcessID {
-		// Other threads of its new process may have the same tasks, so it must acquire them again.
+		// The member has moved to another process, whose other threads may hold the same tasks. It must acquire its tasks
+		// again.
 		after = after.with(func(next *member) { next.state, next.assigned, next.revoking = unreleased, nil, nil })
 		c.setCurrent(after)
 	}
@@ -191,7 +195,8 @@ func (c *change) leave(h Heartbeat) (*Response, error) {
 	return response, nil
 }
 
-// fence removes members and starts an epoch without them.
+// fence removes members and increments the group epoch. If the group becomes empty, it also clears a shutdown request
+// and advances the assignment epoch.
 func (c *change) fence(members ...*member) {
 	for _, m := range members {
 		c.removeMember(m.id)

@@ -51,7 +51,7 @@ func (g *Group) replayCurrent(memberID string, value []byte) error {
 
 // Loaded ends the replay, and starts a new session for each member.
 func (g *Group) Loaded(now time.Time) {
-	if g.topology == nil { // lost from a damaged log: the members must rejoin and send it again
+	if g.topology == nil { // a damaged log has lost the topology, so the members must rejoin and send it again
 		g.topology = &topology.Topology{}
 		for _, m := range g.members {
 			g.index(m, nil)

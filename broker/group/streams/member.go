@@ -11,13 +11,13 @@ import (
 	"github.com/firnlog/firn/broker/group/streams/sticky"
 )
 
-// memberState is a member's progress towards its target assignment. The numbers are stored.
+// memberState is a member's progress towards its target assignment. The values are persisted and must not change.
 type memberState int8
 
 const (
-	stable     memberState = 1 // it has the target of its epoch
-	unrevoked  memberState = 2 // it has not yet confirmed a revocation
-	unreleased memberState = 3 // it waits for tasks that other members still have
+	stable     memberState = 1 // the member holds the whole target assignment of its epoch
+	unrevoked  memberState = 2 // the member has not yet confirmed a revocation
+	unreleased memberState = 3 // the member waits for other members to release tasks
 )
 
 // member is a stream thread. Members are replaced, never modified.
@@ -40,7 +40,7 @@ func (m *member) with(modify func(next *member)) *member {
 	return &next
 }
 
-// instanceID is empty for a dynamic member.
+// instanceID returns the instance id of a static member, or "" for a dynamic member.
 func (m *member) instanceID() string { return orEmpty(m.metadata.InstanceID) }
 
 func orEmpty(text *string) string {
@@ -77,7 +77,8 @@ func sameValues(a, b []records.KeyValue) bool {
 	return slices.EqualFunc(a, b, func(x, y records.KeyValue) bool { return x.Key == y.Key && x.Value == y.Value })
 }
 
-// update takes over the metadata of a heartbeat. Omitted fields keep their values.
+// update copies the member's metadata from a heartbeat. Omitted fields keep their values, except that a join without an
+// endpoint clears the endpoint.
 func (m *member) update(h Heartbeat) {
 	request, v := h.request, &m.metadata
 	v.ClientID, v.ClientHost = h.client.ID, h.client.Host
@@ -108,7 +109,7 @@ type taskInProcess struct {
 	process string
 }
 
-// index replaces a member in the group and its indexes. Either may be nil.
+// index replaces before by next in g.members and the maps derived from it. Either argument may be nil.
 func (g *Group) index(before, next *member) {
 	if before != nil {
 		delete(g.members, before.id)

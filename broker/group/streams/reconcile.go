@@ -1,6 +1,7 @@
 package streams
 
-// reconcile moves a member as far towards its target as is safe now.
+// reconcile moves a member as far towards its target assignment as is safe now, and returns the updated member. owned
+// is the tasks that its heartbeat reported, or nil.
 func (c *change) reconcile(m *member, owned tasks) *member {
 	if m.reconciledTo(c.assignment.Epoch) || m.state == unrevoked && stillRuns(owned, m.assigned, m.revoking) {
 		return m
@@ -12,8 +13,8 @@ func (c *change) reconcile(m *member, owned tasks) *member {
 	return next
 }
 
-// stillRuns reports whether a member may still run a revoked task, in any role other than the one that it keeps. That
-// is assumed if it does not report its tasks.
+// stillRuns reports whether owned, the tasks that a member reported, includes a task from revoking in a role that keeps
+// does not allow. If owned is nil, the member is assumed to still run all of revoking.
 func stillRuns(owned, keeps, revoking tasks) bool {
 	for r := range owned {
 		if revoking.hasInAnyRole(r.Task) && !keeps.has(r.Task, r.role) {
@@ -23,9 +24,9 @@ func stillRuns(owned, keeps, revoking tasks) bool {
 	return owned == nil && len(revoking) > 0
 }
 
-// approach returns the member's next step. First it revokes tasks in its old epoch. Then it enters the target's epoch,
-// gets the tasks that are free, and waits for the others. A task that only changes its role stays with the member
-// throughout, so that its stores stay open.
+// approach returns a copy of m that is one step closer to its target assignment. A member first revokes tasks in its
+// old epoch. Then it advances to the assignment epoch, acquires the tasks that are free, and waits for the rest. A task
+// that only changes its role stays with the member throughout, so that its state stores stay open.
 func (g *Group) approach(m *member, owned tasks) *member {
 	target, keeps, revoking := g.target[m.id], tasks{}, tasks{}
 	for r, since := range m.assigned {
@@ -62,8 +63,8 @@ func (g *Group) approach(m *member, owned tasks) *member {
 	})
 }
 
-// isFree reports whether no other member of the process has the task and, for the active role, no other member at all
-// has it active.
+// isFree reports whether m may acquire r. No other member of m's process may hold the task and, if r is active, the
+// task must not be active on any other member of the group.
 func (g *Group) isFree(m *member, r replica) bool {
 	own := func(as role) int {
 		if m.assigned.has(r.Task, as) || m.revoking.has(r.Task, as) {

@@ -16,14 +16,14 @@ type Heartbeat struct {
 	request  *kmsg.StreamsGroupHeartbeatRequest
 	client   machine.Client
 	topology *topology.Topology // nil unless the member joins
-	owned    tasks              // nil if unchanged
+	owned    tasks              // the tasks that the member runs; nil if unchanged since its last heartbeat
 	progress progress           // each of its maps is nil if unchanged
 }
 
-// progress is a member's report of the state on its disk.
+// progress holds the changelog offsets and end offsets that a member reports for the task state on its disk.
 type progress struct{ offsets, endOffsets map[sticky.Task]int64 }
 
-// maxClientTags bounds a member's record. Kafka Streams allows five tags.
+// maxClientTags limits the client tags of a member, to bound the size of its record. Kafka Streams allows five tags.
 const maxClientTags = 100
 
 // ParseHeartbeat validates a request as far as that is possible without its group.

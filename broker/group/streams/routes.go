@@ -18,15 +18,16 @@ type (
 	standbyPartitions  = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
 )
 
-// routes lists the partitions behind each endpoint, for interactive queries. It is immutable.
+// routes lists the partitions that each application endpoint serves, for interactive queries. It is immutable.
 type routes struct {
 	endpoints []endpointPartitions
-	// epoch is a hash of the list, and 0 for an empty one. Members only echo it. A counter would restart at a new
-	// coordinator, which could then take a member's outdated list for the current one.
+	// epoch is the EndpointInformationEpoch, which members only echo. It is a hash of endpoints, or 0 if there are none. A
+	// counter would restart at a new coordinator, which could then mistake a member's outdated list for the current one.
 	epoch int32
 }
 
-// currentRoutes returns one entry for each endpoint, with the partitions of all its threads (KAFKA-20782).
+// currentRoutes returns the group's routes, building them if they are not cached. Members that share an endpoint are
+// merged into one entry (KAFKA-20782).
 func (g *Group) currentRoutes(l *layout) *routes {
 	if g.routes != nil {
 		return g.routes

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/broker/group/streams/sticky"
 )
 
-// role is how a member runs a task. It is an index into records.Tasks.
+// role distinguishes active, standby and warm-up tasks. It is an index into records.Tasks.
 type role int
 
 const (
@@ -19,14 +19,14 @@ const (
 	warmup // members may report it, but it is never assigned
 )
 
-// replica is a task in a role.
+// replica is one copy of a task: active, standby or warm-up.
 type replica struct {
 	sticky.Task
 	role role
 }
 
-// tasks is a set of replicas. For a member's active tasks, the value is the epoch in which it got them. Otherwise it
-// is 0.
+// tasks is a set of task replicas. For an active task that a member holds, the value is the member epoch in which it
+// was assigned. Otherwise the value is 0.
 type tasks map[replica]int32
 
 func (t tasks) has(task sticky.Task, as role) bool {
@@ -68,7 +68,8 @@ func (t tasks) ids(as role) []kmsg.TaskIDs {
 	return list
 }
 
-// stored returns the set as records hold it.
+// stored converts the set to its record format. If withEpochs is set, it includes the epoch in which each active task
+// was assigned.
 func (t tasks) stored(withEpochs bool) (all records.Tasks) {
 	for _, as := range []role{active, standby} {
 		for _, ids := range t.ids(as) {

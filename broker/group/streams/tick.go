@@ -7,7 +7,8 @@ import (
 	"github.com/firnlog/firn/broker/group/membership"
 )
 
-// NextDeadline implements machine.Group. It may be too early, and then Tick does nothing.
+// NextDeadline implements machine.Group. The time may be earlier than necessary, in which case Tick finds nothing
+// overdue.
 func (g *Group) NextDeadline() (time.Time, bool) {
 	if len(g.members) == 0 {
 		return time.Time{}, false
@@ -39,7 +40,8 @@ func (g *Group) expectHeartbeat(m *member, now time.Time) {
 	g.timers.Set(m.id, membership.Session, now.Add(g.settings().Session))
 }
 
-// expectRevocation gives a member its rebalance timeout to revoke tasks, if it has to.
+// expectRevocation restarts a member's revocation timer with its rebalance timeout, or clears the timer if the member
+// has no tasks to revoke.
 func (g *Group) expectRevocation(m *member, now time.Time) {
 	g.timers.Clear(m.id, membership.Revocation)
 	if len(m.revoking) > 0 {

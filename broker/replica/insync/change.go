@@ -13,8 +13,9 @@ type ISRChange struct {
 	ISR            []command.ISRMember
 }
 
-// Wants reports whether the leader must request an ISR change. It always must while the outcome of a failed request
-// is unknown: a successful request bumps the partition epoch, which fences the earlier one.
+// Wants reports whether the leader should request an ISR change now. It is false while a request is in flight. After a
+// failed request, whose outcome is unknown, it is true even if the ISR needs no change: a successful request bumps the
+// partition epoch, which fences the earlier one.
 func (l *Ledger) Wants(now time.Time) bool {
 	if l.asked != nil {
 		return false
@@ -27,7 +28,8 @@ func (l *Ledger) Wants(now time.Time) bool {
 	return len(l.maybe) > 0
 }
 
-// belongs reports whether a follower ought to be in the ISR, as far as its log is concerned.
+// belongs reports whether a follower should be in the ISR: a member stays unless it lags, and any other follower must
+// qualify to join.
 func (l *Ledger) belongs(f *follower, now time.Time) bool {
 	if l.inSync(f) {
 		return !l.lags(f, now)
@@ -35,8 +37,8 @@ func (l *Ledger) belongs(f *follower, now time.Time) bool {
 	return l.joins(f, now)
 }
 
-// Ask returns the ISR change to request, if any. That change is then in flight, and Ask returns no other until Failed
-// or a newer partition epoch.
+// Ask returns the ISR change to request, if any, and marks it as in flight. It returns no further change until Failed
+// is called or the ledger learns of a newer partition epoch.
 func (l *Ledger) Ask(now time.Time) (ISRChange, bool) {
 	if !l.Wants(now) {
 		return ISRChange{}, false

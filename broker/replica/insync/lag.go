@@ -18,7 +18,7 @@ type Lag struct {
 	// Time is the time since the follower last had all the leader's records; 0 if it lacks none, −1 if it never had
 	// them.
 	Time time.Duration
-	// Idle is the time since the follower last fetched new records or had them all.
+	// Idle is the time since the follower last made progress or was fully caught up; 0 if it is caught up now.
 	Idle time.Duration
 	// Fetched is when the follower's last fetch arrived; zero if there was none in this leader epoch, or since it left
 	// the ISR.

@@ -22,12 +22,12 @@ type Standing struct {
 type Replica struct {
 	ID    kafka.BrokerID
 	Epoch int64 // the broker epoch; −1 if the broker is not registered
-	// Barred replicas cannot join the ISR: the broker is fenced, unhealthy or shutting down (KIP-841). Those that are
-	// in it stay until the controller takes them out.
+	// Barred is true if the replica must not join the ISR, because its broker is fenced, unhealthy or shutting down
+	// (KIP-841). Being barred does not remove a replica from the ISR; that is left to the controller.
 	Barred bool
 }
 
-// unknown is the log end of a follower that has not fetched yet under this leader epoch.
+// unknown stands for an offset or broker epoch of a follower that has not fetched yet in this leader epoch.
 const unknown = int64(-1)
 
 // follower is a replica's progress according to its fetches.
@@ -56,7 +56,7 @@ type Ledger struct {
 	standing  Standing
 	followers []follower
 	end       int64 // the leader's log end offset
-	safe      int64 // the leader's own limit on the high watermark: see Moved
+	safe      int64 // the offset up to which the leader's own log allows commits; see Moved
 	committed int64
 
 	// asked is the ISR of the request in flight. maybe lists the replicas that an earlier request with an unknown
@@ -68,13 +68,14 @@ type Ledger struct {
 // Leadership is the initial state of a Ledger.
 type Leadership struct {
 	Leader        kafka.BrokerID
-	Begin         int64 // where the log ended when the leadership began
+	Begin         int64 // the log end offset at the start of the leader epoch
 	HighWatermark int64
 	// LagMax is how long a follower may fail to catch up before it is out of sync (replica.lag.time.max.ms).
 	LagMax time.Duration
 }
 
-// New returns a Ledger. Followers in the ISR have LagMax to show that they are in sync.
+// New returns a Ledger for a new leader epoch. Followers in the ISR count as caught up as of now, so they have LagMax
+// to catch up.
 func New(leadership Leadership, standing Standing, now time.Time) *Ledger {
 	l := &Ledger{
 		leader: leadership.Leader, begin: leadership.Begin, lagMax: leadership.LagMax,
@@ -163,11 +164,12 @@ func (l *Ledger) Fetched(broker kafka.BrokerID, epoch, offset int64, now time.Ti
 // HighWatermark is the offset below which everything is committed.
 func (l *Ledger) HighWatermark() int64 { return l.committed }
 
-// Tick recomputes the high watermark as time passes, because a stalled follower outside the ISR stops holding it
-// back.
+// Tick recomputes the high watermark without a new fetch or append. A follower that is about to join the ISR holds the
+// high watermark back, but only until it has lagged for LagMax.
 func (l *Ledger) Tick(now time.Time) { l.commit(now) }
 
-// commit advances the high watermark to the lowest offset among the leader and the followers that count.
+// commit advances the high watermark to the lowest offset among the leader and the followers that it must wait for (see
+// counts). It does nothing while the ISR is below its minimum size.
 func (l *Ledger) commit(now time.Time) {
 	if len(l.standing.ISR) < l.standing.Minimum {
 		return
@@ -208,8 +210,9 @@ func (l *Ledger) lags(f *follower, now time.Time) bool {
 // joins reports whether a follower can join the ISR. It must have reached the high watermark and the start of the
 // leader epoch, because a new leader's high watermark may be behind its predecessor's.
 //
-// Below the minimum ISR the high watermark stands still, so the follower must also be fetching, and appending what it
-// gets. One that has the whole log is exempt: a fetch session does not report idle partitions.
+// It must also have fetched and appended within lagMax: while the ISR is below its minimum size, the high watermark
+// does not move, so even a stalled follower may have reached it. A follower that has the whole log is exempt, because a
+// fetch session does not report idle partitions.
 func (l *Ledger) joins(f *follower, now time.Time) bool {
 	fetching := f.end >= l.end || now.Sub(f.fetched) <= l.lagMax && now.Sub(f.appended) <= l.lagMax
 	return fetching && l.admissible(f) && f.end >= l.committed && f.end >= l.begin

@@ -23,7 +23,8 @@ type Acknowledgement struct {
 	Types                   []int8
 }
 
-// Validate checks the form of a partition's acknowledgements. highest is the highest type that the request may use.
+// Validate checks that a partition's acknowledgements are ascending, do not overlap, and have valid types. highest is
+// the highest type that the request may use.
 func Validate(acks []Acknowledgement, highest int8) error {
 	last := int64(-1)
 	for _, ack := range acks {
@@ -101,7 +102,7 @@ func (w *Window) checkHeld(owner Owner, ack Acknowledgement) error {
 	return nil
 }
 
-// Expire releases the records whose deadline has come, and reports whether there were any.
+// Expire releases the records whose acquisition locks have expired by now, and reports whether there were any.
 func (w *Window) Expire(now time.Duration, rules *settings.Delivery) bool {
 	if at, ok := w.Deadline(); !ok || at > now {
 		return false

@@ -8,20 +8,23 @@ import (
 )
 
 const (
-	// MaxAcquired bounds one acquisition, which may otherwise exceed the limit on locks by a whole batch.
+	// MaxAcquired is the hard limit on the records in one acquisition. Rounding up to a batch boundary could otherwise
+	// exceed the limit on record locks by a whole batch.
 	MaxAcquired = 10_000
-	// maxBridged is the number of unavailable offsets that one read may cross. Their bytes are sent for nothing.
+	// maxBridged limits how many unavailable offsets one read may span between available ones. Their bytes are sent to the
+	// member, but not used.
 	maxBridged = 1000
 )
 
-// Wanted is what to read for the next acquisition.
+// Wanted is the offset range [Start, End) to read from the log for the next acquisition.
 type Wanted struct {
 	Start, End int64
 	Records    int64 // available records in the range; 0 if there is nothing to read
 	Again      bool  // the record at Start is a redelivery
 }
 
-// Want returns the lowest available offsets below upTo.
+// Want returns the range to read in order to acquire up to the given number of records. It covers the lowest available
+// offsets below upTo.
 func (w *Window) Want(records, upTo int64, rules *settings.Delivery) Wanted {
 	var wanted Wanted
 	bridged := int64(0)
@@ -45,7 +48,8 @@ func (w *Window) Want(records, upTo int64, rules *settings.Delivery) Wanted {
 	return wanted
 }
 
-// room returns how many new records may be handed out.
+// room returns how many never-delivered records may be acquired before the unfinished records reach rules.MaxLocks. It
+// may be negative.
 func (w *Window) room(rules *settings.Delivery) int64 {
 	return int64(rules.MaxLocks) - w.sizes[available] - w.sizes[acquired] - w.sizes[dying]
 }
@@ -53,18 +57,19 @@ func (w *Window) room(rules *settings.Delivery) int64 {
 // Batch is the range of offsets of a record batch.
 type Batch struct{ Start, End int64 }
 
-// Read describes a part of the log that starts at Wanted.Start. Its offsets outside of Batches have nothing to deliver:
-// they are holes, markers or aborted records.
+// Read describes the offsets [Start, End) that were read from the log. Batches lists the deliverable batches. The other
+// offsets are gaps, transaction markers or aborted records.
 type Read struct {
 	Start, End int64
 	Batches    []Batch
 }
 
-// Request is a member's demand for records.
+// Request holds the parameters with which a member acquires records.
 type Request struct {
 	Owner      Owner
 	MaxRecords int64
-	// BatchSize ends a range at the first batch boundary after so many records.
+	// BatchSize is the number of records after which an acquired range is split at the next batch boundary. It is ignored
+	// if Exact is set.
 	BatchSize int64
 	// Exact forbids rounding MaxRecords up to the end of a batch (KIP-1206).
 	Exact bool
@@ -75,9 +80,9 @@ type Request struct {
 type Acquisition struct {
 	Ranges  []Range
 	Records int64
-	// Skipped says that offsets with nothing to deliver were finished.
+	// Skipped is true if offsets with nothing to deliver, such as gaps or markers, were marked as done.
 	Skipped bool
-	// Suspect says that the records have failed repeatedly, and should not be delivered together with others.
+	// Suspect is true if delivery of these records has failed repeatedly, so the response should include no other records.
 	Suspect bool
 }
 
@@ -106,7 +111,7 @@ func (w *Window) Acquire(read Read, request Request, rules *settings.Delivery) A
 	return p.Acquisition
 }
 
-// plan walks through a read without changing the window.
+// plan computes which offsets of a read to acquire or skip, without changing the window.
 type plan struct {
 	Acquisition
 	window  *Window
@@ -117,7 +122,8 @@ type plan struct {
 	edits   []Range // the ranges to change; a Count of 0 means that there is nothing to deliver
 }
 
-// next moves to the next available offset below end, and returns the run that starts there, which may exceed end.
+// next advances p.at to the next available offset below end, and returns the range of available offsets with the same
+// delivery count that starts there. The range may extend beyond end. ok is false if there is no such offset.
 func (p *plan) next(end int64) (run Range, ok bool) {
 	for _, s := range p.window.from(p.at) {
 		if p.at >= end || s.phase == available {
@@ -159,8 +165,9 @@ func (p *plan) take(batch Batch) bool {
 	return true
 }
 
-// allowance returns how many records of a run may be acquired. From half the delivery limit on, each attempt gets half
-// as many, and the last gets one, so that a record that crashes its consumer does not take its neighbours with it.
+// allowance returns how many records may be acquired from run, a range of available offsets. Once their delivery count
+// reaches half the limit, each attempt gets half as many records as the previous one, and the last attempt gets one.
+// This keeps a record that crashes its consumer from using up the delivery attempts of its neighbours.
 func (p *plan) allowance(run Range, batch Batch, batchStarted bool) int64 {
 	halvings := run.Count + 1 - max(2, (p.limit+1)/2)
 	if p.Records == 0 && halvings > 0 {

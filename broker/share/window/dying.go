@@ -2,18 +2,18 @@ package window
 
 import "github.com/firnlog/firn/internal/settings"
 
-// Letter is a record that waits for its dead letter.
+// Letter identifies a record whose dead letter has yet to be written. Count is its delivery count.
 type Letter struct {
 	Offset   int64
 	Count    int16
-	Rejected bool // a member rejected it; if false, it reached the delivery limit
+	Rejected bool // true if a member rejected the record, false if it reached the delivery limit
 }
 
-// HasDying reports whether any record waits for its dead letter.
+// HasDying reports whether any record's dead letter has yet to be written.
 func (w *Window) HasDying() bool { return w.sizes[dying] > 0 }
 
-// Dying returns the records that wait for their dead letters. The cause is not stored, so after a change of leader it
-// follows from the delivery count.
+// Dying returns the records whose dead letters have yet to be written. Letter.Rejected is not persisted, so after a
+// leader change it is inferred from the delivery count.
 func (w *Window) Dying(rules *settings.Delivery) []Letter {
 	letters := make([]Letter, 0, w.sizes[dying])
 	for _, s := range w.spans {

@@ -10,7 +10,7 @@ import (
 // Owner identifies the session that holds records.
 type Owner uint64
 
-// Range is a run of offsets with the same delivery count.
+// Range is the offset range [Start, End), whose records all have the delivery count Count.
 type Range struct {
 	Start, End int64
 	Count      int16
@@ -21,7 +21,7 @@ type phase uint8
 const (
 	available phase = iota
 	acquired
-	dying // waits for its dead letter
+	dying // rejected or at the delivery limit; its dead letter has yet to be written
 	done
 )
 
@@ -29,7 +29,7 @@ const (
 type cell struct {
 	phase    phase
 	count    int16
-	rejected bool // dying because a member rejected it
+	rejected bool // in the dying phase, whether a member rejected the record
 	owner    Owner
 	deadline time.Duration
 }
@@ -39,7 +39,7 @@ type span struct {
 	cell
 }
 
-// Counts are numbers of records by what happened to them.
+// Counts holds the number of records affected by each kind of event.
 type Counts struct {
 	Acquired, Accepted, Released, Rejected int64
 	TimedOut                               int64 // the lock expired
@@ -47,13 +47,13 @@ type Counts struct {
 	Expired                                int64 // removed from the log while unfinished
 }
 
-// Window is the state of a share partition. Times are durations since any fixed moment. Every change takes time linear
-// in the number of ranges, which the limit on unfinished records bounds.
+// Window is the state of a share partition. Times are durations since an arbitrary fixed instant. Every change takes
+// time linear in the number of spans, which is bounded by the limit on unfinished records.
 type Window struct {
-	start, end int64  // offsets from end on were never handed out
-	spans      []span // cover [start, end)
+	start, end int64  // offsets below start are done; offsets from end on were never delivered
+	spans      []span // contiguous and in order, covering [start, end)
 	scratch    []span
-	sizes      [done + 1]int64 // offsets in each phase
+	sizes      [done + 1]int64 // the number of offsets in each phase
 	deadline   time.Duration   // the earliest lock deadline, if any record is acquired
 	counts     Counts
 }
@@ -80,7 +80,8 @@ func New(start int64, stored []sharestate.Range) *Window {
 // Start returns the first offset that is not done.
 func (w *Window) Start() int64 { return w.start }
 
-// Stored returns the ranges to store. A delivery in progress is not counted yet.
+// Stored returns the ranges to store at the coordinator. Acquired records are stored as available, without counting the
+// delivery in progress.
 func (w *Window) Stored() []sharestate.Range {
 	var stored []sharestate.Range
 	for _, s := range w.spans {
@@ -100,7 +101,7 @@ func (w *Window) Stored() []sharestate.Range {
 	return stored
 }
 
-// Deadline returns when the first lock expires.
+// Deadline returns when the earliest acquisition lock expires, or false if no records are acquired.
 func (w *Window) Deadline() (at time.Duration, ok bool) { return w.deadline, w.sizes[acquired] > 0 }
 
 // Held returns how many records each owner holds.
@@ -122,14 +123,14 @@ func (w *Window) OldestCount() int16 {
 	return w.spans[0].count
 }
 
-// TakeCounts returns what has happened since the last call.
+// TakeCounts returns the counts accumulated since the last call, and resets them.
 func (w *Window) TakeCounts() Counts {
 	counts := w.counts
 	w.counts = Counts{}
 	return counts
 }
 
-// Trim finishes everything below the log start offset, and reports whether there was anything.
+// Trim marks all offsets below logStart as done, and reports whether the start offset has advanced.
 func (w *Window) Trim(logStart int64) bool {
 	if logStart <= w.start {
 		return false

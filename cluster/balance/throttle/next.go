@@ -3,16 +3,17 @@ package throttle
 import "github.com/firnlog/firn/cluster/balance"
 
 const (
-	// DefaultAtOnce is how many partitions are copied at a time: enough to keep the throttles of many brokers busy, and
-	// few enough that each ends soon and frees its old disk.
+	// DefaultAtOnce is the default number of partitions that are copied at a time: enough to use the throttled bandwidth
+	// of many brokers, and few enough that each move finishes soon and frees the disk space of its old replicas.
 	DefaultAtOnce = 32
 	// maxNoteBytes limits the JSON size of a Note, so that the old and the new note together fit into a string of Kafka's
 	// older requests (32,767 bytes).
 	maxNoteBytes = 15_000
 )
 
-// Next splits the waiting moves into those to start now and the rest. At most atOnce moves, including the active
-// ones, copy data at a time. Moves that copy nothing are limited only by the size of the note.
+// Next splits the waiting moves into those to start now and the rest. At most atOnce moves, including the active ones,
+// copy data at a time. All started moves, even those that copy nothing, must also fit in a Note of maxNoteBytes. If no
+// move is active, at least one starts.
 func Next(active, waiting []balance.Move, atOnce int) (now, rest []balance.Move) {
 	// Upper bounds on the JSON size of a note's elements, excluding topic names.
 	const ofTopic, ofPartition, ofReplica = 128, 8, 20

@@ -22,15 +22,15 @@ const (
 	Followers = "follower.replication.throttled.replicas"
 )
 
-// Controller is the owner of the moves that firn.rebalance makes.
+// Controller is the Note.Owner of reassignments that the controller starts because of the firn.rebalance setting.
 const Controller = "firn.rebalance"
 
 // Note records the owner of a reassignment, its partitions, and the throttle settings applied for it. The zero value
 // means no note.
 type Note struct {
 	Owner string `json:"owner"`
-	Rate  int64  `json:"rate"` // bytes a second; 0: no throttle
-	// Before holds the previous cluster-wide rates, if any, that Rate has replaced.
+	Rate  int64  `json:"rate"` // in bytes per second; 0 means no throttle
+	// Before holds the cluster-wide rate settings that Rate has replaced, by name, so that they can be restored.
 	Before map[string]string `json:"before,omitempty"`
 	Topics map[string]Topic  `json:"topics"`
 }
@@ -41,8 +41,8 @@ type Topic struct {
 	Listed     map[string][]string `json:"listed,omitempty"` // entries added to the Leaders and Followers settings
 }
 
-// Read parses the note in the cluster-wide broker settings. It treats an invalid note as absent, so the next one
-// overwrites it.
+// Read parses the Note in the cluster-wide broker settings. It returns the zero Note if the setting is absent or
+// invalid, so an invalid note is simply overwritten.
 func Read(cluster map[string]string) Note {
 	var note Note
 	if json.Unmarshal([]byte(cluster[settings.ReassignNote]), &note) != nil {
@@ -66,10 +66,10 @@ func (n Note) Partitions() (all []kafka.TopicPartition) {
 	return all
 }
 
-// Edit changes settings of one topic, or of all brokers, at once.
+// Edit is a set of changes, applied together, to the settings of one topic or to the cluster-wide broker settings.
 type Edit struct {
-	Topic  string             // empty: all brokers
-	Values map[string]*string // nil deletes
+	Topic  string             // empty for the cluster-wide broker settings
+	Values map[string]*string // new values by setting name; a nil value deletes the setting
 }
 
 // Settings holds the current dynamic configs.
@@ -86,8 +86,8 @@ type Spec struct {
 	Moves []balance.Move
 }
 
-// Edits returns the changes from the current note's throttle, regardless of its owner, to spec. Apply them in order.
-// If that is interrupted at any point, the note still covers every applied setting.
+// Edits returns the edits that replace the throttle in the current Note, whoever owns it, with spec. Apply them in
+// order: wherever they are interrupted, the stored note then still covers every applied setting.
 func Edits(now Settings, spec Spec) []Edit {
 	old := Read(now.Cluster)
 	next := Note{Owner: spec.Owner, Rate: spec.Rate, Topics: throttledBy(now, old, spec)}
@@ -110,8 +110,9 @@ func Edits(now Settings, spec Spec) []Edit {
 	return appendEdit(edits, "", cluster, noted(cluster, next))
 }
 
-// throttledBy lists the replicas that a spec throttles: all possible leaders, and the added replicas. It does not
-// claim entries that an operator or another tool has listed.
+// throttledBy returns the Note.Topics for a spec. It throttles a move's current replicas as leaders, since any of them
+// may lead, and its added replicas as followers. It omits entries that an operator or another tool has already listed,
+// so that they are not removed later.
 func throttledBy(now Settings, old Note, spec Spec) map[string]Topic {
 	topics, lists := map[string]Topic{}, map[string]map[string][]string{}
 	for _, move := range spec.Moves {
@@ -184,8 +185,9 @@ func relisted(set map[string]string, old, next Topic) map[string]string {
 	return after
 }
 
-// noted returns the cluster-wide settings with a new note and its rate. A rate that an operator has changed since is
-// kept until a note with a different rate replaces it.
+// noted returns a copy of the cluster-wide settings with next as the note, and with its rate applied. If an operator
+// has changed a rate since the old note set it, that rate is kept until a note with a different, nonzero rate replaces
+// it.
 func noted(cluster map[string]string, next Note) map[string]string {
 	old, after := Read(cluster), map[string]string{}
 	maps.Copy(after, cluster)

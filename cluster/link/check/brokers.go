@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// probeTimeout ends connection attempts that a firewall drops. At most parallelProbes attempts run at a time.
+	// probeTimeout limits a broker's connection test, which would otherwise hang if a firewall drops its packets. At most
+	// parallelProbes connections are attempted at a time.
 	probeTimeout   = 10 * time.Second
 	parallelProbes = 16
-	// maxProducers bounds the size of a response.
+	// maxProducers limits the length of probeResponse.Producers.
 	maxProducers = 10_000
 )
 
@@ -31,9 +32,9 @@ type probeRequest struct {
 }
 
 type probeResponse struct {
-	Failure   string   // why the broker does not reach all brokers of the source
-	FreeBytes int64    // including the space that copies of the source already use
-	Producers []string // the topics with local producers whose ids are in the requested ranges
+	Failure   string   // why the broker cannot reach all brokers of the source; empty if it can
+	FreeBytes int64    // free disk space, plus the space that copies from this source already use
+	Producers []string // topic and id of each local producer whose id is in probeRequest.Ranges
 }
 
 const probeRPC = rpc.Method[probeRequest, probeResponse](rpc.LinkProbe)
@@ -66,7 +67,8 @@ func (c *Checker) probe(ctx context.Context, request probeRequest) (probeRespons
 	return response, nil
 }
 
-// reach connects to every broker of the source with this node's properties file.
+// reach checks that this node can connect to every broker of the source, using its own copy of the link's properties
+// file.
 func (c *Checker) reach(ctx context.Context, link source.Link) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Checker checks links from one node.
+// Checker runs `firn link check` on a node.
 type Checker struct {
 	Links      *link.Service
 	Source     source.Options
@@ -54,7 +54,7 @@ type run struct {
 
 // Run checks a link, and reports failures as findings. l.SourceCluster is empty if the link does not exist yet.
 func (c *Checker) Run(ctx context.Context, l *image.Link) Report {
-	// New connections use the properties file as it is now.
+	// Use a new client, so that its connections use the current contents of the link's properties file.
 	client := source.New(c.Source, source.Link{Name: l.Name, Addresses: l.Bootstrap, ClusterID: l.SourceCluster})
 	defer client.Close()
 	r := run{Checker: c, findings: findings{}, link: l, image: c.Image(), client: client, report: Report{Bytes: -1}}
@@ -86,7 +86,8 @@ func (r *run) checkOptions() bool {
 	return err == nil
 }
 
-// checkSource selects the topics, and reports whether the source has responded.
+// checkSource connects to the source, checks its version, and selects the topics to check. It reports whether the
+// source has responded.
 func (r *run) checkSource(ctx context.Context) bool {
 	metadata, err := r.client.Metadata(ctx, nil)
 	var response kmsg.Response
@@ -136,7 +137,7 @@ func (r *run) judgeVersions(versions *kversion.Versions, metadata *source.Metada
 	}
 }
 
-// grant returns the advice to add an ACL.
+// grant returns the advice to grant the link's user a permission at the source.
 func (r *run) grant(permission string) string {
 	if r.user == "" {
 		return "Grant the link's user " + permission + " at the source."

@@ -70,11 +70,13 @@ func (r *run) checkGroupSettings(ctx context.Context) {
 	}
 }
 
-// checkProducers reports open transactions, and returns the ranges of the source's producer ids. Range 0 is always
-// among them, because Kafka before 2.8 does not list its producers.
+// checkProducers adds findings for open transactions and for links to other sources. It returns the sorted producer id
+// ranges (see image.ProducerIDRange) that the source uses. Range 0 is always included, because Kafka before 2.8 does
+// not list its producers.
 func (r *run) checkProducers(ctx context.Context) []int64 {
 	ranges := []int64{0}
-	for tp, result := range r.client.Producers(ctx, r.partitions) { // checkRecords has reported the same errors
+	// Ignore errors: checkRecords has reported the same ones.
+	for tp, result := range r.client.Producers(ctx, r.partitions) {
 		for _, producer := range result.Value {
 			ranges = append(ranges, image.ProducerIDRange(producer.ID))
 			if producer.TransactionStart >= 0 {
@@ -117,7 +119,8 @@ func (r *run) checkSecurity(ctx context.Context) {
 	}
 }
 
-// judgeOption reports on resources that a link copies only on request. count is how many the source has.
+// judgeOption checks resources, such as ACLs, that a link copies only if an option requests it. It adds a finding if
+// they are requested but unreadable, or exist but are not requested. count is how many the source has.
 func (r *run) judgeOption(option, what, operation string, requested bool, count int, err error) {
 	switch {
 	case requested && err != nil:

@@ -11,13 +11,15 @@ import (
 )
 
 const (
-	// catchUpWait is the time that a nearly current copy gets to reach the end offsets just read from a busy source.
+	// catchUpWait is how long a copy is given to reach the source's end offsets before it is reported as behind. The copy
+	// of a busy source always lags a little.
 	catchUpWait = time.Second
-	// leadersTimeout bounds the wait for this cluster's leaders.
+	// leadersTimeout limits the wait for reports from this cluster's partition leaders.
 	leadersTimeout = 5 * time.Second
 )
 
-// checkGroupTopics reports the groups whose input or Kafka Streams state is not copied.
+// checkGroupTopics adds findings for Kafka Streams state topics that are not copied, and for groups whose input or
+// state topics are still behind the source.
 func (r *run) checkGroupTopics(ctx context.Context, commits map[string][]source.Commit) {
 	metadata, err := r.client.Metadata(ctx, nil)
 	if err != nil {
@@ -70,7 +72,8 @@ func (r *run) topicsBehind(ctx context.Context, metadata *source.Metadata) []str
 	}
 }
 
-// checkGroupEpochs reports the groups whose offsets the link moves back.
+// checkGroupEpochs adds a finding for groups whose committed offsets lie beyond the end of their leader epoch. The link
+// rewinds such offsets, so the groups may read records again.
 func (r *run) checkGroupEpochs(ctx context.Context, metadata *source.Metadata, commits map[string][]source.Commit) {
 	selected := map[string]source.Result[[]source.Commit]{}
 	for group, offsets := range commits {

@@ -32,15 +32,15 @@ type topic struct {
 	sample
 }
 
-// sample describes the first records of some partitions.
+// sample summarizes the first batches read from some of a topic's partitions.
 type sample struct {
 	bytes, offsets int64
-	oldest         int64 // the lowest timestamp of a batch, or 0
+	oldest         int64 // the lowest max timestamp of the sampled batches, or 0
 	legacy         bool
 	corrupt, err   error
 }
 
-// size estimates the bytes of a number of offsets.
+// size estimates how many bytes a number of offsets takes, from the sample's average.
 func (s *sample) size(offsets int64) int64 {
 	return int64(float64(offsets) * float64(s.bytes) / float64(max(s.offsets, 1)))
 }
@@ -85,7 +85,7 @@ func (r *run) checkRecords(ctx context.Context) {
 	reading.SetLimit(parallelSamples)
 	for _, t := range r.topics {
 		starts := filled[t.Name][:min(len(filled[t.Name]), max(maxSamples/len(r.topics), 1))]
-		if len(starts) == 0 { // an offset out of range tests the permission without waiting for records
+		if len(starts) == 0 { // for an empty topic, fetch out of range, which tests the permission without waiting
 			starts = []position{{kafka.TopicPartition{Topic: t.Name}, math.MaxInt64}}
 		}
 		reading.Go(func() error {

@@ -8,7 +8,7 @@ import (
 // Report describes what a link would copy, as far as the link's user may see it.
 type Report struct {
 	SourceClusterID string // empty if the source cannot be reached
-	SourceVersion   string // the Kafka release that its API versions correspond to
+	SourceVersion   string // the source's Kafka release, guessed from its API versions
 
 	Brokers, Topics, Partitions, Groups int
 	Records                             int64 // the number of offsets, including markers and compaction gaps
@@ -20,7 +20,8 @@ type Report struct {
 // Severity says how much a finding matters.
 type Severity string
 
-// With an Error, something would not be copied. A Warning requires a decision before the promotion.
+// The severities. Error means that something would not be copied. Warning means that the operator must make a decision
+// before the promotion.
 const (
 	Error   Severity = "error"
 	Warning Severity = "warning"
@@ -36,10 +37,10 @@ type Finding struct {
 	Count           int      // the number of names, including those beyond maxNames
 }
 
-// maxNames keeps the report of a large cluster readable.
+// maxNames limits the length of Finding.Names, to keep the report of a large cluster readable.
 const maxNames = 100
 
-// kind is a finding without its names.
+// kind is a Finding without the names of the affected resources. Findings of the same kind are merged.
 type kind struct {
 	severity              Severity
 	code, message, advice string

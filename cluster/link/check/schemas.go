@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// schemasTimeout and maxSchemaBytes allow for more than 100,000 schema versions, which the check holds in memory.
+	// schemasTimeout and maxSchemaBytes limit the read of the source's _schemas topic, which the check holds in memory.
+	// They allow for more than 100,000 schema versions.
 	schemasTimeout = 20 * time.Second
 	maxSchemaBytes = 512 << 20
-	// schemaFetchBytes keeps the round trips to a distant source few.
+	// schemaFetchBytes is the fetch size for _schemas. It is large, to save round trips to a distant source.
 	schemaFetchBytes = 4 << 20
 
 	keepRegistry = "keep using the source's registry."
@@ -48,7 +49,8 @@ func schemaFindings() map[registry.Problem]kind {
 	}
 }
 
-// checkSchemas reads the source's _schemas as firn's registry will.
+// checkSchemas reads the source's _schemas topic, and adds findings for whatever firn's schema registry could not serve
+// correctly.
 func (r *run) checkSchemas(ctx context.Context) {
 	i := slices.IndexFunc(r.topics, func(t *topic) bool { return t.Name == settings.RegistryTopic })
 	if i < 0 || errors.Is(r.topics[i].err, kafka.TopicAuthorizationFailed) { // that error has its own finding
@@ -79,7 +81,8 @@ func (r *run) checkSchemas(ctx context.Context) {
 	}
 }
 
-// schemaReader passes the records of _schemas to an audit. Registries write no transactions.
+// schemaReader feeds the records of the source's _schemas topic to a registry.Audit. It need not filter out aborted
+// records, because schema registries do not use transactions.
 type schemaReader struct {
 	audit  *registry.Audit
 	offset int64

@@ -12,8 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// localSegments is how many segments a tiered partition holds during a copy: the active one, and three sealed ones when
-// it starts to wait for uploads.
+// localSegments is how many segments of a tiered partition are assumed to be on disk during a copy: the active one,
+// plus the three sealed ones at which the copy starts to wait for uploads.
 const localSegments = 4
 
 func (r *run) selectTopics(ctx context.Context, metadata *source.Metadata) {
@@ -86,7 +86,8 @@ func (r *run) checkSettings() {
 	}
 }
 
-// losesRecords reports whether our settings are stricter than the source's, and affect records that it has now.
+// losesRecords reports whether the topic's retention or compaction settings in this cluster, ours, are stricter than
+// the source's, and would delete records that the source currently has.
 func (t *topic) losesRecords(ours settings.TopicConfig, now int64) bool {
 	theirs := t.here.Source.Value
 	policy, known := theirs["cleanup.policy"]

@@ -17,13 +17,13 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// These are the versions of OffsetForLeaderEpoch and ListOffsets. Like the fetches, both requests carry the source's
-// leader epoch, so all responses describe the same log.
+// The versions of OffsetForLeaderEpoch and ListOffsets that are sent to the source. Like the fetches, both requests
+// carry the source's leader epoch, so all responses describe the same log.
 const epochsVersion, offsetsVersion = 4, 7
 
 var errOmitted = errors.New("the source omitted the partition from its response")
 
-// compareAll compares partitions with the source, and starts their streams.
+// compareAll compares the partitions' logs with the source's, and starts fetching each partition whose log agrees.
 func (t *task) compareAll(ctx context.Context, due []*partition) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -76,8 +76,9 @@ func (t *task) describe(ctx context.Context, due []*partition) (map[string]*sour
 	return topics, client, nil
 }
 
-// ask reads the start, end and leader epoch end offsets from one broker of the source into the comparisons. That broker
-// must lead all their partitions, which must be ordered by topic.
+// ask fills in the comparisons from one broker of the source: the log start offset, the end offset, and the offset at
+// which the local log's latest leader epoch ends there. That broker must lead all the partitions, which must be ordered
+// by topic.
 func ask(ctx context.Context, client *source.Client, all []*comparison) error {
 	epochs, err := askEpochs(ctx, client, all)
 	if err != nil {

@@ -7,18 +7,18 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// run describes the whole batches at the start of a response.
+// run summarizes the complete batches at the start of a partition's fetched data.
 type run struct {
 	size      int
 	end       int64
 	epoch     kafka.LeaderEpoch // the highest leader epoch
 	compacted bool              // some offsets have no record
-	intact    int               // the size of the batches before the first offset without a record
-	err       error             // the error in the data after the batches; nil if that is only cut off
+	intact    int               // total bytes of the leading batches that show no compaction
+	err       error             // why the data after the batches is invalid; nil if it is just an incomplete batch
 }
 
 // prepare scans fetched batches that continue a log at offset, and summarizes them. Replication needs a leader epoch in
-// every batch, so it gives a batch without an epoch that of the previous batch, or 0.
+// every batch, so a batch without one is patched in place with the previous batch's epoch, or 0.
 func prepare(records []byte, offset int64, latest kafka.LeaderEpoch) run {
 	r := run{end: offset, epoch: max(latest, 0)}
 	for r.size < len(records) {
@@ -50,7 +50,8 @@ const (
 	different
 )
 
-// compareBatches compares two headers by what compaction and erasure on either side leave unchanged.
+// compareBatches determines whether a local batch and the source's batch originate from the same write. It returns
+// undecided if compaction or an erasure on either side could explain the differences between their headers.
 func compareBatches(ours, theirs record.Batch) likeness {
 	whole := func(b record.Batch) bool { return b.Count() > b.LastOffsetDelta() && !b.HasDeleteHorizon() }
 	switch {
@@ -68,10 +69,12 @@ func compareBatches(ours, theirs record.Batch) likeness {
 	return undecided
 }
 
-// isPlaceholder reports whether a batch only occupies offsets, like the one that ends a gap.
+// isPlaceholder reports whether a batch has neither records nor a producer id, and so only occupies offsets. Such a
+// batch is appended to move a log past offsets that the source has deleted.
 func isPlaceholder(batch record.Batch) bool { return batch.Count() == 0 && !batch.HasProducerID() }
 
-// withoutAborts implements breakage.LinkDropsAborts. The last batch stays, or it would be fetched again and again.
+// withoutAborts removes the abort markers from records, to inject the deliberate bug breakage.LinkDropsAborts. It keeps
+// the last batch, which would otherwise be fetched again and again.
 func withoutAborts(records []byte) (kept []byte) {
 	for batch, rest, err := record.Next(records); err == nil; batch, rest, err = record.Next(rest) {
 		if marker, ends, _ := batch.EndMarker(); !ends || marker.Type != record.Abort || len(rest) == 0 {

@@ -15,14 +15,16 @@ import (
 
 const (
 	tombstoneSetting = "delete.retention.ms"
-	// minTombstoneLife is the least delete.retention.ms that is acted on. No copy could keep up with much less.
+	// minTombstoneLife is the lower bound applied to the source's delete.retention.ms when checking for missed tombstones.
+	// With a much smaller value, every copy would appear to have lagged too long.
 	minTombstoneLife = time.Minute
-	// defaultTombstoneLife is Kafka's default.
+	// defaultTombstoneLife is Kafka's default for delete.retention.ms.
 	defaultTombstoneLife = 24 * time.Hour
 )
 
 // readTombstoneLives reads the source's current delete.retention.ms for the partitions that have lagged for more than
-// minTombstoneLife, because the copied setting may be just as outdated. If the read fails, the copied setting applies.
+// minTombstoneLife, because the setting may have changed at the source meanwhile. If the read fails, the setting that
+// was copied earlier applies.
 func readTombstoneLives(ctx context.Context, client *source.Client, all []*comparison) {
 	var names []string
 	for _, c := range all {
@@ -62,7 +64,8 @@ func (s *stream) noteCompacted(start, end int64) {
 	}
 }
 
-// tombstoneLifeMs returns the source's delete.retention.ms, which may differ from the topic's setting here.
+// tombstoneLifeMs returns the best known value of the source's delete.retention.ms, but at least minTombstoneLife. It
+// may differ from the topic's setting in this cluster.
 func (s *stream) tombstoneLifeMs() int64 {
 	life := s.Config().DeleteRetentionMs
 	if topic, _ := s.task.options.Metadata.Image().TopicInfoByID(s.ID().ID); topic.Link != nil {
@@ -94,7 +97,8 @@ func (s *stream) checkMarkers() error {
 	last := s.Local.LastRecordsOfProducers()
 	for _, open := range openTransactions(s.Local) {
 		copiedAt := last[open.ProducerID].AppendedAt
-		if last[open.ProducerID].LastDataOffset < firstEnd { // a restart or replication has reset AppendedAt
+		// The record predates this broker's copying, so a restart or replication may have reset AppendedAt.
+		if last[open.ProducerID].LastDataOffset < firstEnd {
 			copiedAt = min(copiedAt, max(open.Timestamp, s.Link.EmptyAt()))
 		}
 		if s.Local.NowMs()-copiedAt > life {
@@ -106,9 +110,9 @@ func (s *stream) checkMarkers() error {
 	return nil
 }
 
-// mayLackTombstones reports whether the source may have removed the tombstone of a copied record. It is called when the
-// next batches show compaction. The removal is possible once delete.retention.ms has passed since both the record was
-// copied and the tombstone was written.
+// mayLackTombstones reports whether the source's compaction may have removed the tombstone for a copied record before
+// that tombstone was copied. Call it when fetched batches show signs of compaction. The removal is possible only if
+// both the copying of the record and the writing of the tombstone were more than delete.retention.ms ago.
 func (s *stream) mayLackTombstones() bool {
 	end := s.Local.EndOffset()
 	if end <= s.from && !s.Link.Keep {
@@ -122,7 +126,8 @@ func (s *stream) mayLackTombstones() bool {
 	if time.Since(known).Milliseconds() <= life || now-s.Link.EmptyAt() <= life {
 		return false
 	}
-	// A new leader knows only that the tombstone was written after its last batch.
+	// A new leader does not know when the copy was last caught up, only that a missed tombstone was written after the last
+	// copied batch.
 	last := s.HeaderAt(end - 1)
 	return last == nil || last.MaxTimestamp() > now || last.MaxTimestamp() < now-life
 }

@@ -16,11 +16,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// staleMetadata is how long a broker of the source is assumed to have stale metadata when it reports a lower leader
-// epoch than the local log has.
+// staleMetadata is how long the source may report a lower leader epoch than the local log has before the copy is
+// reported as diverged; until then, stale metadata is assumed. It is also how long a delete.retention.ms read from the
+// source is used.
 const staleMetadata = time.Minute
 
-// maxUploadHold is how long the uploads of a resumed partition wait for a comparison with the source.
+// maxUploadHold is how long a partition that was resumed after a promotion holds back its uploads while it waits for a
+// successful comparison with the source.
 const maxUploadHold = time.Minute
 
 // comparison checks whether the local log is a prefix of the source's log.
@@ -33,7 +35,7 @@ type comparison struct {
 	epoch      kafka.LeaderEpoch
 	start, end int64             // end is -1 if unknown
 	startEpoch kafka.LeaderEpoch // -1 if unknown
-	epochEnd   epochs.End        // where epoch latest ends at the source; its offset is -1 if unknown
+	epochEnd   epochs.End        // where the epoch in the latest field ends at the source; EndOffset is -1 if unknown
 	err        error
 }
 
@@ -45,7 +47,7 @@ func (c *comparison) locate(topic *source.Topic) error {
 	switch known := c.Link.SourceID; {
 	case topic == nil:
 		return errOmitted
-	case topic.Err != nil: // the controller finds out whether it was deleted
+	case topic.Err != nil: // the controller's poll detects whether the topic was deleted
 		return fmt.Errorf("describe the topic at the source: %w", topic.Err)
 	case !known.IsZero() && topic.ID != known:
 		return fmt.Errorf("the topic at the source has id %s instead of %s", topic.ID, known)
@@ -68,7 +70,8 @@ func (c *comparison) locate(topic *source.Topic) error {
 	return nil
 }
 
-// conclude starts a stream, unless the responses of the source rule that out.
+// conclude evaluates the source's responses, and starts a stream that fetches the partition. It returns an error
+// instead if the log must first be truncated, or cannot be continued.
 func (c *comparison) conclude(ctx context.Context) error {
 	if err := c.checkEpochOrder(); err != nil {
 		return err
@@ -118,7 +121,7 @@ func (c *comparison) findCommon(ctx context.Context, s *stream, end int64) error
 		if err != nil {
 			return fmt.Errorf("read the last copied batch from the object store: %w", err)
 		}
-		if empty { // the batch ends a gap, maybe in an empty leader epoch that the source has forgotten
+		if empty { // the empty batch only skips offsets, and its leader epoch may be one that the source has forgotten
 			s.common, s.endsInGap = end, true
 		}
 	}
@@ -135,7 +138,8 @@ func (c *comparison) isEmptyBatch(ctx context.Context, offset int64) (_ bool, er
 }
 
 // findWitness returns the header of the local batch at an offset, or nil. The stream compares it with the source's
-// batch. It reads the header from the bucket only if the source's topic has no id.
+// batch, to confirm that both logs are the same. A batch that is no longer on disk is read from the bucket only if the
+// source's topic has no id.
 func (c *comparison) findWitness(ctx context.Context, offset int64) (_ record.Batch, err error) {
 	if !c.Link.SourceID.IsZero() || offset < c.Local.VisibleStartOffset() || offset >= c.Local.LocalLogStartOffset() {
 		return c.HeaderAt(offset), nil
@@ -167,7 +171,8 @@ func (c *comparison) begin(s *stream) {
 	}
 }
 
-// checkEpochOrder handles a log with a leader epoch that the source has not reached.
+// checkEpochOrder returns an error if the local log has a higher leader epoch than the source. If that epoch belongs to
+// records written in this cluster after a promotion, it also schedules their truncation.
 func (c *comparison) checkEpochOrder() error {
 	ahead := c.latest > c.epoch
 	if cut, resumed := c.LastCut(); resumed && ahead && c.Local.EndOffset() > cut.Offset &&
@@ -186,10 +191,12 @@ func (c *comparison) checkEpochOrder() error {
 	return fmt.Errorf("the copy has leader epoch %d, but the source is only at %d", c.latest, c.epoch)
 }
 
-// giveUp ends a comparison that has failed. A partition that was resumed after a promotion holds back its uploads until
-// a comparison succeeds, but for no longer than maxUploadHold. It then truncates the records written here without the
-// source's confirmation. If the leader epoch has changed since the resume, it cannot tell those records from copied
-// ones, and uploads both.
+// giveUp ends a comparison that has failed.
+//
+// A partition that was resumed after a promotion holds back its uploads until a comparison succeeds. Once maxUploadHold
+// has passed, giveUp stops waiting, and truncates the locally written records without the source's confirmation. If the
+// leader epoch has changed since the resume, those records cannot be told from copied ones, so it lets both be uploaded
+// instead.
 func (c *comparison) giveUp() {
 	if c.Local.UploadsHeld() && c.Config().RemoteStorageEnable && time.Since(c.created) >= maxUploadHold {
 		if cut, _ := c.LastCut(); c.JustResumed() {
@@ -201,8 +208,9 @@ func (c *comparison) giveUp() {
 	c.fail(nil, c.err)
 }
 
-// prepareGap handles the transactions whose markers the source may have deleted. A later marker of the same producer
-// must not decide their records.
+// prepareGap prepares the log for skipping offsets that the source has deleted. Those offsets may have included the
+// marker of an open transaction, which the producer's next marker would then wrongly commit or abort. If a transaction
+// is open, prepareGap therefore deletes the records before the gap, or returns an error if they must be kept.
 func (c *comparison) prepareGap(ctx context.Context) error {
 	end := c.Local.EndOffset()
 	switch open := openTransactions(c.Local); {
@@ -218,7 +226,8 @@ func (c *comparison) prepareGap(ctx context.Context) error {
 	return c.DropBelow(ctx, end)
 }
 
-// errOtherLog returns the error that stops a partition whose source differs in a way that no election explains.
+// errOtherLog returns the *stopError for a partition whose log differs from the source's in a way that no leader
+// election explains.
 func (p *partition) errOtherLog(format string, args ...any) error {
 	if p.Link.SourceID.IsZero() {
 		return stopf(image.StopGone, "source topic gone, or recreated: "+format, args...)
@@ -226,9 +235,9 @@ func (p *partition) errOtherLog(format string, args ...any) error {
 	return stopf(image.StopDiverged, "diverged: "+format, args...)
 }
 
-// diverged truncates or stops a log with records that the source has lost. witnessed is true if both logs have the same
-// batch just before those records. Without topic ids, that is the only way to tell an unclean election from a recreated
-// topic.
+// diverged handles a local log that has records which the source has lost: it schedules a truncation, or stops the
+// copy. It always returns an error. witnessed is true if both logs have the same batch just before those records.
+// Without topic ids, that is the only way to tell an unclean election from a recreated topic.
 func (s *stream) diverged(witnessed bool) error {
 	const lost = "diverged at offset %d: the source no longer has the records from there on, and "
 	switch {

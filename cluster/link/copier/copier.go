@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Metadata is the metastore.
+// Metadata is the subset of the metastore that a Copier uses.
 type Metadata interface {
 	Image() *image.Image
 	Propose(ctx context.Context, cmd command.Command) (any, error)
@@ -38,7 +38,7 @@ type Copier struct {
 	bytes, truncated *prometheus.CounterVec
 	tasks            map[string]*task // by link; only Run uses it
 
-	mu         sync.Mutex // guards the field below; a leaf lock
+	mu         sync.Mutex // guards the field below; no other lock is taken under it
 	partitions map[*replica.Partition]*partition
 }
 
@@ -57,7 +57,7 @@ func New(options Options) *Copier {
 	}
 }
 
-// Run keeps a task for each link of which this broker leads a partition, until ctx ends.
+// Run copies records until ctx ends. It runs one task for each link that has a partition for this broker to copy.
 func (c *Copier) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -116,7 +116,8 @@ func (c *Copier) find(of *replica.Partition) *partition {
 	return c.partitions[of]
 }
 
-// leaderCount returns how many brokers copy for a link. They share its rate equally.
+// leaderCount returns the number of brokers that lead a partition which a link is copying, or 1 if there are none.
+// These brokers share the link's rate limit equally.
 func leaderCount(img *image.Image, link string) int {
 	leaders := map[kafka.BrokerID]bool{}
 	for _, topic := range img.LinkTopics(link) {

@@ -22,22 +22,22 @@ const (
 	quickFetch                   = 2 * time.Second
 	// lastVersionByName is the last version of Fetch without topic ids.
 	lastVersionByName = 12
-	// maxThrottle bounds the wait that the source can ask for at once.
+	// maxThrottle caps the throttle time of a single response from the source.
 	maxThrottle = 5 * time.Minute
 )
 
-// broker is what is known of a broker of the source.
+// broker tracks the recent fetch responses of one broker of the source cluster.
 type broker struct {
 	id kafka.BrokerID
 
-	mu sync.Mutex // guards the field below; a leaf lock
+	mu sync.Mutex // guards the field below; no other lock is taken under it
 	brokerState
 }
 
 type brokerState struct {
 	contact time.Time // when the last fully processed response arrived
 	// delivered is the time of the last response with records. withheld is the time of the last response that omitted
-	// available records although it had room for them.
+	// available records although they would have fit within the fetch size limit.
 	delivered, withheld time.Time
 	throttled           time.Duration
 }
@@ -106,8 +106,8 @@ func (t *task) openLine(ctx context.Context, id kafka.BrokerID) (fetcher.Line, e
 	return l, nil
 }
 
-// failed schedules a new comparison of the broker's partitions, since the broker may have lost its leaderships, or
-// its topics.
+// failed ends the streams of all partitions fetched from this source broker, and returns err with context. The
+// partitions are then compared with the source again, because their leaders or topics may have changed.
 func (l *line) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
@@ -166,7 +166,7 @@ func (l *line) fetch(ctx, calm context.Context, request *kmsg.FetchRequest, pati
 	} else if took < quickFetch && size >= int(l.maxBytes)/2 {
 		l.maxBytes = min(2*l.maxBytes, maxFetchBytes)
 	}
-	// Kafka empties a throttled response, so that says nothing about the partitions.
+	// Kafka returns no partitions in a throttled response, so such a response does not show that they are idle.
 	l.throttle = min(time.Duration(response.ThrottleMillis)*time.Millisecond, maxThrottle)
 	if l.throttle > 0 {
 		l.maxBytes = max(l.maxBytes/2, minFetchBytes)
@@ -203,7 +203,8 @@ func (l *line) translate(request *kmsg.FetchRequest) error {
 		topic := &request.Topics[i]
 		at := l.task.topics[topic.TopicID]
 		if before, known := l.topics[l.key(at)]; known && before != topic.TopicID {
-			return fmt.Errorf("reconnecting, because topic %q is copied again", at.name) // the session has the old copy
+			// The fetch session still refers to the replaced local topic.
+			return fmt.Errorf("reconnecting, because topic %q is copied again", at.name)
 		}
 		l.topics[l.key(at)] = topic.TopicID
 		topic.Topic, topic.TopicID = at.name, at.id

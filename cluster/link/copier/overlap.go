@@ -8,13 +8,15 @@ import (
 	"github.com/firnlog/firn/broker/record"
 )
 
-// This file handles a local log that ends inside a batch of the source. That happens if the source is itself a copy,
-// which lost the batch and later copied it again, while this log skipped part of its offsets as a gap. Only the rest of
-// the batch is then appended.
+// errInsideBatch means that the local log ends inside a batch of the source. That happens if the source is itself a
+// copy, which lost the batch and later copied it again, while this log skipped some of the batch's offsets as a gap.
+// After a new comparison, only the rest of the batch is appended.
 
 var errInsideBatch = errors.New("the copy ends inside a batch of the source")
 
-// trimOverlap removes the offsets that the log has skipped from the first batch of a response.
+// trimOverlap trims the first fetched batch if the local log ends inside it, having skipped its first offsets as a gap.
+// The first time that it sees the overlap, it returns errInsideBatch instead, so that a new comparison confirms the
+// gap.
 func (s *stream) trimOverlap(records []byte) ([]byte, error) {
 	end := s.Local.EndOffset()
 	first, rest, err := record.Next(records)

@@ -13,15 +13,17 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// The wait before a partition is compared with the source again doubles between these, until a fetch succeeds.
+// The bounds of the exponential backoff before a failed partition is compared with the source again. A successful fetch
+// resets it.
 const minBackoff, maxBackoff = 20 * time.Millisecond, 30 * time.Second
 
-// firstContact is the time after a link's creation within which its first leaders start to copy. A leader that starts
-// later cannot know the source's log start offset at the creation. If its log is empty, it reports all offsets below
-// the source's log start offset as a gap.
+// firstContact is how soon after a link's creation a leader must start to copy for the source's log start offset to
+// count as the initial one. A leader that starts later cannot tell what the source has deleted in the meantime. If its
+// log is empty, it reports all offsets below the source's log start offset as a gap.
 const firstContact = time.Minute
 
-// stopError is a failure that a retry in this leader epoch would not help.
+// stopError is an error that stops the copying of a partition until the next leader epoch, because a retry would not
+// help. code is one of the Stop constants of package image.
 type stopError struct{ code, reason string }
 
 func (e *stopError) Error() string { return e.reason }
@@ -30,15 +32,16 @@ func stopf(code, format string, args ...any) *stopError {
 	return &stopError{code, fmt.Sprintf(format, args...)}
 }
 
-// totals are kept for as long as this broker leads a partition.
+// totals holds a partition's count of copied bytes and its recent events. They carry over to new leader epochs for as
+// long as this broker keeps copying the partition.
 type totals struct {
 	bytes atomic.Int64
 
-	mu     sync.Mutex   // guards the field below; a leaf lock
-	events []link.Event // its elements never change
+	mu     sync.Mutex   // guards the field below; no other lock is taken under it
+	events []link.Event // elements are never modified, so reports can share the slice
 }
 
-// maxEvents bounds a report. The node's log has all events.
+// maxEvents is how many of a partition's latest events are kept for its report. All events are also logged.
 const maxEvents = 4
 
 func (p *partition) noteEvent(kind string, start, end int64) {
@@ -51,13 +54,13 @@ func (p *partition) noteEvent(kind string, start, end int64) {
 	t.events = t.events[max(len(t.events)-maxEvents, 0):]
 }
 
-// partition is the copy of one partition in one leader epoch of this cluster.
+// partition is the state of copying one partition during one local leader epoch.
 type partition struct {
 	replica.Copy
 	task   *task
 	totals *totals
-	// writing holds a token while a stream processes a response, so that no comparison sees a log that is still
-	// growing.
+	// writing is a semaphore held while a stream processes a response, so that a comparison never sees a log that is still
+	// being appended to.
 	writing       chan struct{}
 	followedStart int64        // the last log start offset taken from the source; only task.followStarts uses it
 	holeEnd       atomic.Int64 // where the source's records begin, if that is known to be above its log start offset
@@ -67,7 +70,7 @@ type partition struct {
 
 	mu sync.Mutex // guards the fields below; acquire it before task.mu and broker.mu
 	progress
-	stream    *stream // nil unless it is being fetched
+	stream    *stream // nil unless the partition is being fetched
 	comparing bool
 	closed    bool
 	stopped   *stopError
@@ -85,8 +88,8 @@ type partition struct {
 type progress struct {
 	sourceStart, sourceEnd int64     // sourceEnd is -1 before the first contact
 	begun, contact         time.Time // when copying began, and when the source last responded
-	// The log has every record that the source had at the time caughtUp. target is the source's end offset at the time
-	// targetAt, which becomes caughtUp once the log reaches target.
+	// caughtUp is the latest time for which the log holds every record that the source had then. target is the source's
+	// end offset at the time targetAt. When the log reaches target, caughtUp advances to targetAt.
 	caughtUp, targetAt time.Time
 	target             int64
 	historyEnd         int64     // the log end offset when the copy first caught up
@@ -97,7 +100,8 @@ type progress struct {
 	// compactedEnd is the end of the last range that was reported as compacted.
 	compactedEnd int64
 	advanced     time.Time // when batches were last appended
-	// The high watermark has been at highWatermark, and below the end of the log, since uncommittedSince.
+	// highWatermark is the last observed local high watermark. uncommittedSince is the time since which it has been stuck
+	// below the log end offset, or zero.
 	highWatermark    int64
 	uncommittedSince time.Time
 }
@@ -107,7 +111,8 @@ func newPartition(t *task, current replica.Copy, before *partition) *partition {
 	p.progress = progress{sourceEnd: -1, begun: time.Now(), firstStart: -1, firstEnd: current.Local.EndOffset()}
 	since := current.Link.LinkedAt
 	if of, found := t.options.Metadata.Image().Link(t.name); found && !current.Link.CopiedAgain {
-		since = min(since, of.CreatedAt) // a later topic may have appeared at the source long before it was linked
+		// A topic that was linked after the link's creation may have existed at the source long before.
+		since = min(since, of.CreatedAt)
 	}
 	if current.Local.NowMs()-since > firstContact.Milliseconds() {
 		p.firstStart = 0
@@ -144,8 +149,9 @@ func (p *partition) endStream() {
 	}
 }
 
-// noteIdle advances the partition's contact and caughtUp times to the broker's last response, because a fetch session
-// omits unchanged partitions. The caller must hold mu.
+// noteIdle advances the partition's contact time to the source broker's last response, and also caughtUp if the log has
+// reached the source's end. This is needed because incremental fetch responses omit unchanged partitions. The caller
+// must hold mu.
 func (p *partition) noteIdle() {
 	s := p.stream
 	if s == nil {
@@ -187,9 +193,9 @@ func (p *partition) fail(s *stream, err error) {
 	retry.Wake(p.task.wake)
 }
 
-// beginComparison marks the partition as being compared and returns true if a comparison is due. Otherwise it returns
-// how long to wait. A partition that is almost due counts as due, so that partitions that failed together share their
-// requests.
+// beginComparison reports whether the partition is due for a comparison with the source, and if so marks it as being
+// compared. Otherwise it returns how long to wait. A partition that is almost due counts as due, so that partitions
+// that failed together share their requests.
 func (p *partition) beginComparison(now time.Time) (due bool, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Reports describes the partitions of the given topics that this broker leads.
+// Reports returns a report for each partition of the requested topics that this broker leads.
 func (c *Copier) Reports(request link.ReportRequest) (reports []link.Report) {
 	img := c.options.Metadata.Image()
 	for _, id := range request.Topics {
@@ -32,13 +32,13 @@ func (c *Copier) report(p *replica.Partition, state *image.TopicLink, flush bool
 	if err != nil || p.CheckLeader(r.LeaderEpoch) != nil {
 		return r, false
 	}
-	if p.Linked() { // after a failure, the controller's next request for reports retries this
+	if p.Linked() { // if ending them fails, the controller's next report request retries it
 		if err := p.EndCopiedTransactions(); err != nil {
 			r.Waiting = err.Error()
 		}
 	}
-	// Read the high watermark before and after the open transactions: a transaction counts as ended only if its marker is
-	// committed.
+	// Read the high watermark both before and after listing the open transactions. The list may miss transactions that
+	// start between the two values: see Report.Unchecked.
 	checked := log.HighWatermark()
 	r.Open = openTransactions(log)
 	r.Start, r.HighWatermark, r.End = log.VisibleStartOffset(), log.HighWatermark(), log.EndOffset()

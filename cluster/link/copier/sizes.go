@@ -12,17 +12,21 @@ import (
 )
 
 const (
-	// consumerBytes is the default max.partition.fetch.bytes, for which sources are tuned.
+	// consumerBytes is the consumer's default max.partition.fetch.bytes, a size that source clusters are usually tuned to
+	// serve.
 	consumerBytes = 1 << 20
-	// minPartitionBytes is for a source that cannot even read consumerBytes in time.
+	// minPartitionBytes is the smallest fetch size per partition, used if the source cannot even read consumerBytes before
+	// its timeout.
 	minPartitionBytes = 64 << 10
-	// probeAfter is the wait before a larger size is tried again. A failed attempt costs half a second by default.
+	// probeAfter is how long after a reduction the fetch size per partition may grow above consumerBytes again. A fetch
+	// that is too large wastes the source's remote.fetch.max.wait.ms, half a second by default.
 	probeAfter = 10 * time.Second
 )
 
-// sizer chooses how many bytes the fetches of one connection request for each partition. Kafka abandons a read from
-// its remote storage after remote.fetch.max.wait.ms, and responds with neither records nor an error. It reads
-// partitions in parallel only as far as their sizes fit into the response.
+// sizer chooses how many bytes the fetches of one connection request for each partition. Too large a size hurts if the
+// source reads from tiered storage. Kafka abandons such a read after remote.fetch.max.wait.ms, and responds with
+// neither records nor an error. It also reads only as many partitions in parallel as fit into the response at their
+// requested sizes.
 type sizer struct {
 	limit     int32
 	changedAt time.Time
@@ -80,7 +84,8 @@ func (z *sizer) classify(p *position) {
 	}
 }
 
-// prepare sets the sizes in a request. It adds the partitions that are behind and have too large a size in the session.
+// prepare sets PartitionMaxBytes in a request. If the fetch session still has a larger size for a partition that is
+// behind, it adds that partition to the request to update the size.
 func (z *sizer) prepare(request *kmsg.FetchRequest) {
 	z.track(request)
 	size := min(z.limit, max(request.MaxBytes/int32(max(len(z.behind), 1)), consumerBytes))
@@ -107,8 +112,8 @@ func (z *sizer) prepare(request *kmsg.FetchRequest) {
 	}
 }
 
-// observe adjusts the limit per partition after a response with size bytes of records. It reports whether the source
-// has omitted records for which the response had room.
+// observe adjusts the size limit per partition after a response with size bytes of records. It reports whether the
+// source omitted available records that would have fit in the response.
 func (z *sizer) observe(response *kmsg.FetchResponse, size int, now time.Time) (withheld bool) {
 	awaited, served := len(z.behind), 0
 	for _, topic := range response.Topics {

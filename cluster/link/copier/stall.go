@@ -7,10 +7,11 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 )
 
-// stallAfter is how long a partition may make no progress before its report gives a reason.
+// stallAfter is how long a partition's copy may make no progress before its report explains the stall.
 const stallAfter = 30 * time.Second
 
-// noteCommitted tracks since when the high watermark has stood below the end of the log. The caller must hold mu.
+// noteCommitted updates uncommittedSince, which tracks how long the high watermark has been stuck below the log end
+// offset. The caller must hold mu.
 func (p *partition) noteCommitted() {
 	switch highWatermark := p.Local.HighWatermark(); {
 	case highWatermark >= p.Local.EndOffset():
@@ -20,7 +21,8 @@ func (p *partition) noteCommitted() {
 	}
 }
 
-// explainStall gives the reason why a partition without an error has not advanced. The caller must hold mu.
+// explainStall sets r.Waiting or r.Delayed to the likely cause if the copy has made no progress for stallAfter although
+// nothing has failed. The caller must hold mu.
 func (p *partition) explainStall(r *link.Report) {
 	if p.noteCommitted(); !p.uncommittedSince.IsZero() && time.Since(p.uncommittedSince) >= stallAfter {
 		r.Behind = max(r.Behind, time.Since(p.uncommittedSince))

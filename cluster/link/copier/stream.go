@@ -17,10 +17,12 @@ import (
 )
 
 const (
-	// maxPendingUploads is how many sealed segments may wait for the bucket while history is copied.
+	// maxPendingUploads is how many sealed segments may await upload while the copy is behind the source. Above that
+	// number, fetching pauses.
 	maxPendingUploads = 2
 	uploadWait        = 100 * time.Millisecond
-	// The leader is at most two commitWindows ahead of its high watermark, so that followers stay in the ISR.
+	// commitWindow limits uncommitted data, in bytes. Fetching pauses when the leader is about two windows ahead of its
+	// high watermark, so that the followers keep up and stay in the ISR.
 	commitWindow = 64 << 20
 	commitWait   = 10 * time.Millisecond
 )
@@ -31,16 +33,18 @@ type stream struct {
 	*partition
 	broker *broker
 	epoch  kafka.LeaderEpoch
-	from   int64 // the source's log start offset at the comparison
+	from   int64 // the source's log start offset when the logs were compared
 	// fromEpoch is the source's leader epoch at from, or -1.
 	fromEpoch kafka.LeaderEpoch
-	common    int64 // the offset up to which the leader epochs agree
-	// witness is the header of the last local batch below common, or nil. The stream first fetches that batch again.
+	common    int64 // the offset up to which the local and source logs have the same leader epochs
+	// witness is the header of the last local batch below common, or nil. The stream first fetches that batch from the
+	// source again, to confirm that both logs are the same.
 	witness record.Batch
-	// endsInGap is set if the batch below common is a placeholder, and a batch of the source continues beyond it.
+	// endsInGap is set if the last local batch is an empty placeholder for skipped offsets, so that the log may end inside
+	// a batch of the source: see trimOverlap.
 	endsInGap bool
 
-	// The partition's mu guards the fields below. Changing them also requires the token of partition.writing.
+	// partition.mu guards the fields below. Changing them also requires holding partition.writing.
 	verified bool
 	// windowBytes counts the bytes appended in the current commitWindow, which began at offset windowStart. awaited is the
 	// start of the previous window: fetching pauses until the high watermark reaches it.
@@ -71,7 +75,8 @@ func (s *stream) NextFetch() (replica.NextFetch, error) {
 	return next, nil
 }
 
-// TakeFetched implements fetcher.Partition. It returns no error, because a retry needs a new comparison.
+// TakeFetched implements fetcher.Partition. It always returns nil, because the fetcher must not retry: a failure ends
+// the stream, and a retry starts with a new comparison.
 func (s *stream) TakeFetched(_ kafka.LeaderEpoch, response replica.Fetched) error {
 	s.handle(response)
 	s.mu.Lock()
@@ -128,7 +133,7 @@ func (s *stream) take(response replica.Fetched) error {
 // continueLog appends the new batches of a response. records excludes the batch that was fetched again for comparison.
 func (s *stream) continueLog(records []byte, response replica.Fetched) error {
 	if len(response.Records) == 0 && s.from > s.Local.EndOffset() && response.HighWatermark == s.from {
-		empty := record.NewEmptyBatch(s.from - 1) // the source is empty, and its offsets must not be used again
+		empty := record.NewEmptyBatch(s.from - 1) // the source's log is empty: skip to its end, so that no offset is reused
 		empty.SetLeaderEpoch(max(s.fromEpoch, s.Local.LatestEpoch()))
 		records = empty
 	}
@@ -158,8 +163,9 @@ func (s *stream) continueLog(records []byte, response replica.Fetched) error {
 	return err
 }
 
-// checkOverlap detects a divergence inside the batch that has the source's log start offset. The
-// source's leader epochs do not show it, because they begin at that offset.
+// checkOverlap returns a stop error if the first fetched batch contains the source's log start offset and overlaps the
+// local log, which means that the logs have diverged. The source's leader epochs cannot show this, because they begin
+// at its log start offset.
 func (s *stream) checkOverlap(records []byte) error {
 	end := s.Local.EndOffset()
 	if first, _, err := record.Next(records); err == nil && end <= s.from && first.BaseOffset() < end &&
@@ -169,8 +175,9 @@ func (s *stream) checkOverlap(records []byte) error {
 	return nil
 }
 
-// checkHole treats missing offsets at the start of the source's log as a gap if a transaction is open before them. A
-// source that is a copy itself has such a hole until its log start offset has followed.
+// checkHole detects missing records at the start of the source's log while a transaction is open locally. It then sets
+// holeEnd and returns an error, so that the next comparison treats those offsets as deleted. A source that is itself a
+// copy has such a hole after skipping offsets, until its log start offset advances.
 func (s *stream) checkHole(records []byte, sourceStart int64) error {
 	end := s.Local.EndOffset()
 	first, _, err := record.Next(records)
@@ -193,7 +200,7 @@ func (s *stream) checkWitness(theirs record.Batch) error {
 	likeness := compareBatches(s.witness, likeWitness(s.witness, theirs))
 	switch {
 	case truncates && (likeness != different || theirs.LeaderEpoch() != s.witness.LeaderEpoch()):
-		return s.diverged(likeness == same) // with another epoch, the next comparison truncates further
+		return s.diverged(likeness == same) // if the batches' epochs differ, the next comparison truncates further
 	case likeness == different:
 		return s.errOtherLog("the source has other records at offset %d", s.common-1)
 	case theirs.BaseOffset() < s.common && theirs.NextOffset() > s.common && !isPlaceholder(s.witness):
@@ -228,7 +235,7 @@ func (s *stream) append(records []byte, sourceEnd int64) (int, error) {
 			if run.intact == 0 {
 				return 0, err
 			}
-			return s.append(records[:run.intact], sourceEnd) // the intact batches may contain the markers
+			return s.append(records[:run.intact], sourceEnd) // the batches before the compacted ones may contain the markers
 		}
 	}
 	if lacksTombstones {
@@ -271,7 +278,8 @@ func (s *stream) checkErased(first record.Batch) error {
 	return nil
 }
 
-// noteGap reports the offsets that were skipped after the previous end of the log.
+// noteGap records an event and logs a warning for the offsets from end, the previous log end offset, up to s.from. The
+// source deleted them before they were copied.
 func (s *stream) noteGap(end int64) {
 	if end == 0 {
 		s.mu.Lock()
@@ -285,7 +293,8 @@ func (s *stream) noteGap(end int64) {
 	}
 }
 
-// noteSource records the offsets of a response that continues the log.
+// noteSource records the source's log start offset and high watermark from a response that is consistent with the local
+// log, and marks the stream as verified.
 func (s *stream) noteSource(response replica.Fetched) {
 	now, end := time.Now(), s.Local.EndOffset()
 	s.mu.Lock()

@@ -26,17 +26,17 @@ const (
 	// connections is the number of connections to each broker of the source. One receives while the other's response is
 	// written to disk.
 	connections = 2
-	// fetchWait is the maximum wait of a fetch, and thus how long a new partition may wait to join a fetch session.
+	// fetchWait is the maximum wait time of a fetch from the source. A new partition may have to wait this long for the
+	// current fetch to return before it joins the fetch session.
 	fetchWait = 500 * time.Millisecond
 	// requestTimeout bounds a request to the source or the controller.
 	requestTimeout = 30 * time.Second
-	// task.run checks all partitions of a link after each event, at most once per minRound and at least once per
-	// idleRound.
+	// minRound and idleRound are the shortest and the longest interval between two passes over a task's partitions.
 	minRound, idleRound = 10 * time.Millisecond, 5 * time.Second
 	// startRetry is the retry delay when advancing a log start offset must wait for the high watermark or the
 	// controller.
 	startRetry = 250 * time.Millisecond
-	// maxFloors bounds the leader epoch floors in one command.
+	// maxFloors limits the number of partitions in one RaiseLeaderEpochs command.
 	maxFloors = 1000
 )
 
@@ -49,19 +49,19 @@ type task struct {
 	bytes, truncated prometheus.Counter
 	stop             context.CancelFunc // cancels the task; only Copier.Run uses it
 	rate             *limit.Bytes
-	perSecond        atomic.Int64 // the current limit of rate, in bytes per second; 0 is unlimited
+	perSecond        atomic.Int64 // the current setting of the rate limiter, in bytes per second; 0 is unlimited
 	// These channels wake run, followStarts and the fetcher, respectively.
 	wake, startMoved, changed chan struct{}
 
 	mu         sync.Mutex // guards the fields below; a leaf lock
 	partitions map[*partition]struct{}
-	sorted     []*partition // caches the result of all; nil after partitions has changed
+	sorted     []*partition // the cached result of task.all; reset to nil when partitions changes
 	streams    map[kafka.TopicIDPartition]*stream
 	untold     []fetcher.Partition
 	floors     []command.EpochFloor
 	brokers    map[kafka.BrokerID]*broker
 	topics     map[kafka.TopicID]sourceTopic // keyed by local topic id
-	byName     bool                          // some topic has no id at the source
+	byName     bool                          // true if the source has no topic id for at least one topic
 }
 
 func newTask(c *Copier, name string) *task {
@@ -86,7 +86,7 @@ func (t *task) run(ctx context.Context) {
 			MaxPartitionBytes: maxFetchBytes, Backoff: time.Second, Timeout: requestTimeout,
 		},
 	})
-	running.Go(func() { _ = fetching.Run(ctx) }) // it returns no error
+	running.Go(func() { _ = fetching.Run(ctx) }) // Run always returns nil
 	running.Go(func() { t.followStarts(ctx) })
 	for {
 		t.applyRate()
@@ -98,7 +98,8 @@ func (t *task) run(ctx context.Context) {
 				due = append(due, p)
 			}
 		}
-		if len(due) > 0 { // an unreachable broker must not hold up the others
+		// Compare in the background, so that an unreachable source broker does not delay the remaining partitions.
+		if len(due) > 0 {
 			running.Go(func() { t.compareAll(ctx, due) })
 		}
 		t.raiseEpochs(ctx)
@@ -170,7 +171,8 @@ func (t *task) takeUntold() []fetcher.Partition {
 	return untold
 }
 
-// needEpoch asks for a higher leader epoch, and returns the error with which the partition waits for it.
+// needEpoch queues a request for the controller to raise the partition's leader epoch to atLeast. It always returns an
+// error, which describes what the partition is waiting for.
 func (p *partition) needEpoch(atLeast kafka.LeaderEpoch) error {
 	p.task.mu.Lock()
 	defer p.task.mu.Unlock()
@@ -178,7 +180,8 @@ func (p *partition) needEpoch(atLeast kafka.LeaderEpoch) error {
 	return fmt.Errorf("waiting for the controller to start leader epoch %d", atLeast)
 }
 
-// raiseEpochs proposes what needEpoch has collected. After a failure the partitions ask again.
+// raiseEpochs sends the controller the leader epoch requests that needEpoch has queued. It does not retry after a
+// failure, because the partitions queue their requests again.
 func (t *task) raiseEpochs(ctx context.Context) {
 	t.mu.Lock()
 	floors := t.floors

@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// catchUpWait is how long a response waits for the copy to catch up. Even a copy without lag needs one round trip to
-	// the source.
+	// catchUpWait is how long an offset lookup waits for the linked topics to catch up with the source. Even a link
+	// without lag needs one round trip to the source.
 	catchUpWait = 500 * time.Millisecond
-	// abandonedAfter is the time without a retry after which a wait is dropped. Clients retry far more often.
+	// abandonedAfter is how long the state of a waiting lookup is kept if the client does not retry. Clients retry far
+	// more often.
 	abandonedAfter = 15 * time.Second
-	// maxWaits bounds the number of remembered waits. Beyond it, each retry of a client waits for the source's newest end
-	// offsets.
+	// maxWaits limits the number of waiting lookups whose state is kept. For any further lookup, each retry waits for the
+	// source's current end offsets instead of those from the first attempt.
 	maxWaits = 10_000
 )
 
@@ -34,8 +35,8 @@ type wait struct {
 	offsets []group.SourceOffset
 	ends    link.Ends
 	behind  []string
-	renewed bool // it replaces a wait during which the group committed at the source
-	joined  bool // the wait is over and a member has joined, whose OffsetFetch reuses these end offsets
+	renewed bool // true if the wait was restarted because the group committed at the source
+	joined  bool // true if the wait ended with a member joining; the member's OffsetFetch reuses ends
 	askedAt time.Time
 }
 
@@ -56,7 +57,8 @@ func (w *waits) get(key waitKey) (wait, bool) {
 	return one, found && time.Since(one.askedAt) < abandonedAfter
 }
 
-// resume returns the earlier wait that a lookup continues, or now if there is none.
+// resume returns the saved wait that a lookup continues: that of an earlier attempt, or of a member's recent join. If
+// there is none, it returns now, which holds the offsets just read from the source.
 func (w *waits) resume(key waitKey, now wait) wait {
 	first, found := w.get(key)
 	joined, admitted := w.get(joinedKey(key.group))
@@ -73,7 +75,8 @@ func (w *waits) resume(key waitKey, now wait) wait {
 	return first
 }
 
-// ofMembers returns the wait of the members that repeat a lookup, or that were just admitted.
+// ofMembers returns the saved wait from an earlier attempt of a lookup, or else from a member's recent join. It returns
+// false if there is none, or if the group is a consumer group without members in this cluster.
 func (w *waits) ofMembers(lookup group.Lookup) (wait, bool) {
 	one, found := w.get(keyOf(lookup))
 	if !found {
@@ -133,7 +136,7 @@ func (f *Follower) readOwnEnds(ctx context.Context, img *image.Image, l *image.L
 	if len(inputs) == 0 {
 		return nil, false, nil
 	}
-	if !lookup.Members && !lookup.Stable { // only for a consumer is it worth looking for topics that are not linked yet
+	if !lookup.Members && !lookup.Stable { // probably an admin tool, so skip the search for topics that are not linked yet
 		named = append(streamsTopics(lookup, topicsOf(img, l, state, nil)), inputs...)
 	}
 	metadata, err := client.Metadata(ctx, slices.Compact(slices.Sorted(slices.Values(named))))
@@ -167,14 +170,15 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 	outdated := !slices.Equal(first.offsets, offsets)
 	found := f.watch(ctx, lookup, &first, &now, outdated)
 	switch rest := withoutStopped(offsets, now.behind, found); {
-	case !stateful && lookup.HasCopy && len(rest) < len(offsets): // use the stored offsets, as for a paused topic
+	case !stateful && lookup.HasCopy && len(rest) < len(offsets):
+		// Omit the stopped topics; as for a paused topic, their stored offsets apply.
 		return f.awaitCopy(ctx, img, l, lookup, rest)
 	case len(now.behind) == 0:
 		first = now
 	case len(first.behind) == 0 && outdated && (stateful || !first.renewed):
-		// The group has committed at the source during the wait, and may have stopped since, so wait again for its new
-		// offsets. A stateless group does so only once: if it runs in both clusters, it repeats records anyway. A stateful
-		// group always does, because state that is newer than its offsets would stay wrong.
+		// The group has committed at the source during the wait, and may have stopped since, so restart the wait with its new
+		// offsets. For a stateless group, restart only once: if it runs in both clusters, it reprocesses records anyway. For
+		// a stateful group, always restart, because Streams state that is newer than the offsets would stay wrong.
 		first = now
 		first.renewed = true
 	}
@@ -191,7 +195,7 @@ func (f *Follower) awaitCopy(ctx context.Context, img *image.Image, l *image.Lin
 	return offsets, nil
 }
 
-// withoutStopped omits the offsets in topics that are behind and will not catch up.
+// withoutStopped returns offsets without the topics that are listed in behind and whose copy has stopped.
 func withoutStopped(offsets []group.SourceOffset, behind []string, found reports) []group.SourceOffset {
 	stopped := stoppedTopics(found)
 	return slices.DeleteFunc(slices.Clone(offsets), func(one group.SourceOffset) bool {
@@ -199,8 +203,9 @@ func withoutStopped(offsets []group.SourceOffset, behind []string, found reports
 	})
 }
 
-// watch gives the copy up to catchUpWait to catch up. It sets first.behind and now.behind to the topics that have not
-// reached the end offsets of each wait, and returns the leaders' reports.
+// watch waits up to catchUpWait for the linked topics to catch up, and returns the partition leaders' last reports.
+// first and now hold the source's end offsets from a lookup's first and current attempt, and watch sets their behind
+// fields to the lagging topics. If outdated is true, reaching first's end offsets does not end the wait.
 func (f *Follower) watch(ctx context.Context, lookup group.Lookup, first, now *wait, outdated bool) reports {
 	isState := func(topic string) bool { return link.IsStreamsTopic(lookup.Group, topic) }
 	backoff, start := retry.Backoff{Min: catchUpWait / 50, Max: catchUpWait / 2}, time.Now()

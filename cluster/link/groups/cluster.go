@@ -19,33 +19,35 @@ import (
 
 const groupsRPC = rpc.Method[request, response](rpc.LinkGroups)
 
-// activeFor is how long a commit at the source counts as activity there.
+// activeFor is how long after its last commit at the source a group is still reported as active there.
 const activeFor = time.Minute
 
 type request struct {
 	Link   string
-	Used   bool // asks which of the topics groups have used here
-	Sync   bool // if neither Used nor Sync is set, the request describes the groups
+	Used   bool // if true, return the subset of Topics in which groups have set offsets in this cluster
+	Sync   bool // if true, store group offsets for a promotion; without Used or Sync, the response describes the groups
 	Topics []string
-	Now    bool // the promotion is forced; if Topics is empty, the source is unreachable
+	Now    bool // true if the promotion is forced; with empty Topics, the source is then not contacted
 }
 
 type response struct {
 	Partitions []int32 // the partitions of __consumer_offsets that the broker led during the whole request
 	Groups     []link.Group
 	Used       []string
-	Problem    string // the error of the last poll
+	Problem    string // the error of the last poll, or a warning about offsets that cannot be stored yet
 }
 
-// Sync has every coordinator copy its groups for a promotion of the topics. It fails while an offset in them is pending
-// at the source, or a coordinator is down. Without topics it does not contact the source, and only stores the effect of
-// earlier promotions, which must precede the deletion of a link.
+// Sync makes every coordinator copy its groups' offsets from the source, for a promotion of topics. It fails if an
+// offset in those topics is pending in a transaction at the source, or if a coordinator is down.
+//
+// If topics is empty, Sync does not contact the source, and only rewrites the stored offsets in topics that are already
+// promoted (see storeCuts). This must be done before a link is deleted.
 func (f *Follower) Sync(ctx context.Context, name string, topics []string) error {
 	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics})
 }
 
-// SyncPassed is Sync for a forced promotion. It stores a group's offsets only if all topics are copied up to the end
-// offsets that the source had when the group's offsets were read.
+// SyncPassed is like Sync, but for a forced promotion. It stores a group's offsets only if all topics are copied up to
+// the end offsets that the source had when the group's offsets were read.
 func (f *Follower) SyncPassed(ctx context.Context, name string, topics []string) error {
 	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics, Now: true})
 }
@@ -181,7 +183,7 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 func addWaits(groups map[string]link.Group, copied map[string][]kafka.TopicPartition, held *backlog,
 	waiting map[string][]string,
 ) {
-	const maxNames = 10 // the list is repeated for each group
+	const maxNames = 10 // limits HeldBy, which is repeated for each group
 	for id, own := range held.groups {
 		if one, found := groups[id]; found && len(copied[id]) > 0 && time.Since(held.since) >= 2*recheckAfter {
 			one.Behind, one.HeldBy = time.Since(held.since), held.topics[:min(len(held.topics), maxNames)]

@@ -19,7 +19,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// followFor is how long after a promotion the groups that have not moved yet still follow the source.
+// followFor is how long after a promotion offsets are still read from the source, for groups that have not yet moved to
+// this cluster.
 const followFor = 24 * time.Hour
 
 // Metadata is the node's copy of the cluster metadata.
@@ -39,7 +40,8 @@ type Options struct {
 	Now         func() time.Time // the wall clock
 }
 
-// Follower copies the groups that this broker coordinates. It implements group.Links.
+// Follower copies offsets from the links' sources for the groups that this broker coordinates. It implements
+// group.Links.
 type Follower struct {
 	// CreateOffsetsTopic creates __consumer_offsets, which a cluster without consumers does not have. Set it before Run.
 	CreateOffsetsTopic func(context.Context) error
@@ -47,14 +49,16 @@ type Follower struct {
 	options Options
 	changed chan struct{} // signals that the links have changed
 	lookups chan func(context.Context)
-	// awaited limits the concurrent lookups of consumers, and optional those of admin tools.
+	// awaited limits concurrent offset lookups by consumers. optional limits lookups for all topics, which admin tools
+	// make.
 	awaited, optional *limit.Gate
 	hasTopics         atomic.Bool // true if any topic belongs to a link, even a deleted link
 
 	mu      sync.Mutex // a leaf lock
 	links   map[identity]*linkState
 	stopped bool
-	// diverged are the partitions that have reported a divergence, and were not verified since.
+	// diverged is the set of partitions whose leaders have reported a divergence from the source, and have not verified
+	// the copy since.
 	diverged map[kafka.TopicIDPartition]bool
 }
 
@@ -68,7 +72,7 @@ func identityOf(l *image.Link) identity {
 	return identity{l.Name, l.SourceCluster, l.Groups, l.CreatedAt}
 }
 
-// linkState is what this broker has learned about a link's source. None of it is needed after a restart.
+// linkState is this broker's state for copying the group offsets of one link. It is kept only in memory.
 type linkState struct {
 	selection    link.Selection
 	selects      func(group string) bool
@@ -80,7 +84,7 @@ type linkState struct {
 	waits        waits
 
 	storing   *limit.Gate // a lock that guards snapshots
-	snapshots []*snapshot // the snapshots that wait for the copy, oldest first
+	snapshots []*snapshot // polled group offsets that are held until the topics catch up, oldest first
 }
 
 // New returns a Follower, and registers its RPC.
@@ -151,7 +155,7 @@ func (f *Follower) stateOf(l *image.Link) *linkState {
 	defer f.mu.Unlock()
 	state := f.links[identityOf(l)]
 	if state == nil {
-		selection, err := link.Select(l) // the link's creation has checked the patterns
+		selection, err := link.Select(l) // the patterns were validated when the link was created
 		state = &linkState{
 			selects: func(group string) bool { return err == nil && selection.Group(group) },
 			wake:    make(chan struct{}, 1), warnings: limit.Log{Lines: 3, Interval: 5 * time.Minute},
@@ -198,7 +202,8 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 	if !found || topic.Link == nil {
 		return linked
 	}
-	resuming := topic.Link.Is(image.LinkSealed) && topic.Link.Before == image.LinkOpen // the resume may still fail
+	// True while a promoted topic is being linked again, which may still fail.
+	resuming := topic.Link.Is(image.LinkSealed) && topic.Link.Before == image.LinkOpen
 	linked.Linked, linked.LeaderEpoch = topic.Linked() && !topic.Link.Is(image.LinkEnding) && !resuming, p.Epoch
 	if linked.Linked {
 		linked.LinkedAt = topic.Link.LinkedAt

@@ -14,11 +14,13 @@ import (
 )
 
 const (
-	// Each lookup in progress has a connection to the source. Beyond these limits consumers retry, and admin tools get the
-	// offsets that were last copied.
+	// maxAwaited and maxOptional limit the concurrent offset lookups by consumers and admin tools, respectively, because
+	// each lookup uses a connection to the source. At the limit, consumers must retry, and admin tools get the last copied
+	// offsets.
 	maxAwaited  = 128
 	maxOptional = 4
-	// A response waits this long for the source, and delays the client's heartbeats meanwhile.
+	// awaitedTimeout limits a lookup that requires a response from the source, and optionalTimeout a lookup that can fall
+	// back to the stored offsets. A lookup delays the client's heartbeats while it runs.
 	awaitedTimeout  = 5 * time.Second
 	optionalTimeout = 2 * time.Second
 	storeTimeout    = 5 * time.Second
@@ -35,7 +37,7 @@ func (f *Follower) LookUp(lookup group.Lookup, then func(context.Context, []grou
 	if f.stopped || !gate.TryEnter() {
 		return false
 	}
-	f.lookups <- func(ctx context.Context) { // the channel has room for all that the gates admit
+	f.lookups <- func(ctx context.Context) { // never blocks: the channel's capacity is the sum of both gates' limits
 		defer gate.Leave()
 		var offsets []group.SourceOffset
 		var failure error
@@ -61,7 +63,7 @@ func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link
 	partitions, required := f.partitionsOf(img, l, lookup.Topics)
 	stores := streamsTopics(lookup, topicsOf(img, l, state, nil))
 	if halted := f.halted(img, l, lookup.Topics); len(stores) > 0 && len(halted) > 0 {
-		// The group's last copied offsets may be older than its Kafka Streams state.
+		// Make the group wait, because its last copied offsets may be older than its Kafka Streams state.
 		state.waits.put(keyOf(lookup), wait{behind: halted})
 		return nil, errBehind
 	}
@@ -84,8 +86,9 @@ func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link
 	return nil, f.failedLookup(l, lookup, err)
 }
 
-// failedLookup handles a failed lookup, and returns err if the group must wait. It returns nil if the group has no
-// copied offsets and the source will never show it to the link, so that it starts as a new group.
+// failedLookup handles a failed lookup, and returns err if the group must wait. It returns nil, so that the group
+// starts as a new one, if the group has no copied offsets and the source either denies access to it or does not support
+// its type (share groups).
 func (f *Follower) failedLookup(l *image.Link, lookup group.Lookup, err error) error {
 	switch {
 	case !lookup.HasCopy && errors.Is(err, source.ErrUnsupported) && lookup.Share:
@@ -99,14 +102,15 @@ func (f *Follower) failedLookup(l *image.Link, lookup group.Lookup, err error) e
 	return err
 }
 
-// readOne returns a group's offsets in the requested topics, if the copy has the records that belong to them.
+// readOne reads one group's offsets in the requested topics from the source. It returns errBehind if the linked topics
+// have not yet caught up with those offsets.
 func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
 	partitions []kafka.TopicPartition,
 ) ([]group.SourceOffset, error) {
 	readings := f.read(ctx, l, []string{lookup.Group}, lookup.Share, source.CommitQuery{Partitions: partitions})
 	copied := slices.DeleteFunc(slices.Clone(lookup.Copied), func(tp kafka.TopicPartition) bool {
 		topic, _ := img.TopicInfo(tp.Topic)
-		return !f.reads(topic, l) // the source was not asked
+		return !f.reads(topic, l) // this topic's offsets were not requested, so their absence is not a deletion
 	})
 	if lookup.Share && lookup.HasCopy {
 		copied = partitions
@@ -117,14 +121,15 @@ func (f *Follower) readOne(ctx context.Context, img *image.Image, l *image.Link,
 		return nil, read.err
 	}
 	if first, waits := f.stateOf(l).waits.ofMembers(lookup); waits && read.absent {
-		read.offsets = slices.Clone(first.offsets) // the source has deleted the group after it moved here
+		// The group has moved here and was then deleted at the source, so reuse the offsets read earlier.
+		read.offsets = slices.Clone(first.offsets)
 	}
 	return f.awaitCopy(ctx, img, l, lookup, slices.DeleteFunc(read.offsets, func(one group.SourceOffset) bool {
 		return lookup.Topics != nil && !slices.Contains(lookup.Topics, one.Topic)
 	}))
 }
 
-// halted returns those of the topics that are paused or stopped.
+// halted returns the subset of topics whose copying over link l is paused or stopped.
 func (f *Follower) halted(img *image.Image, l *image.Link, topics []string) []string {
 	return slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
 		topic, _ := img.TopicInfo(name)
@@ -132,7 +137,8 @@ func (f *Follower) halted(img *image.Image, l *image.Link, topics []string) []st
 	})
 }
 
-// partitionsOf returns the partitions of those topics that the link reads, and whether any of them is not promoted.
+// partitionsOf returns the partitions of the given topics, skipping topics whose group offsets the link does not copy.
+// linked is true if any returned partition is not yet promoted.
 func (f *Follower) partitionsOf(img *image.Image, l *image.Link, topics []string) (
 	partitions []kafka.TopicPartition, linked bool,
 ) {
@@ -160,8 +166,8 @@ func (f *Follower) readsAny(img *image.Image, l *image.Link) bool {
 type reading struct {
 	offsets []group.SourceOffset // the offsets in the topics that the link reads
 	commits []source.Commit      // the commits in all topics
-	// sum is the sum of the offsets, which shows whether the group has committed. It excludes Commit.Advanced, which new
-	// records change even while the group is idle.
+	// sum is the sum of the offsets. A change between two polls shows that the group has committed. It excludes
+	// Commit.Advanced, which changes with new records even while the group is idle.
 	sum    int64
 	share  bool
 	absent bool // the group has no offsets in any topic
@@ -209,8 +215,9 @@ func (f *Follower) read(ctx context.Context, l *image.Link, ids []string, share 
 	return readings
 }
 
-// dropRecreated removes from topics those that were recreated at the source, or all of them after an error. The link
-// itself stops a recreated topic only at its next poll.
+// dropRecreated fetches the source's metadata for topics, and removes from the map each topic that was recreated at the
+// source. After an error it empties the map. The check is needed because the link notices a recreated topic only at its
+// next poll.
 func dropRecreated(ctx context.Context, client *source.Client, topics map[string]image.TopicInfo,
 ) (*source.Metadata, error) {
 	if len(topics) == 0 {

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// roundTimeout is enough for thousands of groups at a distant source that takes one request for each.
+	// roundTimeout limits one poll of the source's groups. It allows for thousands of groups at a distant source that
+	// needs one request per group.
 	roundTimeout = 10 * time.Minute
 	// idlePoll is the poll interval of a link that no longer reads offsets from its source. Polls continue, because a new
 	// coordinator may still have to run storeCuts.
@@ -40,14 +41,14 @@ type survey struct {
 
 type sourceGroup struct {
 	share, listed, members bool
-	absent                 bool      // the source has confirmed that it has no offsets
-	rewound                bool      // see source.Commit
+	absent                 bool      // true if the source has confirmed that the group has no offsets
+	rewound                bool      // true if any of the group's offsets has source.Commit.Rewound set
 	count                  int       // the number of the group's offsets in the link's topics
 	sum                    int64     // the sum of the group's offsets in the link's topics
 	movedAt                time.Time // when the sum last changed
 }
 
-// poll copies a link's groups until the link is deleted.
+// poll periodically copies a link's group offsets, until the link is deleted or ctx ends.
 func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 	for {
 		img, wait := f.options.Metadata.Image(), max(idlePoll, f.options.Poll)
@@ -66,9 +67,9 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 		}
 		cancel()
 		if !slices.ContainsFunc(img.LinkTopics(l.Name), image.TopicInfo.Linked) {
-			seen.err = nil // the source may be switched off now
+			seen.err = nil // no topic is linked any longer, so the source may have been shut down
 		}
-		// A single failure is normal when a coordinator moves.
+		// Warn only after two failures in a row, because a single failure is normal when a coordinator moves.
 		if seen.err = cmp.Or(err, seen.err); state.seen.Swap(seen).err != nil && seen.err != nil && ctx.Err() == nil {
 			f.warn(l, "failed to copy group offsets; retrying", "err", seen.err)
 		}
@@ -78,8 +79,8 @@ func (f *Follower) poll(ctx context.Context, id identity, state *linkState) {
 	}
 }
 
-// copyAll copies the groups that this broker coordinates. final holds the topics that are being promoted. It fails if
-// an offset in one of them is pending in a transaction.
+// copyAll copies the source's offsets of all selected groups that this broker coordinates. final is the set of topics
+// being promoted, if any. The result contains an error if an offset in such a topic is pending in a transaction.
 func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]bool) *survey {
 	state, start, img := f.stateOf(l), time.Now(), f.options.Metadata.Image()
 	listed, err := f.options.Source(l).Groups(ctx)
@@ -113,7 +114,8 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 		}
 		byKind[seen.groups[id].share] = append(byKind[seen.groups[id].share], id)
 	}
-	// A poll takes the last committed offsets: those of a busy transactional group are pending most of the time.
+	// Require stable offsets only for a promotion, because the offsets of a busy transactional group are pending most of
+	// the time.
 	readings := f.read(ctx, l, byKind[false], false, source.CommitQuery{Unstable: final == nil})
 	maps.Copy(readings, f.read(ctx, l, byKind[true], true, source.CommitQuery{}))
 	f.readFirstOffsets(ctx, l, seen, readings, final)
@@ -131,11 +133,13 @@ func (f *Follower) copyAll(ctx context.Context, l *image.Link, final map[string]
 	return seen
 }
 
-// MaxOffsets bounds the offsets that one request names. A source that runs firn limits the memory of a request.
+// MaxOffsets limits the number of offsets (groups times partitions) named in one OffsetFetch request, because a source
+// that runs firn limits the memory per request.
 const MaxOffsets = 20_000
 
-// readFirstOffsets asks again for the groups that exist without any offset. Their first ones may be pending, which the
-// source reports only for named partitions.
+// readFirstOffsets repeats the OffsetFetch for consumer groups that the source lists but that have no offsets, this
+// time naming the partitions being promoted (final). Such a group's first commit may be pending in a transaction, which
+// the source reports only for named partitions.
 func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *survey, readings map[string]reading,
 	final map[string]bool,
 ) {
@@ -151,7 +155,8 @@ func (f *Follower) readFirstOffsets(ctx context.Context, l *image.Link, seen *su
 	}
 }
 
-// snapshot collects the readings that have succeeded, and notes the first error of the others.
+// snapshot builds a snapshot from the successful readings. It records the first unexpected error in s.err, unless s.err
+// is already set.
 func (s *survey) snapshot(readings map[string]reading, copies map[string]group.Copy) *snapshot {
 	taken := &snapshot{at: time.Now(), groups: map[string]polled{}}
 	for _, id := range slices.Sorted(maps.Keys(readings)) {
@@ -167,7 +172,8 @@ func (s *survey) snapshot(readings map[string]reading, copies map[string]group.C
 	return taken
 }
 
-// note records which groups have committed since the round before. A consumer may do so without being a member.
+// note updates s.groups from readings, and sets movedAt for each group that has committed since the previous poll. This
+// detects active consumers that commit without joining their group.
 func (s *survey) note(readings map[string]reading, before *survey) {
 	for id, read := range readings {
 		one, last := s.groups[id], before.groups[id]
@@ -196,7 +202,7 @@ func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
 	}))
 }
 
-// eachGroup calls a function for all groups, and returns the first error.
+// eachGroup calls do for each group, up to maxStoring at a time, and returns the first error.
 func eachGroup[V any](groups map[string]V, do func(id string, value V) error) error {
 	var running errgroup.Group
 	running.SetLimit(maxStoring)

@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// maxSnapshots limits the snapshots that wait for the copy. With a longer lag they are further apart, so groups
-	// reprocess more records after a failover.
+	// maxSnapshots limits the snapshots of group offsets that are queued until the topics catch up. The longer the link's
+	// lag, the further apart the snapshots are, and the more records groups reprocess after a failover.
 	maxSnapshots = 16
-	// reportsTimeout bounds the wait for this cluster's leaders. A partition without a report counts as behind.
+	// reportsTimeout limits the wait for progress reports from this cluster's partition leaders. A partition without a
+	// report counts as behind.
 	reportsTimeout = 2 * time.Second
-	// linkedWithin is how long, besides a poll, offsets wait for a topic that the link has yet to create. The link
-	// may never create it.
+	// linkedWithin, plus one poll interval, is how long group offsets are held back for a source topic that the link has
+	// not created in this cluster yet. The wait is limited because the link may never create the topic.
 	linkedWithin = time.Minute
 	// longestTransaction is Kafka's default transaction.max.timeout.ms.
 	longestTransaction = 15 * time.Minute
@@ -32,8 +33,8 @@ const (
 type reports = map[kafka.TopicPartition]*link.Report
 
 // snapshot holds the group offsets from one poll, and the source's end offsets of all topics, read just afterwards. The
-// group offsets are stored once the copy has reached those end offsets. So a group that continues at stored offsets
-// skips no input whose output is missing.
+// group offsets are stored once the copy has reached those end offsets. By then, all records that a group produced
+// before its commit have been copied, so it can resume from the stored offsets without losing output.
 type snapshot struct {
 	at     time.Time
 	groups map[string]polled // the groups that were read without an error
@@ -50,7 +51,8 @@ type polled struct {
 type backlog struct {
 	since  time.Time // the time of the oldest snapshot; zero if there is none
 	topics []string  // the topics that have not reached the oldest snapshot's end offsets
-	// groups maps each group whose newest offsets are not stored yet to those of its own topics that lag.
+	// groups has an entry for each group whose newest offsets are not stored yet. The value lists the group's lagging
+	// topics.
 	groups  map[string][]string
 	problem string
 }
@@ -58,7 +60,8 @@ type backlog struct {
 func always(string) bool { return true }
 func never(string) bool  { return false }
 
-// topicsOf returns the link's topics that are not promoted, and those of the source that it has yet to create.
+// topicsOf returns the names of the link's unpromoted topics, plus the source topics in from that the link has yet to
+// create in this cluster.
 func topicsOf(img *image.Image, l *image.Link, state *linkState, from []source.Topic) (names []string) {
 	for topic := range img.TopicInfos() {
 		if belongs(topic, l) && topic.Linked() {
@@ -90,8 +93,8 @@ func stoppedTopics(found reports) map[string]bool {
 	return stopped
 }
 
-// readAllEnds reads the source's end offsets of all the link's topics. It needs an image from before the offsets were
-// read, or it might miss a forced promotion.
+// readAllEnds reads the source's end offsets of all the link's topics. img must predate the read of the group offsets,
+// or a topic that was promoted by force in the meantime would be left out.
 func (f *Follower) readAllEnds(ctx context.Context, img *image.Image, l *image.Link) (link.Ends, error) {
 	client := f.options.Source(l)
 	metadata, err := client.Metadata(ctx, nil)
@@ -101,7 +104,7 @@ func (f *Follower) readAllEnds(ctx context.Context, img *image.Image, l *image.L
 	return link.ReadEnds(ctx, client, img, metadata, topicsOf(img, l, f.stateOf(l), metadata.Topics)), nil
 }
 
-// collect returns the leaders' reports for the topics in ends.
+// collect returns the partition leaders' progress reports for the topics in ends, and updates f.diverged.
 func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
 	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
 	defer cancel()
@@ -127,15 +130,15 @@ func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
 	return found
 }
 
-// withSnapshot inserts a snapshot into a queue in time order. A full queue drops a snapshot from the middle and never
-// the oldest, so that even a slow copy eventually reaches one.
+// withSnapshot inserts a snapshot into a queue in time order. If the queue is full, it drops a snapshot from the
+// middle. It always keeps the oldest, so that even a slow link eventually reaches some snapshot's end offsets.
 func withSnapshot(queue []*snapshot, added *snapshot) []*snapshot {
 	at := 0
 	for ; at < len(queue) && !queue[at].at.After(added.at); at++ {
 		queue[at].ends.Lower(added.ends)
 		for id, one := range added.groups {
 			if !slices.ContainsFunc(one.offsets, func(offset group.SourceOffset) bool { return !offset.Deleted }) {
-				delete(queue[at].groups, id) // a deleted group must not return
+				delete(queue[at].groups, id) // an older snapshot must not restore a deleted group
 			}
 		}
 	}
@@ -195,7 +198,7 @@ func (f *Follower) storePassed(ctx context.Context, l *image.Link, added *snapsh
 		newest[id] = one
 	}
 	if len(topicsOf(img, l, state, nil)) == 0 {
-		state.snapshots = nil // the copy has ended
+		state.snapshots = nil // no topic is being copied any longer
 	}
 	state.backlog.Store(f.backlogOf(img, state.snapshots, newest, found))
 	return eachGroup(newest, func(_ string, one polled) error { return one.store(ctx, final) })
@@ -208,9 +211,9 @@ func (f *Follower) behind(img *image.Image, s *snapshot, found reports, decided 
 	})
 }
 
-// holdBack sets Safe in each offset that is ahead of its counterpart in passed, which holds the offsets that the copy
-// has caught up with. Without a counterpart, the log start offset is the safe one, because storing no offset would let
-// auto.offset.reset skip to the end.
+// holdBack sets the Safe field of each offset that is ahead of the same partition's offset in passed, an older reading
+// that the link has caught up with. It skips the topics being promoted (final). If passed lacks the partition, Safe is
+// the log start offset, because storing no offset would let auto.offset.reset skip to the end.
 func holdBack(id string, offsets, passed []group.SourceOffset, found reports, final map[string]bool) {
 	before := make(map[kafka.TopicIDPartition]group.SourceOffset, len(passed))
 	for _, one := range passed {
@@ -255,7 +258,8 @@ func (f *Follower) backlogOf(img *image.Image, queue []*snapshot, newest map[str
 	}
 	b := &backlog{since: queue[0].at, topics: f.behind(img, queue[0], found, always), groups: map[string][]string{}}
 	uncopied, stopped := f.behind(img, queue[0], found, never), stoppedTopics(found)
-	awaited := f.behind(img, queue[len(queue)-1], found, never) // a consumer gets the newest offsets
+	// Use the newest snapshot, because a consumer waits for its newest offsets.
+	awaited := f.behind(img, queue[len(queue)-1], found, never)
 	for id, one := range newest {
 		ahead, reads := false, map[string]bool{}
 		for _, offset := range one.offsets {

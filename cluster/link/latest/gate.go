@@ -16,18 +16,20 @@ import (
 )
 
 const (
-	// A response waits up to sourceTimeout for the source's end offsets, and then up to catchUpWait for the copy.
+	// A ListOffsets request waits up to sourceTimeout for the source's end offsets, and then up to catchUpWait for the
+	// local partitions to reach them.
 	sourceTimeout = 2 * time.Second
 	catchUpWait   = 500 * time.Millisecond
-	// downAfter is the time without a response after which a source counts as down. Only requests for compacted topics
-	// then still contact it.
+	// downAfter is the time without a response after which a source counts as down. A source that is down is still asked
+	// for the end offsets of compacted topics, but of no others.
 	downAfter = 5 * time.Second
-	// abandonedAfter is the time without a retry after which a wait is dropped. Clients retry far more often.
+	// abandonedAfter is how long the end offsets saved for a client are kept if it does not retry. Clients retry far more
+	// often.
 	abandonedAfter = 15 * time.Second
-	// maxReads bounds the connections to sources.
+	// maxReads limits concurrent reads of end offsets, and thus the connections to sources.
 	maxReads = 32
-	// maxWaits bounds the number of remembered waits. Beyond it, each retry of a client waits for the source's newest end
-	// offsets.
+	// maxWaits limits the number of saved end offsets, one per client and partition. If a client's offset is not saved,
+	// each of its retries waits for the source's current end offset.
 	maxWaits = 100_000
 )
 
@@ -66,9 +68,10 @@ func New(options Options) *Gate {
 	return &Gate{options: options, reads: limit.NewGate(maxReads), waits: map[waitKey]wait{}}
 }
 
-// Behind returns the partitions whose latest offset a client must ask for again. compacted has an entry for each
-// requested partition. If the source does not respond, compacted partitions count as behind, and the others are
-// compared with its last known end offset.
+// Behind waits briefly for partitions to catch up with the source, and returns those that still lag, for which the
+// client must retry. compacted maps each requested partition to whether it is compacted. If the source does not respond
+// and no end offset is saved for the client, a compacted partition counts as behind. Any other partition is compared
+// with the source's last known end offset.
 func (g *Gate) Behind(ctx context.Context, client string, compacted map[kafka.TopicPartition]bool,
 ) map[kafka.TopicPartition]bool {
 	found := g.copying(compacted)
@@ -90,7 +93,7 @@ func (g *Gate) Behind(ctx context.Context, client string, compacted map[kafka.To
 	}
 }
 
-// copying returns the reports of those partitions whose copy is neither paused, stopped nor promoted.
+// copying returns progress reports for the given partitions, omitting any whose copy is paused, stopped or promoted.
 func (g *Gate) copying(partitions map[kafka.TopicPartition]bool) reports {
 	img, names, found := g.options.Image(), map[kafka.TopicID]string{}, reports{}
 	for tp := range partitions {

@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// planACLs returns the source's ACLs to add, DENY first, and describes those that it holds back. If it holds back a
-// DENY, it also holds back each ALLOW that the DENY restricts, so that no client gets more permissions than it has at
-// the source.
+// planACLs returns the source's ACLs to add to this cluster, DENY rules first. held describes each ACL that cannot be
+// copied, with the reason. If a DENY is not copied, neither is any ALLOW that it restricts, so that no client gets more
+// permissions than it has at the source.
 func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser string) (
 	add []access.ACL, held []string,
 ) {
@@ -80,7 +80,7 @@ func overlap(a, b access.ACL) bool {
 		restricts(a.Operation, b.Operation)
 }
 
-// restricts reports whether a denied operation is one that an allowed operation includes.
+// restricts reports whether denying the operation denied takes away some of the access that allowed grants or implies.
 func restricts(denied, allowed access.Operation) bool {
 	describing := []access.Operation{access.Read, access.Write, access.Delete, access.Alter}
 	return denied == allowed || denied == access.All || allowed == access.All ||

@@ -18,7 +18,7 @@ import (
 const (
 	// perCommand bounds the ACLs or quotas in one metadata command.
 	perCommand = 1000
-	// maxListed bounds the rules that an error names.
+	// maxListed limits the number of ACLs or quotas listed in an error message.
 	maxListed = 5
 )
 
@@ -36,7 +36,8 @@ type Copier struct {
 	Policy   acl.Policy
 }
 
-// Copy adds the ACLs and quotas that the link asks for. Its error also names those that it has held back.
+// Copy copies the source's ACLs and quotas, if the link is active and configured to do so. The returned error also
+// reports ACLs and quotas that were skipped as invalid or unsafe.
 func (c Copier) Copy(ctx context.Context, l *image.Link) error {
 	var errs []error
 	if l.ACLs && l.Active() {

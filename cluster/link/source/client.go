@@ -14,13 +14,14 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AnyBroker stands for whichever broker responds.
+// AnyBroker is a broker id that directs a request to any reachable broker of the source.
 const AnyBroker kafka.BrokerID = -1
 
 const (
-	// requestTimeout is how long a broker may send nothing in response to a request that does not wait.
+	// requestTimeout is how long a request may go without receiving a byte of its response. Line.Send takes its own
+	// timeout instead.
 	requestTimeout = 15 * time.Second
-	// maxIdle connections to each broker are kept for later requests, until they are maxAge old.
+	// maxIdle limits the idle connections kept per broker. A connection older than maxAge is not reused.
 	maxIdle = 4
 	maxAge  = 5 * time.Minute
 )
@@ -51,7 +52,7 @@ func New(options Options, link Link) *Client {
 	}
 }
 
-// Close closes the idle connections. Others are closed when their requests end.
+// Close closes the idle connections. Connections in use are closed when their requests end.
 func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,7 +76,8 @@ func (c *Client) User() string {
 	return ""
 }
 
-// Request sends a request, after lowering its version to the broker's highest. It may be sent twice.
+// Request sends a request, lowering its version if the broker does not support it. The request may be sent twice,
+// because a failure on a reused connection is retried.
 func (c *Client) Request(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error) {
 	return callAt[kmsg.Response](ctx, c, broker, request, request.GetVersion())
 }
@@ -90,7 +92,8 @@ func callAt[R kmsg.Response](ctx context.Context, c *Client, broker kafka.Broker
 	return response, err
 }
 
-// use lends a connection to a function. If an idle connection turns out to be closed, it tries a new one.
+// use calls do with a connection to broker, reusing an idle one if possible. If a reused connection turns out to be
+// broken, use calls do again with a new connection.
 func (c *Client) use(ctx context.Context, broker kafka.BrokerID, do func(*Line) error) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -14,12 +14,13 @@ type Clients struct {
 	closed bool
 }
 
-// NewClients returns an empty set.
+// NewClients returns an empty set of clients.
 func NewClients(options Options) *Clients {
 	return &Clients{options: options, byName: map[string]*Client{}}
 }
 
-// For returns the client of a link that exists. The caller does not close it.
+// For returns the shared client of a link, creating the client if necessary. The link must already exist. The caller
+// must not close the client.
 func (s *Clients) For(link Link) *Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()

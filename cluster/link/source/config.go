@@ -25,9 +25,10 @@ var (
 )
 
 const (
-	// maxNameLength keeps file names, client ids and metric labels short.
+	// maxNameLength limits the length of a link name, which appears in file names, client ids and metric labels.
 	maxNameLength = 64
-	// maxAddresses and maxAddressLength bound what a link stores. A host name has at most 253 characters.
+	// maxAddresses and maxAddressLength limit the number and length of a link's source addresses. A host name has at most
+	// 253 characters.
 	maxAddresses     = 100
 	maxAddressLength = 260
 )
@@ -35,7 +36,7 @@ const (
 // Options are the settings that all links of a node share.
 type Options struct {
 	Network network.Network
-	Files   map[string]string // firn.link.NAME.config, by name
+	Files   map[string]string // the paths of properties files (firn.link.NAME.config), by link name
 	Dir     string            // firn.link.config.dir
 	Environ []string          // the environment for config providers in a properties file
 	Self    func() string     // returns this cluster's id
@@ -45,11 +46,12 @@ type Options struct {
 type Link struct {
 	Name      string
 	Addresses []string
-	// ClusterID is empty before the link is created. The client then keeps to the first cluster that it reaches.
+	// ClusterID is the source's cluster id. It is empty before the link is created, in which case the client adopts the id
+	// of the first cluster that it reaches.
 	ClusterID string
 }
 
-// ValidateName rejects a name that is not safe as a file name, also where file names ignore case.
+// ValidateName rejects a link name that is not safe to use as a file name, including on case-insensitive file systems.
 func ValidateName(name string) error {
 	if name == "" || len(name) > maxNameLength || name[0] == '-' ||
 		strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_-") != "" {
@@ -59,7 +61,8 @@ func ValidateName(name string) error {
 	return nil
 }
 
-// ValidateAddresses rejects anything but HOST:PORT. It does not quote an address that may contain a password.
+// ValidateAddresses checks that there are 1 to maxAddresses addresses, each of the form HOST:PORT. The error does not
+// quote an address with an @, which may contain a password.
 func ValidateAddresses(addresses []string) error {
 	if len(addresses) == 0 || len(addresses) > maxAddresses {
 		return fmt.Errorf("a link requires 1 to %d addresses of the source, as HOST:PORT", maxAddresses)
@@ -108,7 +111,7 @@ func (o *Options) load(link Link) (config, error) {
 		return config{Config: loaded, bootstrap: link.Addresses}, ValidateAddresses(link.Addresses)
 	}
 	listed := strings.Split(loaded.Brokers, ",")
-	// Do not quote the value: a stray backslash would join the next line to it, which may hold a secret.
+	// Keep the value out of the error: after a stray backslash it includes the file's next line, which may hold a secret.
 	if ValidateAddresses(listed) != nil {
 		return config{}, fmt.Errorf("%w: bootstrap.servers in %s must be a list of HOST:PORT", ErrConfig, file)
 	}
@@ -139,7 +142,7 @@ func (o *Options) fileOf(name string) (string, error) {
 		return "", nil
 	case err != nil:
 		return "", err
-	case !info.Mode().IsRegular(): // a pipe would block
+	case !info.Mode().IsRegular(): // reading a named pipe would block
 		return "", fmt.Errorf("%s is not a regular file", file)
 	}
 	return file, nil

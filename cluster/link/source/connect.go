@@ -20,11 +20,12 @@ import (
 )
 
 const (
-	// dialTimeout is enough for a distant broker, and leaves time to try another one.
+	// dialTimeout limits one connection attempt. It is long enough for a distant broker, and leaves time to try another
+	// broker.
 	dialTimeout = 3 * time.Second
 	// handshakeTimeout covers TLS, a token request and SASL.
 	handshakeTimeout = 10 * time.Second
-	// oldestFetch is the first version with leader epochs and zstd.
+	// oldestFetch is the lowest Fetch version that a source must support, the first with both leader epochs and zstd.
 	oldestFetch = 10
 )
 
@@ -51,8 +52,8 @@ func (c *Client) Open(ctx context.Context, broker kafka.BrokerID) (*Line, error)
 	return c.connect(ctx, cfg, broker, address)
 }
 
-// openAny tries the bootstrap servers and the known brokers. Each call continues after the last address tried, so that
-// neither a dead broker nor one with stale metadata is used for ever.
+// openAny connects to the first reachable address among the bootstrap servers and the known brokers. Each call starts
+// after the last address tried, so that the client does not get stuck on a broker that is dead or has stale metadata.
 func (c *Client) openAny(ctx context.Context, cfg config) (*Line, error) {
 	var advertised []string
 	for _, address := range c.brokersUnder(cfg) {
@@ -132,8 +133,8 @@ func (l *Line) handshake(ctx context.Context, cfg config) error {
 	return l.suggest(ctx, err, cfg.Login == nil, "SASL")
 }
 
-// suggest adds a hint to the error of a closed connection: the listener may require protocol. missing is true if the
-// link is not configured for that protocol.
+// suggest adds a hint to a handshake error that the listener may require protocol (TLS or SASL). It does so only if
+// missing is true, meaning that the link is not configured for that protocol.
 func (l *Line) suggest(ctx context.Context, err error, missing bool, protocol string) error {
 	if err == nil || !missing || ctx.Err() != nil || permanent(err) {
 		return err
@@ -142,8 +143,8 @@ func (l *Line) suggest(ctx context.Context, err error, missing bool, protocol st
 		"on every node", err, protocol, l.client.link.Name)
 }
 
-// authenticate performs the SASL exchange. It does not repeat the broker's error messages, which may quote what was
-// sent.
+// authenticate performs the SASL exchange. Its errors omit the broker's error messages, which may quote the
+// credentials.
 func (l *Line) authenticate(ctx context.Context, mechanism sasl.Mechanism) error {
 	offered, err := call[*kmsg.SASLHandshakeResponse](ctx, l, &kmsg.SASLHandshakeRequest{Mechanism: mechanism.Name()}, 1)
 	if err != nil {
@@ -177,7 +178,8 @@ func (l *Line) authenticate(ctx context.Context, mechanism sasl.Mechanism) error
 	return nil
 }
 
-// verify checks the cluster id of a response, and returns and remembers its brokers.
+// verify checks that a Metadata response comes from the link's source cluster. It returns the brokers' addresses, and
+// caches them in the client.
 func (l *Line) verify(response *kmsg.MetadataResponse) (map[kafka.BrokerID]string, error) {
 	c, id := l.client, textOf(response.ClusterID)
 	if id == "" {
@@ -202,7 +204,8 @@ func (l *Line) verify(response *kmsg.MetadataResponse) (map[kafka.BrokerID]strin
 	return brokers, nil
 }
 
-// brokersUnder returns the known brokers, unless they were learned from other bootstrap servers than the file's.
+// brokersUnder returns the cached broker addresses, or nil if they were discovered through bootstrap servers that
+// differ from cfg's.
 func (c *Client) brokersUnder(cfg config) map[kafka.BrokerID]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,24 +14,25 @@ import (
 )
 
 const (
-	// decideStep bounds each of the two steps of Decide: producers are waiting, and the source is probably lost.
+	// decideStep is the timeout for each step of Decide: querying the coordinators, and scanning the logs. It is short
+	// because producers are waiting, and the source is probably down.
 	decideStep = 5 * time.Second
 	scanBytes  = 4 << 20
 )
 
-// OpenTransaction is a transaction without a marker in our copy of a partition.
+// OpenTransaction is a transaction that has no commit or abort marker in this cluster's copy of a partition.
 type OpenTransaction struct {
 	kafka.TopicPartition
 	ProducerID    int64
 	ProducerEpoch int16
-	End           int64     // the end offset of our log
-	CaughtUp      time.Time // when our copy was last at the source's end; zero if unknown
+	End           int64     // the end offset of the local log
+	CaughtUp      time.Time // when the local log was last caught up with the source; zero if unknown
 }
 
-// Decision is how to end an open transaction.
+// Decision specifies whether to commit or abort an open transaction, and why.
 type Decision struct {
 	Commit bool
-	Known  bool // the source had decided; otherwise the transaction is aborted
+	Known  bool // true if the source's own decision was found; if false, the transaction is aborted
 	Reason string
 }
 
@@ -42,7 +43,8 @@ type tail struct {
 	complete  bool            // the source's log was read to its end
 }
 
-// Decide returns a decision for each transaction, from whatever part of the source still responds.
+// Decide determines whether to commit or abort each open transaction, using the source's coordinators and logs as far
+// as they are still reachable. The decisions are in the order of open.
 func (c *Client) Decide(ctx context.Context, open []OpenTransaction) []Decision {
 	if len(open) == 0 {
 		return nil
@@ -87,7 +89,8 @@ func (c *Client) Decide(ctx context.Context, open []OpenTransaction) []Decision 
 	return decisions
 }
 
-// scan reads one partition from our end until it has the marker of each transaction.
+// scan reads one partition at the source, starting at the local log's end offset, and records its findings in rest. It
+// stops once it has seen a marker for each transaction in open, at a gap in the offsets, or at the high watermark.
 func (c *Client) scan(ctx context.Context, open []OpenTransaction, rest *tail) error {
 	undecided := func(one OpenTransaction) bool {
 		_, ended := rest.committed[one.ProducerID]

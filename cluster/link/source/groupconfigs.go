@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConfiguredGroups returns the groups that may have settings of their own. Listing groups that have settings but do not
-// exist yet requires Kafka 4.1 and DescribeConfigs on the cluster. With an error, the list is incomplete.
+// ConfiguredGroups returns the ids of the groups that may have group configs. Listing groups that have configs but do
+// not exist yet requires Kafka 4.1 and DescribeConfigs on the cluster. With an error, the list is incomplete.
 func (c *Client) ConfiguredGroups(ctx context.Context) (ids []string, err error) {
 	complete := false
 	err = c.use(ctx, AnyBroker, func(line *Line) error {
 		if line.Version(kmsg.ListConfigResources.Int16()) < 1 || line.deniedConfigList {
-			complete = line.Version(kmsg.ConsumerGroupHeartbeat.Int16()) < 0 // classic groups have no settings
+			// Such a source supports only classic groups, which have no configs.
+			complete = line.Version(kmsg.ConsumerGroupHeartbeat.Int16()) < 0
 			return nil
 		}
 		request := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
@@ -38,7 +39,7 @@ func (c *Client) ConfiguredGroups(ctx context.Context) (ids []string, err error)
 	return ids, err
 }
 
-// GroupConfigs is Configs for groups.
+// GroupConfigs returns the configs of each group, as Configs does for topics.
 func (c *Client) GroupConfigs(ctx context.Context, groups []string) map[string]Result[map[string]Config] {
 	return c.configs(ctx, kmsg.ConfigResourceTypeGroupConfig, groups)
 }

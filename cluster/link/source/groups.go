@@ -72,12 +72,12 @@ type Commit struct {
 	kafka.TopicPartition
 	Offset   int64
 	Metadata string
-	Pending  bool  // a transaction is about to replace the offset, which is therefore not reported
-	Rewound  bool  // Resolve has moved it back to the end of its leader epoch
-	Advanced int64 // what ShareStarts has added to the offset that the source reports
+	Pending  bool  // true if an open transaction is about to replace the offset; Offset is then -1
+	Rewound  bool  // true if Resolve has moved Offset back to the end of its leader epoch
+	Advanced int64 // the amount that ShareStarts has added to the offset reported by the source
 
 	epoch    kafka.LeaderEpoch // the leader epoch of the last consumed record, or -1
-	finished bool              // a share group has no lag
+	finished bool              // true if the share group has no lag in this partition
 }
 
 // CommitQuery narrows a read of committed offsets.
@@ -85,7 +85,8 @@ type CommitQuery struct {
 	// Partitions selects the partitions to read; nil means all that have an offset. The source reports a pending first
 	// commit only for partitions that are named.
 	Partitions []kafka.TopicPartition
-	// Unstable returns the last committed offset in place of Pending. Kafka 2.4 always does.
+	// Unstable, if true, requests the last committed offset even if a transaction is about to replace it, so that no
+	// Commit is Pending. Kafka 2.4 always behaves this way.
 	Unstable bool
 }
 
@@ -94,7 +95,7 @@ func (c *Client) Commits(ctx context.Context, groups []string) map[string]Result
 	return c.QueryCommits(ctx, groups, CommitQuery{})
 }
 
-// QueryCommits is Commits with options.
+// QueryCommits is like Commits, but applies the options in query.
 func (c *Client) QueryCommits(ctx context.Context, groups []string, query CommitQuery) map[string]Result[[]Commit] {
 	const batchedFrom = 8
 	return route(ctx, c, groups, c.coordinators, func(line *Line, keys []string, found map[string]Result[[]Commit]) error {

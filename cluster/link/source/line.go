@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxResponseBytes has room for a fetch with one batch of ten times Kafka's default request limit.
+	// maxResponseBytes limits the size of a response. It allows for a fetched batch ten times as large as Kafka's default
+	// request size limit.
 	maxResponseBytes = 1 << 30
 	// A Line always keeps a read buffer of about keptBytes. It keeps a larger buffer for keepLargeFor after the last large
 	// response.
@@ -27,7 +28,8 @@ const (
 
 var errNotKafka = errors.New("the response is not of the Kafka protocol")
 
-// Line is a verified connection to one broker of the source. Only one goroutine may use it.
+// Line is a connection to one broker of the source, whose cluster id has been verified. It is not safe for concurrent
+// use.
 type Line struct {
 	client    *Client
 	broker    kafka.BrokerID
@@ -37,7 +39,7 @@ type Line struct {
 	stream    io.ReadWriter // the socket, or TLS over it
 	versions  map[int16]kmsg.ApiVersionsResponseApiKey
 	opened    time.Time
-	renewAt   time.Time // shortly before the SASL session expires; zero if it does not
+	renewAt   time.Time // when to reconnect, shortly before the SASL session expires; zero if it never expires
 	// deniedConfigList is true once the source has rejected ListConfigResources. The request is then not repeated, to keep
 	// it out of the source's audit log.
 	deniedConfigList bool
@@ -58,9 +60,9 @@ func (l *Line) Version(key int16) int16 {
 	return -1
 }
 
-// Send sends a request, after lowering its version to the broker's highest. Byte slices in the response are valid until
-// the next call. After an error the line must be closed. The second context is ignored: nothing makes Kafka end a
-// fetch early.
+// Send sends a request, lowering its version if the broker does not support it. Byte slices in the response are valid
+// until the next call. After an error the line must be closed. The second context, which asks to end a fetch early, is
+// ignored because Kafka has no way to do that.
 func (l *Line) Send(ctx, _ context.Context, request kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	if l.expiring() {
 		renewed, err := l.client.Open(ctx, l.broker)
@@ -96,7 +98,8 @@ func (l *Line) send(ctx context.Context, request kmsg.Request, timeout time.Dura
 	return response, nil
 }
 
-// call sends a request in at most the given version. The response owns its memory.
+// call sends a request in the given version, or in the broker's highest if that is lower. The response stays valid
+// after later requests on l.
 func call[R kmsg.Response](ctx context.Context, l *Line, request kmsg.Request, version int16) (R, error) {
 	request.SetVersion(version)
 	response, err := l.send(ctx, request, requestTimeout)

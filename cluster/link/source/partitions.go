@@ -14,7 +14,7 @@ import (
 
 type partition = kafka.TopicPartition
 
-// Bound selects an offset of a log.
+// Bound selects which offset of a partition Client.Offsets returns.
 type Bound int
 
 // The log start offset, the high watermark and the last stable offset.
@@ -30,7 +30,7 @@ type Offset struct {
 	LeaderEpoch kafka.LeaderEpoch
 }
 
-// Offsets returns one bound of each partition.
+// Offsets returns each partition's log start offset, high watermark or last stable offset, depending on bound.
 func (c *Client) Offsets(ctx context.Context, partitions []kafka.TopicPartition, bound Bound,
 ) map[kafka.TopicPartition]Result[Offset] {
 	type result = Result[Offset]
@@ -67,8 +67,8 @@ func (c *Client) Offsets(ctx context.Context, partitions []kafka.TopicPartition,
 	})
 }
 
-// EpochEnds returns the highest leader epoch up to the given one, and its end offset. Both are -1 if the source does
-// not know the epoch.
+// EpochEnds returns, for each partition, the source's highest leader epoch that does not exceed the requested epoch,
+// and its end offset. Both are -1 if the source does not know the epoch.
 func (c *Client) EpochEnds(ctx context.Context, epochs map[kafka.TopicPartition]kafka.LeaderEpoch,
 ) map[kafka.TopicPartition]Result[Offset] {
 	type result = Result[Offset]
@@ -98,7 +98,7 @@ func (c *Client) EpochEnds(ctx context.Context, epochs map[kafka.TopicPartition]
 	})
 }
 
-// Producer is an idempotent or transactional producer that a partition remembers.
+// Producer is an idempotent or transactional producer in a partition's producer state.
 type Producer struct {
 	ID               int64
 	TransactionStart int64 // the first offset of its open transaction, or -1
@@ -138,7 +138,8 @@ func (c *Client) Read(ctx context.Context, tp kafka.TopicPartition, offset int64
 		request, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = tp.Partition, offset, maxBytes
 		request.ReplicaID, request.SessionEpoch, request.MaxBytes = -1, -1, maxBytes
-		request.MinBytes, request.MaxWaitMillis = 1, 500 // remote and cold records are not returned at once
+		// Wait, because a broker may need time to load remote or uncached records.
+		request.MinBytes, request.MaxWaitMillis = 1, 500
 		request.Topics = []kmsg.FetchRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		response, err := call[*kmsg.FetchResponse](ctx, line, request, 12)
 		if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The functions of this file turn what a group has stored at the source into offsets at which it skips no record.
+// The functions in this file correct the offsets that a group has stored at the source, so that the group skips no
+// record when it resumes from them.
 
 type commitsByGroup = map[string]Result[[]Commit]
 
@@ -52,7 +53,8 @@ func AnyRewound(commits []Commit) bool {
 	return slices.ContainsFunc(commits, func(commit Commit) bool { return commit.Rewound })
 }
 
-// eachCommit visits the offsets in known partitions, with their current leader epochs. An error fails the group.
+// eachCommit calls visit with each committed offset and its partition's current leader epoch. It skips pending offsets,
+// import positions and partitions that are not in metadata. If visit fails, the error replaces the group's result.
 func eachCommit(metadata *Metadata, groups commitsByGroup, visit func(*Commit, kafka.LeaderEpoch) error) {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if kafka.IsImportPosition(id) { // an import stores row numbers of a file, not offsets
@@ -77,7 +79,8 @@ type partitionEpoch struct {
 	epoch kafka.LeaderEpoch
 }
 
-// allEpochEnds is EpochEnds for several epochs of each partition. A request can name a partition only once.
+// allEpochEnds is like EpochEnds, but takes several epochs per partition. It sends several rounds of requests, because
+// a request can name a partition only once.
 func (c *Client) allEpochEnds(ctx context.Context, epochs map[partition][]kafka.LeaderEpoch,
 ) map[partitionEpoch]Result[Offset] {
 	ends := map[partitionEpoch]Result[Offset]{}

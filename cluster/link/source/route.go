@@ -18,9 +18,10 @@ const (
 	// retryFor is how long route retries, which is enough for a leader change. Callers have their own loops for longer
 	// outages.
 	retryFor = time.Second
-	// maxParallel bounds the brokers that one read asks at a time.
+	// maxParallel limits the concurrent requests of one read from the source.
 	maxParallel = 16
-	// maxKeys bounds the topics, partitions or groups of one request, which occupies a thread of the source.
+	// maxKeys limits the topics, partitions or groups in one request, so that it does not occupy a request handler thread
+	// at the source for long.
 	maxKeys = 1000
 )
 
@@ -32,7 +33,8 @@ type Result[V any] struct {
 	Err   error
 }
 
-// route reads each key from the broker that locate names, and returns a result for every key.
+// route uses locate to find the broker for each key (a partition or group, for example), and calls read with each
+// broker's keys. It retries retriable errors for up to retryFor, and returns a result for every key.
 func route[K comparable, V any](ctx context.Context, c *Client, keys []K,
 	locate func(context.Context, []K) map[K]Result[kafka.BrokerID], read func(*Line, []K, map[K]Result[V]) error,
 ) map[K]Result[V] {
@@ -64,7 +66,8 @@ func route[K comparable, V any](ctx context.Context, c *Client, keys []K,
 		if wait := backoff.Next(); len(keys) == 0 || time.Since(start)+wait > retryFor || retry.Sleep(ctx, wait) != nil {
 			break
 		}
-		c.dropIdle(func(line *Line) bool { return line.broker == AnyBroker }) // its metadata may be stale
+		// Reconnect, because the broker that located the keys may have stale metadata.
+		c.dropIdle(func(line *Line) bool { return line.broker == AnyBroker })
 	}
 	return results
 }
@@ -136,7 +139,8 @@ func (c *Client) coordinators(ctx context.Context, groups []string) map[string]R
 	const batchedFrom = 4
 	type result = Result[kafka.BrokerID]
 	return readAt(ctx, c, AnyBroker, groups, func(line *Line, groups []string, found map[string]result) error {
-		if _, err := line.metadata(ctx, []string{}); err != nil { // a coordinator may have a new address
+		// Refresh the broker addresses, because a coordinator's may have changed.
+		if _, err := line.metadata(ctx, []string{}); err != nil {
 			return err
 		}
 		for batch := range slices.Chunk(groups, line.batchSize(kmsg.FindCoordinator, batchedFrom)) {
@@ -156,7 +160,8 @@ func (c *Client) coordinators(ctx context.Context, groups []string) map[string]R
 	})
 }
 
-// batchSize returns how many keys fit into a request whose API supports batching only from a given version on.
+// batchSize returns the number of keys to send per request: maxKeys if the broker supports version batchedFrom of api,
+// and otherwise 1.
 func (l *Line) batchSize(api kmsg.Key, batchedFrom int16) int {
 	if l.Version(api.Int16()) < batchedFrom {
 		return 1

@@ -31,7 +31,8 @@ func (c *Client) ACLs(ctx context.Context) ([]access.ACL, error) {
 	return acls, errorOf(response.ErrorCode)
 }
 
-// Quotas returns all client quotas. One with an unknown key or entity type fails its Validate. It requires Kafka 2.6.
+// Quotas returns all client quotas, and requires Kafka 2.6. A quota with an unknown key or entity type is included, but
+// its Validate method fails.
 func (c *Client) Quotas(ctx context.Context) ([]access.Quota, error) {
 	response, err := callAt[*kmsg.DescribeClientQuotasResponse](ctx, c, AnyBroker, &kmsg.DescribeClientQuotasRequest{}, 1)
 	if err != nil {

@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1. A partition of
-// the group that has no start offset yet has -1.
+// ShareStarts returns the start offsets of each share group, sorted by partition. It requires Kafka 4.1. The offset is
+// -1 for a partition in which the group has no start offset yet.
 //
-// Kafka reports the start offset from before the last acknowledgement. A partition without lag therefore gets its end
-// offset instead. The lag is read again after that offset, so that it covers all records below it.
+// Kafka reports the start offset from before the last acknowledgement. For a partition without lag, ShareStarts
+// therefore returns the end offset instead. It checks the lag again after reading the end offset, to confirm that the
+// group has finished all records below it.
 func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Result[[]Commit] {
 	results, partitions, again := c.describeShares(ctx, groups), map[partition]bool{}, map[string]bool{}
 	for id, result := range results {

@@ -20,10 +20,11 @@ type Metadata struct {
 
 // Topic is a topic of the source.
 type Topic struct {
-	Name       string
-	ID         kafka.TopicID // zero before Kafka 2.8
-	Link       string        // the link through which a firn source itself copies the topic, until its promotion
-	LinkSource string        // the cluster id of that link's source
+	Name string
+	ID   kafka.TopicID // zero before Kafka 2.8
+	// If the source runs firn and itself copies the topic over a link, that link's name; empty after promotion.
+	Link       string
+	LinkSource string // the id of the cluster from which Link copies the topic
 	Err        error
 	Partitions []Partition // by index
 }
@@ -35,7 +36,7 @@ type Partition struct {
 	Replicas    int
 }
 
-// Topic returns a topic, or nil.
+// Topic returns the topic with the given name, or nil if m does not contain it.
 func (m *Metadata) Topic(name string) *Topic {
 	at, found := slices.BinarySearchFunc(m.Topics, name, func(t Topic, name string) int {
 		return strings.Compare(t.Name, name)
@@ -59,7 +60,7 @@ func (m *Metadata) leader(tp kafka.TopicPartition) (kafka.BrokerID, error) {
 	return topic.Partitions[tp.Partition].Leader, nil
 }
 
-// Metadata describes the given topics, or all for nil. It never creates one.
+// Metadata describes the given topics, or all topics if the slice is nil. It never auto-creates a topic.
 func (c *Client) Metadata(ctx context.Context, topics []string) (metadata *Metadata, err error) {
 	err = c.use(ctx, AnyBroker, func(line *Line) (err error) {
 		metadata, err = line.metadata(ctx, topics)

@@ -20,8 +20,9 @@ type Transaction struct {
 	Partitions    []kafka.TopicPartition // the partitions that have no marker yet
 }
 
-// Transactions describes the transactions of the given producers, or all unfinished ones for nil. It requires Kafka
-// 3.0, and omits the ids that the link's user may not describe. With an error, the list is incomplete.
+// Transactions describes the transactions of the given producers, or all unfinished transactions if producers is empty.
+// It requires Kafka 3.0, and omits transactional ids that the link's user may not describe. With an error, the list is
+// incomplete.
 func (c *Client) Transactions(ctx context.Context, producers []int64) ([]Transaction, error) {
 	all, err := everyBroker(ctx, c, func(line *Line) (list []Transaction, err error) {
 		request := &kmsg.ListTransactionsRequest{ProducerIDFilters: producers}

@@ -126,7 +126,7 @@ func judge(policy *authorizer.Policy, acls []access.ACL, who audit.Who, rights [
 	var rejection error
 	for _, right := range rights {
 		operations := []access.Operation{right.operation}
-		if right.operation == access.All { // requests need specific operations, and each can be denied
+		if right.operation == access.All { // expand All, because a DENY rule may apply to any single operation
 			operations = access.OperationsOn(right.resource.Type)
 		}
 		for _, operation := range operations {

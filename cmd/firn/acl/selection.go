@@ -85,7 +85,7 @@ func (s *selection) resources() (resources []access.Resource) {
 	return resources
 }
 
-// rights are the operations that the flags name, on each resource.
+// rights returns each pair of operation and resource that the flags select.
 func (s *selection) rights() (rights []right, err error) {
 	switch {
 	case len(s.resources()) == 0:
@@ -132,7 +132,8 @@ func (s *selection) shorthands(kind access.ResourceType) (operations []access.Op
 	return operations
 }
 
-// parseOperation takes describe-configs, DescribeConfigs and DESCRIBE_CONFIGS alike.
+// parseOperation parses the name of an operation on the given resource type. It accepts spellings such as
+// describe-configs, DescribeConfigs and DESCRIBE_CONFIGS.
 func parseOperation(word string, kind access.ResourceType) (access.Operation, error) {
 	known := append(access.OperationsOn(kind), access.All)
 	if operation, err := access.ParseName(word, known); err == nil {
@@ -141,7 +142,7 @@ func parseOperation(word string, kind access.ResourceType) (access.Operation, er
 	return 0, fmt.Errorf("%q is not an operation on a %s: use one of %s", word, kind, strings.Join(words(known), ", "))
 }
 
-// rules are the ACLs that the flags describe, for some users.
+// rules returns the ACLs that the flags describe for the given users.
 func (s *selection) rules(users []string) (rules []access.ACL, err error) {
 	rights, err := s.rights()
 	if err != nil {

@@ -74,7 +74,7 @@ type loadFlags struct {
 	keys        int
 	seed        uint64
 	noProgress  bool
-	rateHelp    string // help text for omitting --rate
+	rateHelp    string // the end of the --rate help text, which says whether 0 is allowed
 }
 
 func (l *loadFlags) addFlags(flags *pflag.FlagSet) {
@@ -103,7 +103,7 @@ func setDefault(flags *pflag.FlagSet, name, value string) {
 	flag.DefValue = value
 }
 
-// settle sets the defaults that depend on other flags.
+// settle sets the defaults that depend on other flags. given reports whether a flag was set on the command line.
 func (l *loadFlags) settle(given func(flag string) bool) {
 	l.SendingFlags.Settle(given)
 	if l.records == 0 && !given("duration") {
@@ -154,7 +154,7 @@ func (l *loadFlags) keyNames() [][]byte {
 	return keys
 }
 
-// load builds the Load. The caller adds the clients.
+// load builds a load.Load for topic from the flags. The caller must set its Clients.
 func (l *loadFlags) load(topic string) (load.Load, error) {
 	flights, err := demo.Flights()
 	if err != nil {
@@ -193,10 +193,10 @@ func (l *loadFlags) fits(run *load.Load, limits *records.TopicLimits, limit reco
 	return fmt.Errorf("--record-size %d: %w", int64(l.recordBytes), l.Explain(limits, record, kerr.MessageTooLarge))
 }
 
-// fleet holds the clients of a run and their shared context.
+// fleet holds the Kafka clients of a benchmark and their shared context.
 type fleet struct {
-	// ctx is cancelled when a client loses the cluster, or shortly after an interrupt. This abandons in-flight
-	// requests.
+	// ctx is cancelled when any client can no longer reach the cluster, or shortly after an interrupt. Cancelling it
+	// abandons in-flight requests.
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	brokers  *cli.BrokerFlag
@@ -211,7 +211,7 @@ func newFleet(interrupt context.Context, brokers *cli.BrokerFlag) *fleet {
 	return f
 }
 
-// connect adds a client.
+// connect creates a Kafka client and adds it to the fleet.
 func (f *fleet) connect(interrupt context.Context, options ...kgo.Opt) (*cli.Session, error) {
 	client, release, err := f.brokers.ConnectBeyond(interrupt, options...)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// benchConsumeRequest is the command line of bench consume.
+// benchConsumeRequest holds the flags and arguments of `firn bench consume`.
 type benchConsumeRequest struct {
 	consume.Request
 	duration       time.Duration
@@ -96,10 +96,10 @@ func (r *benchConsumeRequest) check(args []string) (err error) {
 	return nil
 }
 
-// maxFetchBytes is the largest response that kgo accepts.
+// maxFetchBytes is the upper limit of --fetch-max-bytes: the largest response that kgo accepts by default.
 const maxFetchBytes = 100 << 20
 
-// deal divides the partitions evenly into at most the given number of shares. No share is empty.
+// deal distributes the partitions in spans round-robin into at most shares non-empty sets, one for each client.
 func deal(spans consume.TopicSpans, shares int) []consume.TopicSpans {
 	var dealt []consume.TopicSpans
 	place := 0
@@ -134,15 +134,16 @@ var (
 type benchReading struct {
 	request *benchConsumeRequest
 	counts  []*readerCount
-	left    atomic.Int64 // records still wanted, if there is a limit
+	left    atomic.Int64 // the number of records left until the --records limit, if there is one
 	began   time.Time
 }
 
-// readerCount is what one client has read.
+// readerCount counts the records and bytes that one client has read.
 type readerCount struct {
 	records, bytes atomic.Int64
-	first, last    time.Time           // arrival of the first and last batch; read after the run
-	batch          *kgo.FetchPartition // the most recent batch
+	// Arrival times of the first and last batch; safe to read once the client has stopped.
+	first, last time.Time
+	batch       *kgo.FetchPartition // the most recent batch
 }
 
 func (r *benchConsumeRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) (*Consumed, error) {
@@ -194,7 +195,7 @@ func (r *benchConsumeRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) (
 	return b.result(r.describe(seeds, spans, len(shares))), err
 }
 
-// read reads a share of the partitions to their ends.
+// read connects one client, and consumes the offset ranges in share.
 func (b *benchReading) read(ctx context.Context, brokers *cli.BrokerFlag, share consume.TopicSpans, count *readerCount,
 ) error {
 	reading := consume.NewReading(share, 0)
@@ -217,12 +218,12 @@ func (b *benchReading) read(ctx context.Context, brokers *cli.BrokerFlag, share 
 	return reading.Consume(client, bufio.NewWriter(io.Discard))
 }
 
-// take counts a record, if it is still wanted.
+// take adds a record to count. It returns errEnough or errTimeUp instead once --records or --duration is reached.
 func (b *benchReading) take(count *readerCount, fetched *kgo.FetchPartition, record *kgo.Record) error {
 	if b.request.Limit > 0 && b.left.Add(-1) < 0 {
 		return errEnough
 	}
-	if fetched != count.batch { // reading the clock for each record would distort the result
+	if fetched != count.batch { // read the clock once per batch; doing so per record would distort the result
 		now := time.Now()
 		if limit := b.request.duration; limit > 0 && now.Sub(b.began) >= limit { // the timer may be late
 			return errTimeUp

@@ -10,7 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// Consumed is what `bench consume` has measured.
+// Consumed is the result of `bench consume`.
 type Consumed struct {
 	Bench    string          `json:"bench"`
 	Settings consumeSettings `json:"settings"`

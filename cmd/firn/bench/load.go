@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// loadRequest is the command line of bench produce and bench e2e.
+// loadRequest holds the flags and arguments of `firn bench produce` and `firn bench e2e`.
 type loadRequest struct {
 	loadFlags
 	topic benchTopic
@@ -101,7 +101,7 @@ func (r *loadRequest) check(cmd *cobra.Command, args []string, smallest int) ([]
 	return r.options()
 }
 
-// loading is a load that is ready to run.
+// loading is a prepared benchmark: the load to generate, with its clients, settings and progress display.
 type loading struct {
 	*fleet
 	load     load.Load
@@ -110,7 +110,8 @@ type loading struct {
 	progress *cli.Progress
 }
 
-// prepare creates the topic, clients and load. The caller must pass a non-nil result to end, even after an error.
+// prepare sets up the topic, clients and load for a benchmark. If the result is not nil, the caller must release it
+// with r.end, even after an error.
 func (r *loadRequest) prepare(cmd *cobra.Command, brokers *cli.BrokerFlag, options []kgo.Opt) (*loading, error) {
 	run, err := r.load(r.topic.name)
 	if err != nil {
@@ -145,7 +146,7 @@ func (r *loadRequest) prepare(cmd *cobra.Command, brokers *cli.BrokerFlag, optio
 	return l, nil
 }
 
-// end deletes the topic if the run created it, and closes the clients.
+// end closes the clients, after deleting the topic if the benchmark created it and --keep is not set.
 func (r *loadRequest) end(l *loading) error {
 	l.progress.End()
 	var err error

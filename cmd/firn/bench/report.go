@@ -24,7 +24,7 @@ type loadSettings struct {
 	Topic                  string   `json:"topic"`
 	Partitions             int32    `json:"partitions"`
 	Clients                int      `json:"clients"`
-	Loop                   string   `json:"loop"` // open or closed
+	Loop                   string   `json:"loop"` // "open" with a fixed --rate, "closed" with an unlimited rate
 	RateRecordsPerSecond   float64  `json:"rate_records_per_second"`
 	RateMegabytesPerSecond float64  `json:"rate_megabytes_per_second"`
 	WarmUpSeconds          float64  `json:"warm_up_seconds"`
@@ -72,7 +72,7 @@ func (s *loadSettings) text() string {
 		s.RateMegabytesPerSecond)
 }
 
-// latencyMs are the quantiles of a latency in milliseconds.
+// latencyMs summarizes a latency distribution, in milliseconds.
 type latencyMs struct {
 	P50  float64 `json:"p50"`
 	P90  float64 `json:"p90"`
@@ -107,7 +107,7 @@ func milliseconds(d time.Duration) float64 { return float64(d.Round(time.Microse
 // throughput holds the totals and rates of a run.
 type throughput struct {
 	Records            int64   `json:"records"`
-	Bytes              int64   `json:"bytes"` // keys and values
+	Bytes              int64   `json:"bytes"` // the total size of keys and values
 	Seconds            float64 `json:"seconds"`
 	RecordsPerSecond   float64 `json:"records_per_second"`
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`
@@ -130,13 +130,14 @@ func (t throughput) text() string {
 // sendingResults are the producer's failure counts and latencies.
 type sendingResults struct {
 	Failed  int64 `json:"failed"`
-	Unknown int64 `json:"unknown"` // still in flight when the run was aborted
-	Unsent  int64 `json:"unsent"`  // scheduled, but not sent before the deadline
+	Unknown int64 `json:"unknown"` // records still in flight when the benchmark was aborted
+	Unsent  int64 `json:"unsent"`  // records that were scheduled, but not sent before the deadline
 	// FirstFailure is the error of the first record that failed.
 	FirstFailure string `json:"first_failure,omitempty"`
-	// AcknowledgedMs counts from when a record was due, or in a closed loop from the call.
+	// AcknowledgedMs is the latency from a record's scheduled send time to its acknowledgement. With an unlimited rate, it
+	// is measured from the call to the producer.
 	AcknowledgedMs latencyMs `json:"acknowledged_ms"`
-	// StartDelayMs is how late records were given to their client.
+	// StartDelayMs is the delay between a record's scheduled send time and the call to the producer.
 	StartDelayMs latencyMs `json:"start_delay_ms"`
 }
 
@@ -175,7 +176,7 @@ func (r *sendingResults) note() string {
 	return strings.Join(notes, "")
 }
 
-// Produced is what `bench produce` has measured.
+// Produced is the result of `bench produce`.
 type Produced struct {
 	Bench    string         `json:"bench"`
 	Settings loadSettings   `json:"settings"`
@@ -198,7 +199,7 @@ func (b *Produced) WriteText(w io.Writer) error {
 	return errors.Join(err, latencyTable(w, rows...))
 }
 
-// EndToEnd is what `bench e2e` has measured.
+// EndToEnd is the result of `bench e2e`.
 type EndToEnd struct {
 	Bench    string          `json:"bench"`
 	Settings loadSettings    `json:"settings"`
@@ -211,7 +212,7 @@ type endToEndResults struct {
 	Lost         int64 `json:"lost"`       // acknowledged and not received
 	Duplicates   int64 `json:"duplicates"` // repeated deliveries
 	sendingResults
-	ReceivedMs latencyMs `json:"received_ms"` // latency from when a record was due until it was received
+	ReceivedMs latencyMs `json:"received_ms"` // latency from a record's scheduled send time until it was consumed
 }
 
 // WriteText prints the result as text.

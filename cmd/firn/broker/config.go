@@ -25,7 +25,7 @@ type brokerSetting struct {
 	Name   string  `json:"name"`
 	Value  *string `json:"value"` // null if it is sensitive, not set or deleted
 	Source string  `json:"source"`
-	Status string  `json:"status,omitempty"` // set only for a change
+	Status string  `json:"status,omitempty"` // the outcome of a change, such as "set" or "deleted"; empty in a listing
 }
 
 func configCommand() *cobra.Command {
@@ -66,7 +66,7 @@ func configCommand() *cobra.Command {
 		if len(values) == 0 {
 			return describeSettings(client, name, *all)
 		}
-		for _, key := range *deletes { // brokers accept the deletion of any name
+		for _, key := range *deletes { // warn about typos, because brokers silently accept the deletion of an unknown setting
 			if _, known := settings.LookupBroker(key); !known {
 				fmt.Fprintf(cmd.ErrOrStderr(), "firn: warning: firn has no broker setting %s\n", cli.Printable(key))
 			}
@@ -84,7 +84,8 @@ func configCommand() *cobra.Command {
 	})
 }
 
-// connectFor connects, and checks that the broker in args is running. Its id is -1 if args is empty.
+// connectFor connects to the cluster, and returns the broker id in args after checking that the broker is running. The
+// id is -1 if args is empty.
 func connectFor(cmd *cobra.Command, brokers *cli.BrokerFlag, args []string) (*cli.Session, int32, error) {
 	ids, err := parseIDs(cmd, args)
 	if err != nil {

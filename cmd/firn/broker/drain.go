@@ -14,15 +14,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// drained is what `broker drain` has done, or would do.
+// drained is the result of `broker drain`, or its plan with --dry-run.
 type drained struct {
 	Brokers []kafka.BrokerID `json:"brokers"`
-	Status  string           `json:"status"` // planned, drained, incomplete or open
+	Status  string           `json:"status"` // planned, drained, incomplete, or open (after --undo)
 	// Rounds are the planned or executed reassignments. Topics created just before the drain need another round.
 	Rounds []*reassign.Report `json:"rounds"`
 }
 
-// drain is the command line of `broker drain`.
+// drain holds the flags and arguments of `firn broker drain`.
 type drain struct {
 	*reassign.Flags
 	ids          []kafka.BrokerID
@@ -70,7 +70,8 @@ func drainCommand() *cobra.Command {
 func (d *drain) open(client *reassign.Client) (*drained, error) {
 	survey, err := client.Survey()
 	if err == nil {
-		err = client.Uncordon(d.ids) // including brokers that Kafka's tool has unregistered
+		// Before validating the ids: a broker unregistered with Kafka's tool may still be cordoned.
+		err = client.Uncordon(d.ids)
 	}
 	if err != nil {
 		return nil, err
@@ -83,7 +84,8 @@ func (d *drain) open(client *reassign.Client) (*drained, error) {
 	return &drained{Brokers: d.ids, Status: "open", Rounds: []*reassign.Report{}}, nil
 }
 
-// maxRounds stops a drain if partitions keep being assigned to the broker manually.
+// maxRounds limits the rounds of reassignments in a drain, in case partitions keep being assigned to the broker
+// manually.
 const maxRounds = 5
 
 func (d *drain) run(client *reassign.Client) (*drained, error) {
@@ -117,7 +119,8 @@ func (d *drain) run(client *reassign.Client) (*drained, error) {
 	return result, errors.New("new replicas keep appearing on the brokers: partitions are being assigned to them manually")
 }
 
-// first validates the brokers and plans the first round. An unregistered broker is valid while it has replicas.
+// first validates the ids of the brokers to drain, and plans the first round of reassignments. An unregistered broker
+// is accepted if it still has replicas.
 func (d *drain) first(s *reassign.Survey) (*reassign.Work, error) {
 	held := s.Held()
 	for _, id := range d.ids {

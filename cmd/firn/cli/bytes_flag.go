@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// BytesFlag is a flag's number of bytes: 1000, 64k, 1MiB. Its units are powers of 1024, as human.Bytes prints them.
+// BytesFlag is a flag value for a size in bytes, such as 1000, 64k or 1MiB. All units are powers of 1024, matching
+// human.Bytes.
 type BytesFlag int64
 
 // Set implements pflag.Value.

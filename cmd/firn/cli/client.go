@@ -28,31 +28,34 @@ const (
 	defaultBroker = "127.0.0.1:9092"
 	defaultPort   = "9092"
 
-	// dialTimeout and pingTimeout keep a wrong address from looking like a hang.
+	// dialTimeout limits a connection attempt, and pingTimeout the wait for the cluster's first response, so that a
+	// command with a wrong address does not appear to hang.
 	dialTimeout = 5 * time.Second
 	pingTimeout = 10 * time.Second
 
-	// retryTimeout bounds the retries of a request. It exceeds a failover with the default broker.session.timeout.ms.
+	// retryTimeout is how long a request is retried. It is longer than a failover takes with the default
+	// broker.session.timeout.ms.
 	retryTimeout = 20 * time.Second
 
 	// unreachableTimeout is how long a connected command tolerates an unreachable cluster. It outlasts a broker
 	// restart.
 	unreachableTimeout = 30 * time.Second
 
-	// authFailureTimeout is how long authentication may keep failing after one broker has accepted it, so that a new
-	// user can propagate. It applies even if BrokerFlag.UnreachableTimeout is 0.
+	// authFailureTimeout is how long a connected command tolerates SASL failures, which gives a new user's credentials
+	// time to reach all brokers. It applies even if BrokerFlag.UnreachableTimeout is 0.
 	authFailureTimeout = 5 * time.Second
 
 	// InterruptGrace is how long an interrupted command waits for its outstanding requests.
 	InterruptGrace = 5 * time.Second
 )
 
-// BrokerFlag resolves the bootstrap brokers from -b, the client properties or the environment. The default is local.
+// BrokerFlag resolves the bootstrap brokers from -b, the client properties or the environment, in that order. The
+// default is 127.0.0.1:9092.
 type BrokerFlag struct {
 	command            *cobra.Command
 	config             *configFlag
 	Addresses          []string
-	UnreachableTimeout time.Duration // how long the cluster may be out of reach; 0 waits for ever
+	UnreachableTimeout time.Duration // how long the cluster may be unreachable; 0 waits forever
 }
 
 // AddBrokerFlag adds -b and --command-config to a command, or returns the existing flag.
@@ -68,7 +71,7 @@ func AddBrokerFlag(cmd *cobra.Command) *BrokerFlag {
 	return flag
 }
 
-// Seeds are the addresses to try, each with a port.
+// Seeds returns the bootstrap brokers as HOST:PORT, adding the default port where it is missing.
 func (f *BrokerFlag) Seeds() ([]string, error) {
 	cfg, err := f.config.load()
 	if err != nil {
@@ -130,13 +133,13 @@ func isPort(text string) bool {
 	return err == nil && port > 0
 }
 
-// Session is a client that has reached the cluster at least once.
+// Session is a Kafka client that has reached the cluster at least once.
 type Session struct {
 	*kgo.Client
 	Admin *kadm.Client
 	Login *clientconfig.Login // nil without SASL
-	// Ctx ends with the command, or when the cluster has been out of reach for too long; context.Cause has the
-	// reason.
+	// Ctx is cancelled when the command ends, or when the cluster has been unreachable for too long. context.Cause returns
+	// the reason.
 	Ctx    context.Context
 	Cancel context.CancelCauseFunc
 }
@@ -171,7 +174,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		kgo.Dialer(dialer(cfg.TLS)),
 		kgo.SoftwareNameAndVersion(Software()),
 		kgo.RetryTimeout(retryTimeout),
-		kgo.MetadataMinAge(250 * time.Millisecond), // kgo's 5 s would make a new topic look missing for as long
+		kgo.MetadataMinAge(250 * time.Millisecond), // with kgo's default, a new topic could appear missing for 5 s
 		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, giveUpAfter: f.UnreachableTimeout}),
 		kgo.DisableClientMetrics(),
 	}, options...)
@@ -196,7 +199,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	return s, nil
 }
 
-// dialer connects to brokers, with TLS unless config is nil.
+// dialer returns a dial function for broker connections, which uses TLS unless config is nil.
 func dialer(config *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
 	plain := &net.Dialer{Timeout: dialTimeout}
 	if config == nil {
@@ -208,8 +211,8 @@ func dialer(config *tls.Config) func(ctx context.Context, network, address strin
 	}
 }
 
-// ConnectBeyond is Connect for a command that must finish work after an interrupt. Once release is called, cancelling
-// ctx no longer ends the session.
+// ConnectBeyond is like Connect, but for a command that must finish work after an interrupt. Once release is called,
+// cancelling ctx no longer ends the session.
 func (f *BrokerFlag) ConnectBeyond(ctx context.Context, options ...kgo.Opt) (
 	client *Session, release func() bool, err error,
 ) {
@@ -237,7 +240,7 @@ func AfterInterruptGrace(interrupt context.Context, giveUp func()) (stop func())
 // Software returns the client software name and version for ApiVersions requests.
 func Software() (name, version string) { return "firn", softwareVersion() }
 
-// softwareVersion is our version in the characters that KIP-511 allows.
+// softwareVersion returns firn's version, with the characters that KIP-511 does not allow replaced by hyphens.
 func softwareVersion() string {
 	return strings.Trim(strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '-' {
@@ -268,16 +271,16 @@ func unreachable(cfg *clientconfig.Config, seeds []string, err error) error {
 		where, err)
 }
 
-// reachability ends a command whose cluster has gone away. kgo itself retries fetches and idempotent produces for
-// ever, which is right for a service and wrong for a command.
+// reachability is a kgo hook that cancels a command when the cluster stays unreachable or keeps rejecting the login.
+// Without it, kgo would retry fetches and idempotent produce requests forever.
 type reachability struct {
 	config      *clientconfig.Config
 	cancel      context.CancelCauseFunc
 	giveUpAfter time.Duration // 0: never give up
 
 	mu             sync.Mutex // guards the fields below
-	firstFailure   time.Time  // start of the current run of failed dials; zero after a success
-	firstRejection time.Time  // start of the current run of failed logins
+	firstFailure   time.Time  // when connection attempts began to fail; zero after a success
+	firstRejection time.Time  // when logins began to fail; zero after a success
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -296,7 +299,8 @@ func (r *reachability) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration,
 	}
 }
 
-// OnBrokerRead implements kgo.HookBrokerRead. A response from any broker resets the timeout.
+// OnBrokerRead implements kgo.HookBrokerRead. A response from any broker resets the failure timers, unless it is part
+// of the connection handshake.
 func (r *reachability) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	api := kmsg.Key(key)
 	// These requests succeed without a login, so they do not prove that the connection works.

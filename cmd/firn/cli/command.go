@@ -40,7 +40,8 @@ func Takes(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// KafkaFlagNames is a normalization function that accepts the flag names of Kafka's scripts for firn's.
+// KafkaFlagNames is a pflag normalization function that makes --bootstrap-server and --replication-factor, known from
+// Kafka's scripts, aliases of firn's flags.
 func KafkaFlagNames(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	switch name {
 	case "bootstrap-server":

@@ -16,7 +16,8 @@ const configFlagName = "command-config"
 // configFlag is --command-config: Kafka's client properties. A nil *configFlag has no properties.
 type configFlag struct {
 	file string
-	once func() (*clientconfig.Config, error) // loads only once: the file may be a pipe, and clients share a token
+	// Loads the properties only once: the file may be a pipe, and all clients should share one login token.
+	once func() (*clientconfig.Config, error)
 
 	brokers *BrokerFlag // the command's -b flag, if any
 }

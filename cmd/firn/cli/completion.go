@@ -12,7 +12,8 @@ import (
 // completionTimeout keeps the shell responsive when the cluster is unreachable.
 const completionTimeout = time.Second
 
-// CompleteTopics offers the cluster's topic names, for as many arguments as the command takes.
+// CompleteTopics returns a shell completion function for topic names. It completes at most limit arguments, or any
+// number if limit is 0.
 func CompleteTopics(brokers *BrokerFlag, limit int) cobra.CompletionFunc {
 	return CompleteNames(brokers, limit, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
 		topics, err := admin.ListTopics(ctx)
@@ -20,7 +21,8 @@ func CompleteTopics(brokers *BrokerFlag, limit int) cobra.CompletionFunc {
 	})
 }
 
-// CompleteNames offers names that the cluster lists and that are not arguments yet.
+// CompleteNames returns a shell completion function that offers the names from list, except those already given as
+// arguments. It completes at most limit arguments, or any number if limit is 0.
 func CompleteNames(
 	brokers *BrokerFlag, limit int, list func(context.Context, *kadm.Client) ([]string, error),
 ) cobra.CompletionFunc {

@@ -22,7 +22,8 @@ func (s *Session) DescribeConfigs(kind kmsg.ConfigResourceType, name string) (
 	return resource.Configs, ResponseError(resource.ErrorCode, resource.ErrorMessage)
 }
 
-// AlterConfigs changes settings of one resource, or with dryRun only validates that. A nil value deletes a setting.
+// AlterConfigs changes settings of one resource. A nil value deletes a setting. If dryRun is true, the change is only
+// validated.
 func (s *Session) AlterConfigs(kind kmsg.ConfigResourceType, name string, values map[string]*string, dryRun bool,
 ) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}

@@ -17,7 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// The exit statuses. Anything but success is non-zero; scripts may tell the kinds apart.
+// The exit statuses of failed commands, by which scripts can distinguish the kinds of failure.
 const (
 	ExitFailed  = 1
 	ExitUsage   = 2
@@ -25,7 +25,7 @@ const (
 	ExitDenied  = 4 // not authenticated, or not authorised
 )
 
-// usageError is a wrong command line.
+// usageError reports an invalid command line.
 type usageError struct {
 	command string
 	err     error
@@ -34,7 +34,7 @@ type usageError struct {
 func (e usageError) Error() string { return fmt.Sprintf("%v (see %s --help)", e.err, e.command) }
 func (e usageError) Unwrap() error { return e.err }
 
-// UsageError is the error of a wrong command line. It names the command's help.
+// UsageError marks err as caused by an invalid command line, and adds a pointer to the command's --help.
 func UsageError(cmd *cobra.Command, err error) error { return usageError{cmd.CommandPath(), err} }
 
 // partialError means that some items failed. The command's output lists them.
@@ -43,14 +43,15 @@ type partialError struct{ err error }
 func (e partialError) Error() string { return e.err.Error() }
 func (e partialError) Unwrap() error { return e.err }
 
-// soleError is the failure of a command's only item. No result table is printed for it.
+// soleError wraps the error of a command that acted on a single item, such as one topic. No result table is printed for
+// it.
 type soleError struct{ err error }
 
 func (e soleError) Error() string { return e.err.Error() }
 func (e soleError) Unwrap() error { return e.err }
 
-// Failures combines the errors of a command that acts on total items, which noun names. It returns nil if none
-// failed, and an error with status ExitPartial if only some did.
+// Failures combines the errors of a command that acts on total items. noun is the kind of item, such as "topic". It
+// returns nil if no item failed, and normally an error with status ExitPartial if only some did.
 func Failures(noun string, total int, failed []error) error {
 	switch {
 	case len(failed) == 0:
@@ -63,7 +64,7 @@ func Failures(noun string, total int, failed []error) error {
 	return partialError{fmt.Errorf("%d of %d %ss failed, first error: %w", len(failed), total, noun, failed[0])}
 }
 
-// ExitStatus is the status with which the process ends after err.
+// ExitStatus returns the process exit status for err, which is 0 if err is nil.
 func ExitStatus(err error) int {
 	var usage usageError
 	var partial partialError
@@ -96,7 +97,7 @@ func isDenied(err error) bool {
 	return false
 }
 
-// PrintError prints the one line of a failed command, and nothing if err is nil.
+// PrintError writes a command's error to w as a single line. It does nothing if err is nil.
 func PrintError(ctx context.Context, w io.Writer, err error) {
 	line := ErrorLine(ctx, err)
 	if line == "" {

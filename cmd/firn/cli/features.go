@@ -12,10 +12,11 @@ import (
 // Feature is the Kafka feature that holds firn's feature level.
 const Feature = "firn.version"
 
-// ErrNoFeatureLevel is the error of a cluster that does not know Feature.
+// ErrNoFeatureLevel is returned if a broker does not list firn.version among its supported features.
 var ErrNoFeatureLevel = errors.New("the broker has no " + Feature + ": it is not firn, or older than release 0.2")
 
-// FeatureLevel returns the cluster's feature level as one broker knows it, and the highest that this broker supports.
+// FeatureLevel asks one broker for the cluster's current feature level, and for the highest level that the broker
+// supports.
 func (s *Session) FeatureLevel(broker kmsg.Requestor) (level, supported int16, err error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = Software()

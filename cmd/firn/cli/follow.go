@@ -13,11 +13,12 @@ type followed interface {
 	Progress() string // a one-line summary
 }
 
-// followPoll is how often the broker is asked.
+// followPoll is the interval at which Follow polls.
 const followPoll = 200 * time.Millisecond
 
-// Follow polls a background operation with again until it is done, and prints each change in its progress. Cancelling
-// ctx stops the polling, but not the operation.
+// Follow waits for a broker's background operation to finish, and prints each change in its progress. seen is the
+// operation's initial state, and again fetches the current one. Cancelling ctx stops the polling, but not the
+// operation.
 func Follow[T followed](ctx context.Context, seen T, again func() (T, error), progress io.Writer) (T, error) {
 	ticker := time.NewTicker(followPoll)
 	defer ticker.Stop()

@@ -15,9 +15,9 @@ import (
 
 const defaultHTTP = "127.0.0.1:9644"
 
-// HTTPFlag locates and calls firn's HTTP API. The address comes from --http, the client properties or explicitly
-// configured brokers, in that order, and defaults to this machine. The first call must not run concurrently with
-// others.
+// HTTPFlag locates and calls firn's HTTP API. The address comes from --http, the client properties or discovery through
+// explicitly configured brokers, in that order, and defaults to this machine. An HTTPFlag is not safe for concurrent
+// use until its first request has returned.
 type HTTPFlag struct {
 	Address string
 	given   bool
@@ -27,7 +27,7 @@ type HTTPFlag struct {
 	missed  error          // why discovery failed
 }
 
-// AddHTTPFlag adds --http, -b and --command-config to a command that asks firn itself about its cluster.
+// AddHTTPFlag adds --http, -b and --command-config to a command that can use the HTTP API of any node in the cluster.
 func AddHTTPFlag(cmd *cobra.Command) *HTTPFlag {
 	flag := AddNodeFlag(cmd)
 	flag.brokers = AddBrokerFlag(cmd)
@@ -35,7 +35,8 @@ func AddHTTPFlag(cmd *cobra.Command) *HTTPFlag {
 	return flag
 }
 
-// AddNodeFlag adds --http and --command-config to a command that asks one node about itself.
+// AddNodeFlag adds --http and --command-config to a command that uses the HTTP API of one specific node. The address is
+// not discovered through the brokers.
 func AddNodeFlag(cmd *cobra.Command) *HTTPFlag {
 	flag := &HTTPFlag{Address: defaultHTTP, config: addConfigFlag(cmd)}
 	cmd.Flags().Var(flag, "http", "address of firn's HTTP listener, HOST:PORT, with or without http:// or https://")
@@ -60,14 +61,14 @@ func (f *HTTPFlag) String() string { return f.Address }
 // Type implements pflag.Value.
 func (f *HTTPFlag) Type() string { return "string" }
 
-// Named reports whether the flag or the client properties say where the listener is.
+// Named reports whether --http or the client properties specify the HTTP listener's address.
 func (f *HTTPFlag) Named() bool {
 	cfg, err := f.config.load()
 	return f.given || err == nil && cfg.HTTP != ""
 }
 
-// Find discovers the listener through the session's brokers, unless an address is configured. The default address
-// could belong to another cluster.
+// Find discovers the HTTP listener through the session's brokers, unless an address is configured. It returns an error
+// if it finds none, because the default address could belong to another cluster.
 func (f *HTTPFlag) Find(client *Session) error {
 	cfg, err := f.config.load()
 	if err != nil || f.Named() {
@@ -100,7 +101,7 @@ func (f *HTTPFlag) locate(ctx context.Context) error {
 	return nil
 }
 
-// Get reads a document of the HTTP API.
+// Get sends a GET request and decodes the response.
 func (f *HTTPFlag) Get(ctx context.Context, path string, into any) error {
 	return f.use(ctx, func(c httpapi.Client) error { return c.Ask(ctx, http.MethodGet, path, nil, into) })
 }
@@ -130,12 +131,12 @@ func (f *HTTPFlag) Ready(ctx context.Context) error {
 	return f.use(ctx, func(c httpapi.Client) error { return c.Ready(ctx) })
 }
 
-// InSync is Ready for a node that must also have caught up since it started.
+// InSync is like Ready, but also requires that the node has caught up since it started.
 func (f *HTTPFlag) InSync(ctx context.Context) error {
 	return f.use(ctx, func(c httpapi.Client) error { return c.InSync(ctx) })
 }
 
-// use makes a call with the client that the flags and the client properties describe.
+// use builds an HTTP API client from the flags and the client properties, and passes it to call.
 func (f *HTTPFlag) use(ctx context.Context, call func(httpapi.Client) error) error {
 	cfg, err := f.config.load()
 	if err != nil {

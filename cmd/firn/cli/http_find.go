@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// discoveryTimeout is how long one broker may take to say where its HTTP listener is.
+	// discoveryTimeout limits the wait for one broker to report the address of its HTTP or schema registry listener.
 	discoveryTimeout = 2 * time.Second
-	// maxAskedForHTTP limits how many brokers are asked. If several fail, the others would fail for the same reason.
+	// maxAskedForHTTP limits how many brokers are asked for their HTTP listener. If this many fail, the rest would
+	// probably fail for the same reason.
 	maxAskedForHTTP = 6
 )
 
@@ -43,7 +44,8 @@ func (l *foundListener) client(cfg *clientconfig.Config) httpapi.Client {
 	return client
 }
 
-// findListener asks the seed brokers, then the others, for an HTTP listener. found.cluster may be set even on error.
+// findListener asks the bootstrap brokers, and then the discovered brokers, for an HTTP listener. found.cluster may be
+// set even on error.
 func findListener(client *Session, cfg *clientconfig.Config) (found foundListener, err error) {
 	brokers := append(client.SeedBrokers(), client.DiscoveredBrokers()...)
 	var problem error

@@ -23,7 +23,7 @@ func (i *IsolationFlag) AddFlag(flags *pflag.FlagSet) {
 		"isolation level: read_uncommitted, or read_committed to skip records of aborted and open transactions")
 }
 
-// Level is the setting in kgo's terms.
+// Level returns the flag's value as a kgo.IsolationLevel.
 func (i *IsolationFlag) Level() kgo.IsolationLevel {
 	if *i == ReadCommitted {
 		return kgo.ReadCommitted()

@@ -22,20 +22,22 @@ const (
 	FormatHelp = "help" // prints the schema of the JSON output
 )
 
-// result is what a command has found or done. The exported fields with their json tags are its JSON form.
+// result is the constraint for a command's printable result. WriteText prints the text form, and the json tags of T
+// define the JSON form.
 type result[T any] interface {
 	*T
 	WriteText(w io.Writer) error
 }
 
-// PrintResult makes cmd run do and print its result in the requested format. A non-nil result is printed even with an
-// error, because part of the work may have succeeded.
+// PrintResult sets up cmd to call the function do, and to print its result in the format that --format selects. A
+// non-nil result is normally printed even with an error, because part of the work may have succeeded.
 func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command, []string) (R, error)) *cobra.Command {
 	cmd.RunE = printer[T](addFormatFlag(cmd), do)
 	return cmd
 }
 
-// PrintEither is PrintResult for a command whose flags or arguments can select another kind of result.
+// PrintEither is like PrintResult, but for a command with two result types. It calls other if isOther returns true, and
+// otherwise usual.
 func PrintEither[T, U any, R result[T], S result[U]](cmd *cobra.Command, isOther func(args []string) bool,
 	usual func(*cobra.Command, []string) (R, error), other func(*cobra.Command, []string) (S, error),
 ) *cobra.Command {
@@ -90,7 +92,7 @@ func printer[T any, R result[T]](format *string, do func(*cobra.Command, []strin
 	}
 }
 
-// CheckFormat rejects a --format that the command does not know.
+// CheckFormat returns a usage error unless format is in known.
 func CheckFormat(cmd *cobra.Command, format string, known ...string) error {
 	if slices.Contains(known, format) {
 		return nil
@@ -117,13 +119,13 @@ func WriteJSON(w io.Writer, value any) error {
 	return encoder.Encode(value)
 }
 
-// WriteSchema prints the shape of T's JSON: each field with its type, a list as its one element.
+// WriteSchema prints the structure of T's JSON encoding, with the name and type of each field.
 func WriteSchema[T any](w io.Writer) error {
 	_, err := fmt.Fprintln(w, SchemaOf(reflect.TypeFor[T](), ""))
 	return err
 }
 
-// SchemaOf describes the JSON of a type; lines after the first begin with indent.
+// SchemaOf returns a readable description of a type's JSON encoding. Lines after the first are prefixed with indent.
 func SchemaOf(t reflect.Type, indent string) string {
 	switch t.Kind() {
 	case reflect.Pointer:
@@ -157,7 +159,7 @@ func SchemaOf(t reflect.Type, indent string) string {
 	return "integer"
 }
 
-// Table prints rows under a header, columns aligned, one row a line. It makes each cell Printable.
+// Table prints a header and rows in aligned columns. It escapes each cell with Printable.
 func Table(w io.Writer, header []string, rows [][]string) error {
 	tabs := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 	for _, row := range append([][]string{header}, rows...) {

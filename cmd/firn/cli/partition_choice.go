@@ -2,7 +2,8 @@ package cli
 
 import "github.com/firnlog/firn/internal/records"
 
-// PartitionChoice is arguments of the form TOPIC or TOPIC:PARTITION,…; no partitions means all.
+// PartitionChoice is a selection of partitions, parsed from arguments of the form TOPIC or TOPIC:PARTITION,…. A topic
+// name alone selects all of its partitions.
 type PartitionChoice = records.PartitionChoice
 
 // ParsePartitionChoice parses arguments of the form TOPIC or TOPIC:PARTITION,….
@@ -10,7 +11,7 @@ func ParsePartitionChoice(args []string) (PartitionChoice, error) {
 	return records.ParsePartitionChoice(args)
 }
 
-// NoPartition is the error of a partition that a topic does not have.
+// NoPartition returns the error for a partition that does not exist in a topic with count partitions.
 func NoPartition(topic string, partition int32, count int) error {
 	return records.NoPartition(topic, partition, count)
 }

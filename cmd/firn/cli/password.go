@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// maxPasswordBytes catches a file that was given by mistake.
+// maxPasswordBytes limits the length of a password, to detect when the wrong file was given.
 const maxPasswordBytes = 4096
 
 // ReadPassword reads a password from a file, or for "-" from standard input. On a terminal it prompts twice, without
@@ -49,7 +49,8 @@ func ReadPassword(cmd *cobra.Command, name string) (string, error) {
 	}
 }
 
-// askPassword prompts in raw mode, so that the terminal is restored after Ctrl-C.
+// askPassword prompts for a password twice, without echo. It uses raw mode, in which Ctrl-C arrives as input instead of
+// a signal, so that the terminal's state is still restored.
 func askPassword(keys *os.File, screen io.Writer) (password string, err error) {
 	before, err := term.MakeRaw(int(keys.Fd()))
 	if err != nil {

@@ -35,7 +35,7 @@ func AddRegistryFlag(cmd *cobra.Command) *RegistryFlag {
 	return flag
 }
 
-// Named reports whether the flag or the client properties have a URL.
+// Named reports whether --registry or the client properties specify a registry URL.
 func (f *RegistryFlag) Named() bool {
 	_, properties, _ := f.load() // Open reports the error
 	return f.URL != "" || properties.URL != ""
@@ -93,7 +93,8 @@ func (f *RegistryFlag) Open(ctx context.Context, session *Session) (*schema.Clie
 	return schema.NewClient(network.TCP(), config, found[0].registryAccess(cfg, properties, access)), nil
 }
 
-// addRegistryURLs parses a list of URLs. Its error does not repeat them, since they may contain a password.
+// addRegistryURLs parses a comma-separated list of URLs into config. Its error does not quote them, since they may
+// contain a password.
 func addRegistryURLs(config *schema.Config, list string) error {
 	for text := range strings.SplitSeq(strings.Trim(list, ", "), ",") {
 		if text = strings.TrimSpace(text); !strings.Contains(text, "://") {
@@ -144,7 +145,8 @@ func (l *foundListener) registryAccess(cfg *clientconfig.Config, own clientconfi
 	return access
 }
 
-// findRegistries returns the registry listeners of a few brokers, so that a command outlasts the restart of one.
+// findRegistries returns the schema registry listeners of up to three brokers, so that a command can fail over if one
+// of them restarts.
 func findRegistries(session *Session) (found []foundListener, err error) {
 	const enough = 3
 	var problem, failure error
@@ -154,7 +156,7 @@ func findRegistries(session *Session) (found []foundListener, err error) {
 		response, err := httpaddr.RegistryRequest().RequestWith(ctx, broker)
 		cancel()
 		if err != nil && len(found) > 0 {
-			break // a fallback address is not worth another timeout
+			break // one address is already known, so do not risk another timeout to find a spare
 		}
 		if err != nil {
 			failure = fmt.Errorf("find the cluster's schema registry (or use --registry URL): %w", err)

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Retriable reports whether an election, a restart or a loading coordinator can explain an error.
+// Retriable reports whether err may be transient, as during a leader election, a broker restart or a coordinator's
+// loading.
 func (s *Session) Retriable(err error) bool {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) { // final, because kgo has already refreshed its metadata
 		return false
@@ -21,13 +22,15 @@ func (s *Session) Retriable(err error) bool {
 	return kerr.IsRetriable(err) || s.brokerDown(err)
 }
 
-// brokerDown reports whether a broker refuses connections while another could take over.
+// brokerDown reports whether err is a refused connection. It returns false in a single-broker cluster, where no other
+// broker could take over.
 func (s *Session) brokerDown(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) && len(s.DiscoveredBrokers()) != 1
 }
 
-// Retry repeats requests to partition leaders until they succeed, fail for good, or time out. kgo retries only some of
-// their errors: not OFFSET_NOT_AVAILABLE, a partition without a leader, or a leader that refuses connections.
+// Retry calls attempt, which sends requests to partition leaders, until it succeeds, fails permanently or times out. It
+// covers errors that kgo does not retry itself: OFFSET_NOT_AVAILABLE, a partition without a leader, and a leader that
+// refuses connections.
 func (s *Session) Retry(attempt func() error) error { return s.retryWhile(s.Retriable, attempt) }
 
 // RetryCoordinator repeats a request while its coordinator refuses connections. kgo retries other errors itself, but

@@ -26,7 +26,7 @@ func CheckShareGroups(client *Session) error {
 		"`firn cluster feature-level -b HOST:PORT --raise 7`")
 }
 
-// ShareOffsets returns the start offsets and the lag of a share group. Either is -1 where it is unknown.
+// ShareOffsets returns a share group's start offset and lag in each partition. Unknown values are -1.
 func ShareOffsets(client *Session, group string) (kadm.ShareOffsets, error) {
 	groups, err := client.Admin.DescribeShareGroupOffsets(client.Ctx, group)
 	found, ok := groups[group]

@@ -30,7 +30,7 @@ func AddTargetFlags(cmd *cobra.Command) *TargetFlags {
 	return f
 }
 
-// Named reports whether the flags name another cluster or registry.
+// Named reports whether --to-brokers or --to-registry is set.
 func (f *TargetFlags) Named() bool { return len(f.addresses) > 0 || f.registry != "" }
 
 // Resolve returns the target's brokers and registry, which default to those of the source.

@@ -32,9 +32,9 @@ const (
 const (
 	// progressDelay is the time before the progress line first appears.
 	progressDelay = time.Second
-	// progressInterval is slow enough to be read.
+	// progressInterval is the minimum time between updates of the progress line, which keeps it readable.
 	progressInterval = 250 * time.Millisecond
-	// clearLine brings the cursor to the start of its line and empties it.
+	// clearLine is the escape sequence that moves the cursor to the start of its line and erases the line.
 	clearLine = "\r\x1b[K"
 )
 
@@ -42,7 +42,7 @@ const (
 type Progress struct {
 	out   io.Writer
 	began time.Time
-	next  time.Time // when the line is due again
+	next  time.Time // the earliest time of the next update
 	shown bool
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Decimal prints a number in full.
+// Decimal formats n in base 10.
 func Decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
-// JoinIDs prints the ids of brokers or partitions, separated by commas.
+// JoinIDs formats broker or partition ids as a comma-separated list.
 func JoinIDs(ids []int32) string {
 	texts := make([]string, len(ids))
 	for i, id := range ids {
@@ -19,7 +19,7 @@ func JoinIDs(ids []int32) string {
 	return strings.Join(texts, ",")
 }
 
-// OffsetText prints an offset, or a dash if it is not known.
+// OffsetText formats an offset, or returns a dash if it is nil.
 func OffsetText(offset *int64) string {
 	if offset == nil {
 		return "-"
@@ -27,7 +27,7 @@ func OffsetText(offset *int64) string {
 	return strconv.FormatInt(*offset, 10)
 }
 
-// OrDash replaces an empty text with a dash, so that every row has the same number of fields.
+// OrDash returns text, or a dash if it is empty, so that every table row has the same number of fields.
 func OrDash(text string) string {
 	if text == "" {
 		return "-"
@@ -35,7 +35,7 @@ func OrDash(text string) string {
 	return text
 }
 
-// StatusText is a status, with its reason where it failed.
+// StatusText returns "failed: " followed by reason, or status if reason is empty.
 func StatusText(status, reason string) string {
 	if reason != "" {
 		return "failed: " + reason
@@ -43,7 +43,8 @@ func StatusText(status, reason string) string {
 	return status
 }
 
-// AssignmentText is an assignment on one line, as group seek and offset-delete take it.
+// AssignmentText formats a partition assignment as "a:0,1 b:2", the syntax that `firn group seek` and `firn group
+// offset-delete` accept.
 func AssignmentText(assignment map[string][]int32) string {
 	var parts []string
 	for _, topic := range SortedKeys(assignment) {
@@ -52,7 +53,7 @@ func AssignmentText(assignment map[string][]int32) string {
 	return strings.Join(parts, " ")
 }
 
-// TimeText prints Unix milliseconds in UTC, or a dash for -1, which means that there is no timestamp.
+// TimeText formats Unix milliseconds as an RFC 3339 time in UTC. It returns a dash for -1, which means no timestamp.
 func TimeText(ms int64) string {
 	if ms == -1 {
 		return "-"
@@ -60,7 +61,7 @@ func TimeText(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-// Money prints an amount in a currency, which may be empty.
+// Money formats an amount with two decimals, followed by the currency if it is not empty.
 func Money(amount float64, currency string) string {
 	text := strconv.FormatFloat(amount, 'f', 2, 64)
 	if amount > 0 && amount < 0.01 {

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The ListOffsets versions that brought the offsets of tiered storage (KIP-405, KIP-1005). Older brokers would treat
-// the special values −4 and −5 as timestamps.
+// The API key of ListOffsets, and the versions that introduced the local log start offset (KIP-405) and the last tiered
+// offset (KIP-1005). Older brokers would treat the special values -4 and -5 as timestamps.
 const (
 	listOffsetsKey         = 2
 	LocalStartSinceVersion = 8
@@ -19,7 +19,7 @@ const (
 // ListedOffsets holds the results of one ListOffsets query. Partitions may be missing, and are then shown as unknown.
 type ListedOffsets kadm.ListedOffsets
 
-// Of returns one partition's offset, nil when the broker did not say or has none.
+// Of returns one partition's offset, or nil if the broker returned an error or no offset for it.
 func (l ListedOffsets) Of(topic string, partition int32) *int64 {
 	listed, ok := l[topic][partition]
 	if !ok || listed.Err != nil || listed.Offset < 0 {
@@ -49,12 +49,12 @@ func ListTopicOffsets(client *Session, topics []string) TopicOffsets {
 	return offsets
 }
 
-// ListStartsAndEnds asks for the log start offsets and the end offsets only.
+// ListStartsAndEnds is like ListTopicOffsets, but lists only the log start offsets and end offsets.
 func ListStartsAndEnds(client *Session, topics []string) TopicOffsets {
 	// Errors are ignored: partial results are used, and missing offsets are shown as unknown.
 	start, _ := client.Admin.ListStartOffsets(client.Ctx, topics...)
 	var end kadm.ListedOffsets
-	_ = client.Retry(func() (err error) { // waits for a new leader, but not for an offline partition
+	_ = client.Retry(func() (err error) { // retry while a new leader catches up, but not for an offline partition
 		end, _ = client.Admin.ListEndOffsets(client.Ctx, topics...)
 		end.Each(func(listed kadm.ListedOffset) {
 			if errors.Is(listed.Err, kerr.OffsetNotAvailable) {
@@ -66,8 +66,8 @@ func ListStartsAndEnds(client *Session, topics []string) TopicOffsets {
 	return TopicOffsets{Start: ListedOffsets(start), End: ListedOffsets(end)}
 }
 
-// listOffsetsVersion returns the highest version, up to LastTieredSinceVersion, that all responding brokers support.
-// It returns 0 if none responds.
+// listOffsetsVersion returns the highest ListOffsets version, up to LastTieredSinceVersion, that all responding brokers
+// support. It returns 0 if none responds.
 func (s *Session) listOffsetsVersion() int16 {
 	brokers, err := s.Admin.ApiVersions(s.Ctx)
 	maps.DeleteFunc(brokers, func(_ int32, broker kadm.BrokerApiVersions) bool { return broker.Err != nil })

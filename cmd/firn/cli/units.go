@@ -44,7 +44,8 @@ func SettingValue(name, value string) (string, error) {
 	return value, nil
 }
 
-// sumOfUnits adds up terms such as 1h30m or 1.5d, and rounds up. The sum must fit into an int64.
+// sumOfUnits converts text such as 1h30m or 1.5d to a decimal integer, rounding up. units maps each unit to its
+// multiplier. It returns false if text is invalid or the result overflows an int64.
 func sumOfUnits(text string, units map[string]int64) (string, bool) {
 	term, sum := regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([A-Za-z]+)`), new(big.Rat)
 	for text != "" {

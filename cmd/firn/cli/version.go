@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/buildinfo"
 )
 
-// VersionInfo says which build this is.
+// VersionInfo identifies a build of firn.
 type VersionInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision"`

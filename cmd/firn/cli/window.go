@@ -28,7 +28,7 @@ func (f *WindowFlags) Add(flags *pflag.FlagSet) {
 		"assume that no record arrives more than this `duration` out of order, so that reading can stop after --until")
 }
 
-// Window reads the flags. Relative times count from now, and warnings go to stderr.
+// Window parses the flags into a time window. Relative times are based on now, and warnings are written to stderr.
 func (f *WindowFlags) Window(now time.Time, stderr io.Writer) (records.Window, error) {
 	for _, name := range []string{"since", "until"} { // an unset shell variable must not select everything
 		if f.flags != nil && f.flags.Changed(name) && f.flags.Lookup(name).Value.String() == "" {
@@ -42,7 +42,8 @@ func (f *WindowFlags) Window(now time.Time, stderr io.Writer) (records.Window, e
 	return window, err
 }
 
-// NoteTimeRange warns that -o @FROM:TO does not select by each record's timestamp.
+// NoteTimeRange prints a warning if offsets ends at a timestamp, because -o @FROM:TO misses records that arrive out of
+// timestamp order.
 func NoteTimeRange(stderr io.Writer, offsets records.OffsetRange) {
 	if offsets.To.Kind == records.AtTimestamp {
 		fmt.Fprintln(stderr, "firn: -o @FROM:TO stops at the first record at or after TO, and misses later arrivals: "+

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// clusterHealth is what `cluster health` found.
+// clusterHealth is the result of `cluster health`.
 type clusterHealth view.Health
 
 func healthCommand() *cobra.Command {

@@ -82,7 +82,7 @@ func describeLevel(client *cli.Session) (*featureLevel, error) {
 			found.Brokers, failure = append(found.Brokers, brokerLevel{Broker: id, Supported: -1, Error: err.Error()}), err
 			continue
 		}
-		found.Level = max(found.Level, level) // a broker's metadata may lag
+		found.Level = max(found.Level, level) // take the highest, because a broker's metadata may lag
 		found.Brokers = append(found.Brokers, brokerLevel{Broker: id, Supported: supported})
 	}
 	if found.Previous = found.Level; found.Level < 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// The roles of a node.
+// The roles of a node in the metadata quorum.
 const (
 	roleLeader   = "leader"
 	roleVoter    = "voter"
@@ -24,7 +24,7 @@ const (
 // clusterStatus is the metadata quorum, as `cluster status` shows it.
 type clusterStatus struct {
 	ClusterID     string       `json:"cluster_id"`
-	Leader        *int32       `json:"leader"` // null: no node leads
+	Leader        *int32       `json:"leader"` // null if the quorum has no leader
 	LeaderEpoch   int32        `json:"leader_epoch"`
 	HighWatermark int64        `json:"high_watermark"`
 	Nodes         []nodeStatus `json:"nodes"`
@@ -37,7 +37,7 @@ type nodeStatus struct {
 	Role         string `json:"role"`
 	DirectoryID  string `json:"directory_id"`
 	Address      string `json:"address"`        // controller listener, if any
-	LogEndOffset *int64 `json:"log_end_offset"` // null: not known
+	LogEndOffset *int64 `json:"log_end_offset"` // null if unknown
 	Lag          *int64 `json:"lag"`            // entries behind the leader
 	LastFetch    *int64 `json:"last_fetch_timestamp"`
 	LastCaughtUp *int64 `json:"last_caught_up_timestamp"`
@@ -157,7 +157,8 @@ func (s *clusterStatus) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"NODE", "ROLE", "LAG", "LAST FETCH", "CAUGHT UP", "ADDRESS", "DIRECTORY"}, rows)
 }
 
-// ago prints how long ago something was. The clocks of two machines may differ a little.
+// ago formats the time elapsed since a timestamp in Unix milliseconds, or a dash for nil. A future timestamp, caused by
+// clock skew, is shown as "0s ago".
 func (s *clusterStatus) ago(timestamp *int64) string {
 	if timestamp == nil {
 		return "-"

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// voterChange is what `cluster add-voter` and `cluster remove-voter` did.
+// voterChange is the result of `cluster add-voter` and `cluster remove-voter`.
 type voterChange struct {
 	Node   int32  `json:"node"`
 	Status string `json:"status"` // joining or removed
@@ -129,7 +129,7 @@ func removeVoter(client *cli.Session, id int32) error {
 	return cli.ResponseError(response.ErrorCode, response.ErrorMessage)
 }
 
-// directoryText prints the id of a metadata directory as Kafka's tools do; empty for none.
+// directoryText formats a metadata directory id as Kafka's tools do. It returns "" for the zero id.
 func directoryText(id [16]byte) string {
 	if id == [16]byte{} {
 		return ""

@@ -23,7 +23,8 @@ import (
 // StoreOfBroker is the value of --from-bucket when no URL is given. It selects the broker's own object store.
 const StoreOfBroker = "the broker's"
 
-// DefaultPinLease is how long a broker keeps the objects if the command does not end the pin itself.
+// DefaultPinLease is the default for --lease: how long a pin protects objects from deletion if the command does not
+// release it.
 const DefaultPinLease = 6 * time.Hour
 
 // bucketFlags are --from-bucket and its related flags.
@@ -54,8 +55,8 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 
 func (b *bucketFlags) wanted() bool { return b.store != "" }
 
-// check validates the flags and returns the topic arguments. The value of --from-bucket is optional, so a URL that
-// follows the flag arrives in args.
+// check validates the flags and returns the topic arguments. Because the value of --from-bucket is optional, pflag
+// treats the URL in `--from-bucket URL` as an argument; check moves it from args to b.store.
 func (b *bucketFlags) check(changed func(name string) bool, args []string) (topics []string, err error) {
 	if !changed("from-bucket") {
 		for _, name := range []string{"no-broker", "cluster", "lease", "resume", "http"} {
@@ -151,7 +152,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	return nil
 }
 
-// bucketSpans are the offsets to read.
+// bucketSpans holds the offset range to read from the bucket in each partition, along with warnings for the user.
 type bucketSpans struct {
 	spans   map[int32]records.Span
 	notes   []string
@@ -164,8 +165,9 @@ type missingOffsets struct {
 	from, to  int64
 }
 
-// bucketSpans resolves the request to offsets, treating the remote end as the partition's end. Requested offsets
-// beyond it are reported as missing if the log's end is known.
+// bucketSpans resolves the request to an offset range per partition, treating the end of the remote segments as the
+// partition's end. Requested offsets beyond that are reported as missing, if the log end offset is known. A position
+// saved by --resume overrides the start.
 func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *bookmark) (bucketSpans, error) {
 	wanted := bucketSpans{spans: make(map[int32]records.Span)}
 	snapshot := source.snapshot
@@ -212,7 +214,7 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 	return wanted, nil
 }
 
-// gone returns the message for offsets that have been deleted.
+// gone returns a message that the offsets [from, to) of a partition have been deleted.
 func gone(topic string, partition int32, from, to int64) string {
 	return fmt.Sprintf("%s partition %d: offsets %d to %d were deleted: they are below the log start offset",
 		topic, partition,
@@ -226,11 +228,12 @@ func (b *bucketSpans) tellMissing(w io.Writer, topic string) {
 	}
 }
 
-// timeLookups is the number of partitions that are searched at a time. Each needs about as much memory as a split.
+// timeLookups limits the partitions that are searched for a timestamp concurrently. Each search needs about as much
+// memory as reading one bulk.Split.
 const timeLookups = 32
 
-// BucketBounds returns the offset bounds in the bucket of the given partitions (all if none are given), and resolves
-// the range's timestamps to offsets.
+// BucketBounds returns the start and end offsets that the bucket holds for the given partitions, or for all if none are
+// given. It also looks up the offset of any timestamp in offsets.
 func BucketBounds(ctx context.Context, bucket *objectstore.Store, snapshot *bulk.Snapshot, offsets records.OffsetRange,
 	partitions []int32,
 ) (map[int32]records.PartitionBounds, error) {

@@ -25,7 +25,7 @@ type bucketLoad struct {
 	reading *Reading
 	marks   *bookmark
 	notes   io.Writer // receives warnings
-	target  io.Writer // what out writes to
+	target  io.Writer // the underlying writer of out
 	out     *bufio.Writer
 	gone    *bulk.GoneError // the error that caused the latest snapshot renewal
 }
@@ -101,7 +101,7 @@ func chunkDecoder(snapshot *bulk.Snapshot) func(*bulk.Chunk) (*kgo.FetchPartitio
 	}
 }
 
-// recordOverhead is what a record takes in memory besides its content.
+// recordOverhead is the approximate memory in bytes that a decoded record uses in addition to its content.
 const recordOverhead = 200
 
 // decodeChunk decodes a chunk's batches into a fetch result. Uncompressed records alias the chunk.
@@ -122,7 +122,7 @@ func decodeChunk(chunk *bulk.Chunk, topic string, p bulk.Partition, decompressor
 	return &fetched, fetched.Err
 }
 
-// print prints one chunk and advances the bookmark.
+// print prints the records of one chunk, and updates the partition's position for --resume.
 func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error {
 	partition := at.Split.Partition
 	before, known := l.reading.left[l.topic()][partition]
@@ -130,7 +130,7 @@ func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error
 		return nil
 	}
 	if err := l.reading.take(l.out, fetched, l.topic()); err != nil {
-		if l.out.Flush() == nil { // the output works, so resume at the record that failed
+		if l.out.Flush() == nil { // the earlier records were written, so a resumed read starts at the record that failed
 			l.marks.note(partition, l.reading.left[l.topic()][partition].Start)
 		}
 		return err
@@ -158,7 +158,8 @@ func (l *bucketLoad) print(at bulk.Delivered, fetched *kgo.FetchPartition) error
 	return nil
 }
 
-// finish notes that everything was delivered: a range may end with offsets that hold no record.
+// finish marks all remaining ranges as read after a successful bulk read. A range can remain if its last offsets hold
+// no record.
 func (l *bucketLoad) finish() {
 	for _, r := range l.left() {
 		l.marks.note(r.Partition, r.To)

@@ -20,15 +20,17 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// bucketSource is a snapshot of a topic's objects. Without a pin, only firn.tier.gc.grace.ms delays their deletion.
+// bucketSource is an open bucket with a snapshot of one topic's remote segments. Unless they are pinned, only
+// firn.tier.gc.grace.ms delays their deletion.
 type bucketSource struct {
 	bucket   *objectstore.Store
 	snapshot *bulk.Snapshot
 	// logEnds holds the end offsets visible to consumers when the pin was created, if the broker reported them.
 	logEnds map[int32]int64
-	// renew makes a newer snapshot; nil if a pin keeps this one.
+	// renew takes a new snapshot, for use after an object has been deleted. It is nil if a pin protects the snapshot's
+	// objects.
 	renew func(ctx context.Context) (*bulk.Snapshot, error)
-	// unpin ends the pin; nil if there is none.
+	// unpin releases the pin. It is nil if there is no pin.
 	unpin func(ctx context.Context) error
 }
 
@@ -108,7 +110,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 	}
 	if pin.Attached {
 		source.renew = func(ctx context.Context) (*bulk.Snapshot, error) {
-			_ = source.unpin(ctx) // on failure, the lease expires
+			_ = source.unpin(ctx) // if this fails, the old pin expires with its lease
 			newer := &bucketSource{bucket: source.bucket, logEnds: map[int32]int64{}}
 			err := c.pin(ctx, newer, topic)
 			source.unpin = newer.unpin

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Request is the command line of `consume`.
+// Request holds the flags and arguments of `firn consume`.
 type Request struct {
 	regex         bool
 	Offset        string
@@ -44,7 +44,8 @@ type Request struct {
 	Offsets records.OffsetRange
 	filter  records.Filter
 	decoder *decoder
-	// countRecords makes -N count records instead of offsets. A benchmark must not read them before it starts.
+	// countRecords, if true, makes `-o -N` go back N records instead of N offsets. It is false for benchmarks, because
+	// counting would read the records before the measurement.
 	countRecords bool
 }
 
@@ -183,7 +184,7 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 	return c.output(cli.HasColours(cmd.OutOrStdout()), cmd.Flags().Changed("null"))
 }
 
-// output is how records are printed.
+// output validates the output flags, and returns the function that formats a record.
 func (c *Request) output(colours, showNull bool) (records.Output, error) {
 	isJSON := c.format == records.FormatJSON || c.format == records.FormatJSONLines
 	switch {
@@ -220,7 +221,7 @@ func (c *Request) output(colours, showNull bool) (records.Output, error) {
 	return records.NewOutput(c.format, form)
 }
 
-// TopicSpans are the offsets to read, by topic and partition.
+// TopicSpans holds the offset ranges to read, by topic and partition.
 type TopicSpans map[string]map[int32]records.Span
 
 // Spans resolves the request to offset ranges, using the partitions' current offsets.

@@ -46,18 +46,18 @@ func (f *decodeFlags) addFlags(cmd *cobra.Command) {
 	f.registry = cli.AddRegistryFlag(cmd)
 }
 
-// decoder converts keys and values with a schema to JSON. A nil one converts nothing.
+// decoder converts keys and values that have a schema id to JSON. A nil *decoder leaves records unchanged.
 type decoder struct {
 	ctx          context.Context
 	open         func() (*schema.Client, error) // opens the schema registry; nil after the first call
 	notes        io.Writer
 	keys, values decodedField
-	required     bool // the command line asks for decoding, so a failure is an error
-	suggestOnly  bool // do not decode; only suggest --decode if records have a schema
+	required     bool // true if decoding was requested explicitly, which makes a failure an error
+	suggestOnly  bool // if true, do not decode, but suggest --decode if records have a schema
 
 	client   *schema.Client
 	failures int64
-	record   kgo.Record // reused
+	record   kgo.Record // reused for the result of apply
 }
 
 // decodedField is the decoding state for either keys or values. Each has its own schema cache, so that failed lookups
@@ -95,7 +95,8 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 	}, nil
 }
 
-// apply returns the record to print, which is valid until the next call.
+// apply returns the record with its key and value decoded to JSON, where applicable. It does not modify its argument.
+// The result is valid until the next call.
 func (d *decoder) apply(record *kgo.Record) (_ *kgo.Record, err error) {
 	if d == nil || record.Attrs.IsControl() {
 		return record, nil
@@ -162,7 +163,8 @@ func oneLine(text []byte) ([]byte, error) {
 	return compact.Bytes(), err
 }
 
-// connect finds the registry when the first record needs it, or else turns decoding off.
+// connect opens the schema registry on its first call. If that fails, it returns the error if decoding is required, and
+// otherwise turns decoding off. With suggestOnly, it prints a hint and turns decoding off.
 func (d *decoder) connect() error {
 	if d.open == nil {
 		return nil
@@ -197,7 +199,7 @@ func (d *decoder) failed(err error) error {
 	return nil
 }
 
-// result returns an error if data that had to be decoded was not.
+// result returns an error if decoding was requested explicitly and failed for any key or value.
 func (d *decoder) result() error {
 	if d == nil || !d.required || d.failures == 0 {
 		return nil

@@ -31,7 +31,7 @@ func (f *FilterFlags) Add(flags *pflag.FlagSet) {
 		"select only records with a header KEY, or KEY=REGEX (repeatable: all must match)")
 }
 
-// Filter reads the flags. Relative times count from now, and warnings go to stderr.
+// Filter parses the flags into a record filter. Relative times are based on now, and warnings are written to stderr.
 func (f *FilterFlags) Filter(now time.Time, stderr io.Writer) (records.Filter, error) {
 	filter, err := newFilter(f.keyPattern, f.valuePattern, f.headers)
 	if err != nil {
@@ -44,7 +44,7 @@ func (f *FilterFlags) Filter(now time.Time, stderr io.Writer) (records.Filter, e
 	return filter, err
 }
 
-// newFilter reads the flags that choose records.
+// newFilter builds a record filter from the values of --filter-key, --filter-value and --filter-header.
 func newFilter(key, value string, headers []string) (filter records.Filter, err error) {
 	if filter.Key, err = optionalPattern("--filter-key", key); err != nil {
 		return filter, err
@@ -62,7 +62,7 @@ func newFilter(key, value string, headers []string) (filter records.Filter, err 
 	return filter, nil
 }
 
-// optionalPattern compiles a regular expression, if there is one.
+// optionalPattern compiles a flag's regular expression. It returns nil for an empty pattern.
 func optionalPattern(flag, pattern string) (*regexp.Regexp, error) {
 	if pattern == "" {
 		return nil, nil

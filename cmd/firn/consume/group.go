@@ -97,7 +97,7 @@ type membership struct {
 	ends    map[kafka.TopicPartition]int64 // each partition's end offset when first seen
 }
 
-// assignmentChange is partitions that were given to the member, or taken from it.
+// assignmentChange lists the partitions that were assigned to the group member (given) or revoked from it (taken).
 type assignmentChange struct {
 	given TopicSpans
 	taken map[string][]int32
@@ -169,7 +169,8 @@ func (m *membership) options() []kgo.Opt {
 	return options
 }
 
-// bounds looks up where partitions begin and end, and notes the ends of those that are new.
+// bounds lists the start and end offsets of the topics' partitions. For a partition seen for the first time, it saves
+// the end offset in m.ends.
 func (m *membership) bounds(client *cli.Session, topics []string) (records.ListedBounds, error) {
 	var bounds records.ListedBounds
 	var err error
@@ -191,7 +192,8 @@ func (m *membership) bounds(client *cli.Session, topics []string) (records.Liste
 	return bounds, nil
 }
 
-// assigned is called with the committed offsets of newly assigned partitions. A negative offset means no commit.
+// assigned is kgo's callback for newly assigned partitions. Given their committed offsets (negative if there is none),
+// it returns the offsets to start from, and queues the assignment for the poll loop.
 func (m *membership) assigned(ctx context.Context, committed map[string]map[int32]kgo.Offset,
 ) (map[string]map[int32]kgo.Offset, error) {
 	select {
@@ -223,7 +225,8 @@ func (m *membership) begin(committed map[string]map[int32]kgo.Offset,
 		for partition, offset := range partitions {
 			if offset.EpochOffset().Offset < 0 {
 				uncommitted = append(uncommitted, partition)
-			} else if _, err := bounds.Of(m.client.Ctx, topic, partition); err != nil { // its end is unknown
+			} else if _, err := bounds.Of(m.client.Ctx, topic, partition); err != nil {
+				// The partition's offsets could not be listed.
 				return nil, nil, err
 			}
 		}
@@ -257,8 +260,8 @@ func (m *membership) endOf(topic string, partition int32) int64 {
 	return m.ends[kafka.TopicPartition{Topic: topic, Partition: partition}]
 }
 
-// revoked is called with partitions that are no longer this member's. There is nothing to commit: what was printed is
-// committed before the group may take a partition away.
+// revoked is kgo's callback for revoked or lost partitions. It need not commit, because rebalances are blocked until
+// the offsets of printed records are committed.
 func (m *membership) revoked(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	m.change(assignmentChange{taken: partitions})
 }
@@ -270,7 +273,8 @@ func (m *membership) change(change assignmentChange) {
 	m.wake()
 }
 
-// poll waits for records or for an assignment change, which may leave nothing more to read.
+// poll waits for records. It returns early on an assignment change, after which the member may have nothing left to
+// read.
 func (m *membership) poll() (kgo.Fetches, error) {
 	ctx, stop := context.WithCancel(m.client.Ctx)
 	defer stop()
@@ -297,7 +301,7 @@ func (m *membership) settle() {
 				m.reading.forget(topic, partition)
 			}
 		}
-		m.client.ResumeFetchPartitions(change.taken) // in case they are assigned again
+		m.client.ResumeFetchPartitions(change.taken) // undo any pause, in case the partitions are assigned again
 		for _, topic := range cli.SortedKeys(change.given) {
 			for partition, given := range change.given[topic] {
 				m.owned[kafka.TopicPartition{Topic: topic, Partition: partition}] = true
@@ -312,8 +316,8 @@ func (m *membership) settle() {
 	}
 }
 
-// finished reports whether all partitions of this member are at their ends. A member without partitions waits: it may
-// have to take over.
+// finished reports whether the record limit is reached, or all assigned partitions are read to their ends. A member
+// without partitions keeps waiting, because it may be assigned some later.
 func (m *membership) finished() bool {
 	return m.reading.limit == 0 || len(m.owned) > 0 && m.reading.Finished()
 }
@@ -382,7 +386,7 @@ func (m *membership) explain(err error) error {
 	return err
 }
 
-// commitPrinted commits up to what was printed last.
+// commitPrinted commits the offsets of the records printed since the last call, unless --commit is none.
 func (m *membership) commitPrinted() error {
 	offsets := m.reading.printed
 	m.reading.printed = make(map[string]map[int32]kgo.EpochOffset)

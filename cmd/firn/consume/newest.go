@@ -22,16 +22,17 @@ const newestHelp = "-o -N starts at the last N records of each partition, before
 const (
 	// parallelCounts is the number of partitions that are read at a time to find their newest records.
 	parallelCounts = 16
-	// countingBytes limits the read-ahead per partition in the bucket, because most scans end early.
+	// countingBytes limits the read-ahead per partition while counting records in the bucket for `-o -N`, because most
+	// such scans end early.
 	countingBytes = 8 << 20
 )
 
-// countsBack reports whether the range needs the positions of the newest records.
+// countsBack reports whether resolving -o requires counting records back from the end of each partition.
 func (c *Request) countsBack() bool {
 	return c.countRecords && (c.Offsets.From.Kind == records.BeforeEnd || c.Offsets.To.Kind == records.BeforeEnd)
 }
 
-// resolve returns the offsets to read in some partitions of a topic.
+// resolve returns the offset range to read in each of the given partitions of a topic.
 func (c *Request) resolve(client *cli.Session, listed records.ListedBounds, topic string, partitions []int32,
 ) (map[int32]records.Span, error) {
 	var details kadm.TopicDetails
@@ -54,7 +55,7 @@ func (c *Request) resolve(client *cli.Session, listed records.ListedBounds, topi
 		if err != nil && (client.Retriable(err) || ctx.Err() != nil) {
 			return span, fmt.Errorf("find the newest records of %s partition %d: %w", topic, partition, err)
 		}
-		if err != nil { // the records after the failure are still worth printing
+		if err != nil { // still print the records that were counted before the failure
 			span.Note = shortfall(err)
 		}
 		return span, nil
@@ -77,7 +78,7 @@ func shortfall(err error) string {
 	return fmt.Sprintf("failed to count back further, so -o may select fewer records: %v", err)
 }
 
-// countedRange is the range of one partition, in which -N counts records.
+// countedRange is one partition's offset range for `-o -N`, found by counting records back from the end.
 type countedRange struct {
 	offsets records.OffsetRange
 	err     error // set if counting failed, so the range may have fewer than N records

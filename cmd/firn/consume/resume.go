@@ -15,27 +15,28 @@ import (
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
-// bookmarkInterval is how often the position is saved. After a kill, records printed since then are printed again.
+// bookmarkInterval is how often the --resume file is saved. If the process is killed, the records printed since the
+// last save are printed again on resuming.
 const bookmarkInterval = 2 * time.Second
 
 // bookmark holds the read positions, and saves them in the --resume file.
 type bookmark struct {
 	file  string // empty without --resume
-	found bool   // the file was there at the start
+	found bool   // true if the file existed when the command started
 	bookmarkJSON
 	saved time.Time
 }
 
-// bookmarkJSON is the file of --resume.
+// bookmarkJSON is the format of the --resume file.
 type bookmarkJSON struct {
-	Cluster string          `json:"cluster"` // hexadecimal
+	Cluster string          `json:"cluster"` // the cluster id, in hexadecimal
 	Topic   string          `json:"topic"`
 	TopicID string          `json:"topic_id"`
 	Next    map[int32]int64 `json:"next"` // by partition: the first offset that was not printed
 	Window  records.Window  `json:"window,omitzero"`
 }
 
-// openBookmark reads the file, if there is one.
+// openBookmark loads the --resume file. It returns an empty bookmark if file is "" or does not exist.
 func openBookmark(file string) (*bookmark, error) {
 	b := &bookmark{file: file}
 	if file == "" {
@@ -59,8 +60,8 @@ func openBookmark(file string) (*bookmark, error) {
 	return b, nil
 }
 
-// setWindow records the time window. It fails if the --resume file has a different window, because the saved positions
-// have already skipped the records outside that one.
+// setWindow records the time window of --since and --until. It fails if the --resume file was written with a different
+// window, because the saved positions may have skipped records that the new window selects.
 func (b *bookmark) setWindow(window records.Window) error {
 	if b.found && b.Window != window {
 		return fmt.Errorf("--resume %s was written with %s: use the same flags, or another file", b.file,
@@ -114,8 +115,8 @@ func (b *bookmark) saveIfDue(output io.Writer, now time.Time) error {
 	return b.save(output)
 }
 
-// save writes the file. Where the output is a file it is made durable first, so that a power cut loses nothing that the
-// bookmark says was printed.
+// save writes the --resume file. If output is a regular file, save syncs it first, so that the saved positions are not
+// ahead of the output after a power loss.
 func (b *bookmark) save(output io.Writer) error {
 	if b.file == "" {
 		return nil

@@ -56,7 +56,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 		reading.progress = cli.NewProgress(cmd.ErrOrStderr(), time.Now())
 	}
 	defer reading.progress.End()
-	// Control records are kept, and not printed, because a log may end with one.
+	// Fetch control records even if they are not printed: a log may end with one, and the read must reach the end.
 	client, err := brokers.Connect(cmd.Context(), kgo.ConsumePartitions(reading.Begins()), kgo.FetchMaxWait(FetchMaxWait),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.KeepControlRecords(),
 		kgo.Rack(c.rack))
@@ -90,15 +90,15 @@ func (c *Request) configure(r *Reading, cmd *cobra.Command, output records.Outpu
 
 // Reading prints consumed records and tracks the offsets that remain in each partition.
 type Reading struct {
-	left      TopicSpans // partitions not yet at their end; start is the next offset to read
-	limit     int64      // records still wanted; negative: no limit
+	left      TopicSpans // the unread range of each unfinished partition
+	limit     int64      // the number of records left to print, or negative for no limit
 	Isolation cli.IsolationFlag
 	filter    records.Filter
 	decoder   *decoder
 	control   bool // print control records, too
 	Output    records.Output
 	progress  *cli.Progress
-	total     int64      // number of offsets to read at the start
+	total     int64      // the initial number of offsets to read, for the progress line
 	bytes     int64      // size of the records read
 	discovery *discovery // nil if the set of partitions is fixed
 	notes     []string
@@ -111,7 +111,8 @@ type Reading struct {
 	onTransactional func() // called for each transactional record printed; may be nil
 }
 
-// NewReading returns a Reading of the non-empty spans. A limit of 0 means unlimited.
+// NewReading returns a Reading for the offset ranges in spans, ignoring empty ranges. limit is the maximum number of
+// records to print, or 0 for no limit.
 func NewReading(spans TopicSpans, limit int64) *Reading {
 	r := &Reading{left: make(TopicSpans, len(spans)), limit: limit, skips: map[kafka.TopicPartition]skip.List{}}
 	if limit == 0 {
@@ -171,7 +172,8 @@ func (r *Reading) Begins() map[string]map[int32]kgo.Offset {
 // Finished reports whether there is nothing left to print.
 func (r *Reading) Finished() bool { return len(r.left) == 0 || r.limit == 0 }
 
-// Consume prints what arrives until every partition is at its end or the limit is reached.
+// Consume polls client and prints the records, until every partition is read to the end of its range or the record
+// limit is reached.
 func (r *Reading) Consume(client *cli.Session, out *bufio.Writer) error {
 	for !r.Finished() {
 		fetches, err := poll(client.Ctx, client)
@@ -305,7 +307,8 @@ func (r *Reading) forget(topic string, partition int32) {
 	}
 }
 
-// advance notes the next offset to read, and forgets the partition once that is its end.
+// advance sets a partition's next offset to read, and removes the partition from r.left once it reaches the end of its
+// range.
 func (r *Reading) advance(topic string, partition int32, next int64) {
 	left := r.left[topic][partition]
 	left.Start = next

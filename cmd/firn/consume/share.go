@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// shareBatch is how many records are acquired at a time. They must be printed before their locks expire.
+// shareBatch limits the records that a share group member acquires at a time, because it must print them before their
+// acquisition locks expire.
 const shareBatch = 500
 
 const shareHelp = "With --share, take records from a share group (a queue) and accept them once they are written to\n" +
@@ -85,7 +86,8 @@ func (c *Request) runAsShareMember(cmd *cobra.Command, brokers *cli.BrokerFlag, 
 	return err
 }
 
-// checkGroupType rejects a group of another type, which the client would try to join forever.
+// checkGroupType returns an error if the group exists but is not a share group. The client would otherwise try to join
+// it forever.
 func (m *shareMember) checkGroupType(client *cli.Session) error {
 	// A broker that is down must not stop the command, so errors are ignored.
 	others, _ := client.Admin.ListGroupsByType(client.Ctx, []string{protocolClassic, protocolConsumer, "streams"})
@@ -95,7 +97,8 @@ func (m *shareMember) checkGroupType(client *cli.Session) error {
 	return nil
 }
 
-// prepare finds the end offsets, and explains why a new group may get no records.
+// prepare checks that the share group can be used, and records the partitions' end offsets. For each topic that is new
+// to the group, it prints a note that the group starts at the end by default.
 func (m *shareMember) prepare(ctx context.Context, brokers *cli.BrokerFlag) error {
 	client, err := brokers.Connect(ctx)
 	if err != nil {

@@ -40,7 +40,8 @@ func newTopicChoice(args []string, asPatterns bool) (topicChoice, error) {
 	return choice, nil
 }
 
-// find looks up the topics. A name must exist; a pattern must match something. Patterns never match internal topics.
+// find returns the metadata of the chosen topics. It fails if a named topic does not exist, or if no topic matches any
+// pattern. Patterns never match internal topics.
 func (c topicChoice) find(client *cli.Session) (kadm.TopicDetails, error) {
 	if c.patterns == nil {
 		return records.FindTopics(client.Ctx, client.Admin, c.Names)
@@ -60,10 +61,10 @@ func (c topicChoice) find(client *cli.Session) (kadm.TopicDetails, error) {
 	return topics, nil
 }
 
-// String prints the names or patterns.
+// String returns the names or patterns, joined by "or".
 func (c topicChoice) String() string { return strings.Join(c.texts(), " or ") }
 
-// texts are the names or patterns.
+// texts returns the names, or the patterns as strings.
 func (c topicChoice) texts() []string {
 	if c.patterns == nil {
 		return c.Names
@@ -92,7 +93,7 @@ func newDiscovery(choice topicChoice, spans TopicSpans) *discovery {
 	return d
 }
 
-// note reports whether the partition is new.
+// note marks a partition as known, and reports whether it was unknown before.
 func (d *discovery) note(topic string, partition int32) bool {
 	if d.known[topic] == nil {
 		d.known[topic] = make(map[int32]bool)

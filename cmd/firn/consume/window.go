@@ -18,8 +18,9 @@ const windowHelp = "--since and --until select by each record's timestamp, so th
 	"late. Remote\nsegments outside the window are skipped. Other segments are read to the end, unless you give " +
 	"--max-lateness.\n\n"
 
-// maySkip reports whether offsets outside the time window may be skipped. They may not if control records are
-// printed, because a skipped range can hold markers inside the window.
+// maySkip reports whether there is a time window, and offset ranges outside it may be skipped. Skipping is off when
+// control records are printed, because a skipped range can contain transaction markers with timestamps inside the
+// window.
 func (r *Reading) maySkip() bool { return !r.filter.Window.IsZero() && !r.control }
 
 // findSkipsAtLeaders calls findSkips for each topic, using the time indexes of the partition leaders.

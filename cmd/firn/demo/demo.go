@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// topic is where the events go.
+	// topic is the name of the demo's topic.
 	topic = "flights"
 	// runTimeout is the timeout of the whole demo, many times what a slow machine needs.
 	runTimeout = 3 * time.Minute
@@ -21,12 +21,12 @@ const (
 
 // Node is the part of firn.Node that the demo uses.
 type Node interface {
-	// Addr is HOST:PORT of the Kafka listener, HTTPAddr of the HTTP listener.
+	// Addr and HTTPAddr return the HOST:PORT of the Kafka listener and the HTTP listener.
 	Addr() string
 	HTTPAddr() string
-	// Failed is closed when the node cannot go on; Stop then says why.
+	// Failed returns a channel that is closed if the node fails. Stop then returns the cause.
 	Failed() <-chan struct{}
-	// Stop stops it cleanly.
+	// Stop shuts the node down cleanly.
 	Stop(ctx context.Context) error
 }
 
@@ -35,13 +35,15 @@ type Options struct {
 	// Start starts a node on free ports with its data in dir. The node must have continuous backup enabled and check
 	// retention every RetentionCheckInterval.
 	Start func(ctx context.Context, dir string) (Node, error)
-	// Restore rebuilds a node's data in dir from the bucket, given the cluster id. dir holds at most the bucket.
+	// Restore rebuilds a node's data in dir from the bucket, given the cluster id. dir is empty, except for the bucket if
+	// that is stored there.
 	Restore func(ctx context.Context, dir, cluster string) error
-	// Store says where the bucket is, if it is not in dir.
+	// Store is the bucket's URL, or "" if the bucket is inside the data directory.
 	Store string
-	// Dir is where the data goes and stays; it must be empty or missing. "" is a temporary directory.
+	// Dir is the data directory, which is kept after the demo. It must be empty or not exist. If Dir is "", a temporary
+	// directory is used.
 	Dir string
-	// Keep leaves the temporary directory behind.
+	// Keep, if true, keeps the temporary directory after the demo.
 	Keep bool
 	// Out receives the demo's output. Terminal enables progress bars.
 	Out      io.Writer
@@ -51,10 +53,11 @@ type Options struct {
 // RetentionCheckInterval is the demo broker's retention check interval. It is short to keep the demo quick.
 const RetentionCheckInterval = 250 * time.Millisecond
 
-// Summary is what a run has shown. Its byte counts are of whole segments, batches with their headers.
+// Summary holds the results of a demo. LocalBytes, RemoteBytes and PlainBytes measure whole segments, including batch
+// headers.
 type Summary struct {
 	Events         int     `json:"events"`
-	EventBytes     int64   `json:"event_bytes"` // keys and values
+	EventBytes     int64   `json:"event_bytes"` // the total size of keys and values
 	Keys           int     `json:"keys"`
 	LocalBytes     int64   `json:"local_bytes"`
 	RemoteBytes    int64   `json:"remote_bytes"`
@@ -64,7 +67,7 @@ type Summary struct {
 	LocalStart     int64   `json:"local_start_offset"`
 	ProduceSeconds float64 `json:"produce_seconds"`
 	TierSeconds    float64 `json:"tier_seconds"`
-	ReplaySeconds  float64 `json:"replay_seconds"` // the slower of the two replays
+	ReplaySeconds  float64 `json:"replay_seconds"` // the duration of the slowest read of the whole topic
 	ReplayRate     float64 `json:"replay_events_per_second"`
 	Day            string  `json:"day"` // the day looked up by timestamp
 	DayStart       int64   `json:"day_start_offset"`
@@ -73,10 +76,10 @@ type Summary struct {
 	RestoredEnd    int64   `json:"restored_end_offset"`
 	TableRows      int64   `json:"table_rows"`
 	TableBytes     int64   `json:"table_bytes"`
-	Table          string  `json:"table,omitempty"` // where the Iceberg table is, if it was kept
-	Same           bool    `json:"same"`            // everything read was what was produced, each time
+	Table          string  `json:"table,omitempty"` // the path of the Iceberg table, if it was kept
+	Same           bool    `json:"same"`            // true if every read returned exactly the produced records
 	Seconds        float64 `json:"seconds"`
-	Dir            string  `json:"dir,omitempty"` // where the data is, if it was kept
+	Dir            string  `json:"dir,omitempty"` // the data directory, if it was kept
 }
 
 // show is the state of a running demo.
@@ -91,7 +94,7 @@ type show struct {
 	summary       Summary
 }
 
-// Run does the whole demo. It returns an error if anything differs from what was produced.
+// Run runs the whole demo. It returns an error if a step fails, or if a record read back differs from the one produced.
 func Run(ctx context.Context, options Options) (summary *Summary, err error) {
 	ctx, stop := context.WithTimeoutCause(ctx, runTimeout, fmt.Errorf("the demo took longer than %v", runTimeout))
 	defer stop()
@@ -144,7 +147,7 @@ func (s *show) makeDir() (cleanUp func() error, err error) {
 	return keep, nil
 }
 
-// withNode runs act while a node is up. A node that fails meanwhile ends act.
+// withNode starts a node, calls act, and stops the node. If the node fails, act's context is cancelled.
 func (s *show) withNode(ctx context.Context, act func(context.Context, Node) error) error {
 	node, err := s.options.Start(ctx, s.dir)
 	if err != nil {
@@ -161,7 +164,7 @@ func (s *show) withNode(ctx context.Context, act func(context.Context, Node) err
 	})
 	err = act(ctx, node)
 	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx) // act's error is only a consequence
+		err = context.Cause(ctx) // act failed because it was cancelled, so report the cause
 	}
 	cancel(nil)
 	watching.Wait()

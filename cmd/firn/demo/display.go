@@ -15,10 +15,10 @@ type display struct {
 	terminal bool
 }
 
-// say prints a line between the bars.
+// say prints one line of text.
 func (d *display) say(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }
 
-// phase is a group of bars that fill at the same time.
+// phase is a group of progress bars that are shown together.
 type phase struct {
 	progress *mpb.Progress // nil without a terminal
 	bars     []*mpb.Bar
@@ -37,7 +37,7 @@ func (d *display) begin() *phase {
 	return &phase{progress: progress}
 }
 
-// bar adds a bar of total events.
+// bar adds a progress bar that counts up to total events.
 func (p *phase) bar(name string, total int) *bar {
 	if p.progress == nil {
 		return &bar{}

@@ -17,15 +17,15 @@ import (
 //go:embed data/flights-2013-01.jsonl.gz
 var flights []byte
 
-// event is one flight as it is produced: keyed by aircraft (null where the source does not know it), its own time as
-// timestamp, the source's line as value.
+// event is the record for one flight. Its key is the aircraft's tail number, or nil if unknown. Its timestamp is the
+// flight's time, and its value is the JSON line from the data file.
 type event struct {
 	key       []byte
 	value     []byte
 	timestamp int64 // Unix milliseconds
 }
 
-// flight is what the demo reads of an event's value.
+// flight holds the fields of an event's JSON value that the demo uses.
 type flight struct {
 	Time           time.Time `json:"time"`
 	Carrier        string    `json:"carrier"`
@@ -39,7 +39,7 @@ type flight struct {
 // Flights returns the events' values, as sample data for other commands.
 func Flights() (sampledata.Events, error) { return sampledata.Read(bytes.NewReader(flights)) }
 
-// loadEvents unpacks the events, in the order of the source, which is the order of their times.
+// loadEvents decompresses and parses the embedded flights, which are in timestamp order.
 func loadEvents() ([]event, error) {
 	values, err := Flights()
 	if err != nil {
@@ -67,7 +67,7 @@ func parseEvents(values sampledata.Events) ([]event, error) {
 	return flown, nil
 }
 
-// bytesOf is the size of keys and values.
+// bytesOf returns the total size of the events' keys and values.
 func bytesOf(events []event) int64 {
 	total := int64(0)
 	for _, e := range events {
@@ -76,7 +76,8 @@ func bytesOf(events []event) int64 {
 	return total
 }
 
-// difference says how a record differs from the event that was produced at its place; "" if it does not.
+// difference describes how a consumed record differs from want, the event produced at offset index. It returns "" if
+// they match.
 func difference(index int64, want event, got *kgo.Record) string {
 	switch {
 	case got.Offset != index:

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// batchBytes keeps batches to about a tenth of a day of events. A segment rolls between batches only, so batches of a
-// day or more would make segments of several days.
+// batchBytes limits a batch to about a tenth of a day's events. The demo wants one segment per day, and a segment can
+// roll only between batches.
 const batchBytes = 16 << 10
 
 // settings returns the topic config: one segment per day of event time, deleted locally as soon as it is uploaded.
@@ -25,7 +25,7 @@ func settings() map[string]*string {
 	}
 }
 
-// connect makes a client as any user would.
+// connect returns an ordinary Kafka client for node.
 func connect(node Node, options ...kgo.Opt) (*kgo.Client, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(node.Addr()), kgo.ClientID("firn-demo"),
 		kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
@@ -87,7 +87,7 @@ func (s *show) produce(ctx context.Context, node Node, progress *bar) error {
 		return err
 	}
 	defer client.Close()
-	var mu sync.Mutex // guards the two below
+	var mu sync.Mutex // guards acknowledged and failure
 	var acknowledged int64
 	var failure error
 	for i, e := range s.events {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The day that is looked up by its timestamps, and how many of its flights are shown.
+// day is the date that the demo looks up by timestamp, and shownCount is how many of its flights are printed.
 const (
 	day        = "2013-01-13"
 	shownCount = 3
@@ -19,7 +19,8 @@ const (
 // drawnEvery is the number of events between bar updates, so that drawing does not slow the demo.
 const drawnEvery = 256
 
-// replay reads the topic and compares every record with what was produced. Those below remoteEnd are in the bucket.
+// replay reads the whole topic and compares every record with the produced event. remoteEnd is the number of records to
+// report as read from the bucket.
 func (s *show) replay(ctx context.Context, node Node, remoteEnd int64) error {
 	end := int64(len(s.events))
 	shown := s.display.begin()
@@ -47,7 +48,7 @@ func (s *show) replay(ctx context.Context, node Node, remoteEnd int64) error {
 	return nil
 }
 
-// readRange consumes the offsets [start, end) of the topic and gives each record to visit.
+// readRange consumes the offsets [start, end) of the topic, and calls visit with each expected offset and its record.
 func readRange(ctx context.Context, node Node, start, end int64, visit func(int64, *kgo.Record) error) error {
 	client, err := connect(node, kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(start)}}))
@@ -73,7 +74,7 @@ func readRange(ctx context.Context, node Node, start, end int64, visit func(int6
 	return nil
 }
 
-// lookUpDay finds one day by its timestamps and reads it.
+// lookUpDay finds the offsets of the sample day by timestamp, verifies that day's records, and prints the first few.
 func (s *show) lookUpDay(ctx context.Context, node Node) error {
 	first, err := time.Parse(time.DateOnly, day)
 	if err != nil {

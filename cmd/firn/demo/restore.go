@@ -50,7 +50,8 @@ func (s *show) loseAndRestore(ctx context.Context) error {
 	return nil
 }
 
-// thirdLife reads the restored data: the uploaded segments, and the active one from the backup.
+// thirdLife runs after the restore. It verifies that all events are back, including those that only the continuous
+// backup held, and exports them to an Iceberg table.
 func (s *show) thirdLife(ctx context.Context, node Node) error {
 	client, err := connect(node)
 	if err != nil {

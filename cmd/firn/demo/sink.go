@@ -55,7 +55,7 @@ func (s *sinking) look(ctx context.Context) error {
 		return err
 	}
 	for _, partition := range status.Partitions {
-		if partition.Topic == topic { // missing at first: tiering begins a moment after the topic is there
+		if partition.Topic == topic { // absent at first, because tiering starts shortly after the topic is created
 			s.last = partition
 		}
 	}

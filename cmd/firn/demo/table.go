@@ -24,7 +24,8 @@ import (
 // tableDir is the Iceberg table's path within the demo's directory.
 const tableDir = "lake/" + topic
 
-// exportTable does what `firn export flights --to DIR --iceberg --schema infer` does, through the Kafka protocol only.
+// exportTable exports the topic to an Iceberg table, like `firn export flights --to DIR --iceberg --schema infer`. It
+// reads only through the Kafka protocol.
 func (s *show) exportTable(ctx context.Context, node Node) error {
 	dir, err := filepath.Abs(filepath.Join(s.dir, tableDir))
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *show) exportTable(ctx context.Context, node Node) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = table.Close() }() // the commit is durable
+	defer func() { _ = table.Close() }() // a committed table is already durable, so a Close error does not matter
 	brokers := &source.Brokers{Client: client, Topic: topic, TopicID: kafka.TopicID(found[topic].ID)}
 	e := export.Export{
 		Source: &source.Topic{Brokers: brokers}, Lineage: brokers, Table: &export.Table{Catalog: table},
@@ -70,7 +71,8 @@ func (s *show) exportTable(ctx context.Context, node Node) error {
 	return nil
 }
 
-// wholeTopic is the end offset of the only partition. It implements export.Topic without pins.
+// wholeTopic implements export.Topic for a whole single-partition topic, without pinning any objects. Its value is the
+// partition's end offset.
 type wholeTopic int64
 
 func (end wholeTopic) Complete(_ context.Context, _ *export.Plan, request *export.Request) error {

@@ -66,7 +66,7 @@ func once(name *string) func(string) error {
 	}
 }
 
-// input returns the name and format of the file.
+// input validates the flags, and returns the name and format of the file given by --keys or --offsets.
 func (f *flags) input() (string, keylist.Format, error) {
 	switch format := keylist.Format(f.encoding); {
 	case (f.keys == "") == (f.offsets == ""):
@@ -108,7 +108,7 @@ func readFile(in io.Reader, name string, format keylist.Format) ([]byte, error) 
 
 func (f *flags) send(cmd *cobra.Command, path, topic string, response any) error {
 	name, format, err := f.input()
-	resume := cmd.Flags().Changed("resume") // an empty salt must not start another erasure
+	resume := cmd.Flags().Changed("resume") // --resume with an empty value must not start a new erasure
 	if resume && f.dryRun {
 		err = errors.New("use either --resume or --dry-run")
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 )
 
-// outageTimeout lets --wait outlast a restart of the node that it asks.
+// outageTimeout is how long --wait keeps polling a node that does not respond. It allows for a restart of the node.
 const outageTimeout = 2 * time.Minute
 
 func statusCommand() *cobra.Command {
@@ -48,7 +48,8 @@ func statusCommand() *cobra.Command {
 	return cli.PrintEither(cmd, func(ids []string) bool { return len(ids) > 0 }, all, one)
 }
 
-// await follows an erasure until it is done. Even after an error it returns the last state, which has the salt.
+// await polls an erasure until it is done. It returns the last known state even after an error, so that the erasure's
+// salt, which is reported only once, is still printed.
 func await(cmd *cobra.Command, server *cli.HTTPFlag, last *erasure) (*erasure, error) {
 	responded := time.Now()
 	_, err := cli.Follow(cmd.Context(), last, func() (*erasure, error) {

@@ -46,7 +46,7 @@ func (e *erasure) stateText() string {
 	return strings.Join(append([]string{text}, e.Waiting...), "; ")
 }
 
-// Progress returns a line for --wait.
+// Progress returns the progress line that --wait prints.
 func (e *erasure) Progress() string { return cli.Printable("erasure " + e.ID + ": " + e.stateText()) }
 
 // WriteText prints the progress or the receipt.
@@ -80,7 +80,7 @@ func (e *erasure) WriteText(w io.Writer) error {
 	return nil
 }
 
-// WriteText prints a table.
+// WriteText prints the erasures as a table.
 func (l *erasures) WriteText(w io.Writer) error {
 	if len(l.Erasures) == 0 {
 		fmt.Fprintln(w, "There are no erasures.")
@@ -94,7 +94,7 @@ func (l *erasures) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"ID", "TOPIC", "ORDERED", "RECORDS", "STATE"}, rows)
 }
 
-// WriteText prints the counts.
+// WriteText prints what the erasure would remove, with any notes and obstacles.
 func (e *estimate) WriteText(w io.Writer) error {
 	fmt.Fprintf(w, "Would erase %s from topic %s, and rewrite %s (%s). Nothing was changed.\n",
 		human.Count(int(e.Records), "record"), e.Topic, human.Count(int(e.Objects), "object"), human.Bytes(e.Bytes))

@@ -34,7 +34,8 @@ func parseDestination(to, catalog, table string) (d destination, err error) {
 	if to != "" || catalog == "" {
 		d, err = parseLocation(to)
 	}
-	if _, statErr := os.Stat(catalog); statErr == nil && err == nil { // the plan may be run from another directory
+	// Make a file path absolute: the plan may be run from another directory.
+	if _, statErr := os.Stat(catalog); statErr == nil && err == nil {
 		catalog, err = filepath.Abs(catalog)
 	}
 	d.catalog, d.table = catalog, table
@@ -98,7 +99,7 @@ func thisRunner() export.Runner {
 	return export.Runner{Host: cli.OrDash(host), PID: os.Getpid()}
 }
 
-// isDead reports whether a runner was a process on this machine that has exited.
+// isDead reports whether another export process ran on this machine and has exited.
 func isDead(other export.Runner) bool {
 	return other.Host == thisRunner().Host && other.PID > 0 && errors.Is(syscall.Kill(other.PID, 0), syscall.ESRCH)
 }

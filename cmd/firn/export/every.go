@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// exportEvery repeats the export until it is interrupted. Only a failure of the first run ends it: that is most likely
-// a mistake in the command.
+// exportEvery repeats the export at the --every interval until it is interrupted. It stops if the first export fails,
+// which most likely means a mistake in the command line. Later failures are reported and retried.
 func (s *session) exportEvery() error {
 	ctx, first := s.flags.cmd.Context(), true
 	s.Ledger.Cursor = new(export.Cursor)
@@ -47,7 +47,8 @@ func (s *session) exportEvery() error {
 	return err
 }
 
-// print writes the result of one run. In JSON it is one line.
+// print writes the result of one export under --every. JSON output takes one line. withQueries adds example queries to
+// text output.
 func (s *session) print(done *result, withQueries bool) error {
 	out := s.flags.cmd.OutOrStdout()
 	if s.flags.cmd.Flag("format").Value.String() == cli.FormatJSON {

@@ -71,7 +71,8 @@ func (s *session) exportAll() (*result, error) {
 	if err == nil {
 		return done, done.problems()
 	}
-	if problems := done.problems(); problems != nil { // the plan is committed, so no later run reports them
+	// Report them now: they belong to a committed plan, so the next export will not.
+	if problems := done.problems(); problems != nil {
 		s.note("%s", problems)
 	}
 	if errors.Is(err, export.ErrMaintenance) {

@@ -21,7 +21,7 @@ import (
 const (
 	// maxJobs is a sanity limit for --jobs.
 	maxJobs = 1024
-	// leastSplitBytes catches a size whose unit was forgotten.
+	// leastSplitBytes is the minimum --split-size. It catches a size whose unit was forgotten.
 	leastSplitBytes = 1 << 10
 )
 
@@ -73,7 +73,7 @@ func (f *flags) addSourceFlags() {
 	set.BoolVar(&f.noBroker, "no-broker", false, "from-bucket: do not contact a broker, and read only uploaded records")
 	set.StringVar(&f.cluster, "cluster", "",
 		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
-	// The value of --from-bucket is optional, so a URL that follows the flag arrives in args.
+	// Because the value of --from-bucket is optional, pflag treats the URL in `--from-bucket URL` as an argument.
 	check := f.cmd.Args
 	f.cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if f.store == consume.StoreOfBroker && len(args) == 2 {

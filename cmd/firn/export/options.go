@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// addOptionFlags adds a flag for each option that shapes a table.
+// addOptionFlags adds a flag for each table option in tableoption.All.
 func (f *flags) addOptionFlags() {
 	for _, option := range tableoption.All() {
 		if option.List {
@@ -33,13 +33,13 @@ func (f *flags) addOptionFlags() {
 	cli.CompleteFlag(f.cmd, tableoption.PartitionBy, export.ByNothing, export.ByDay)
 }
 
-// setLists sets the options whose flags can be repeated.
+// setLists copies the list-valued table options from their flags to f.layout.
 func (f *flags) setLists() error {
 	for _, option := range tableoption.All() {
 		if !option.List || !f.changed(option.Name) {
 			continue
 		}
-		list := f.cmd.Flags().Lookup(option.Name).Value.String() // CSV in brackets
+		list := f.cmd.Flags().Lookup(option.Name).Value.String() // pflag formats a list as [a,b,c]
 		if err := f.layout.Set(option.Name, list[1:len(list)-1]); err != nil {
 			return fmt.Errorf("--%s: %w", option.Name, err)
 		}
@@ -47,7 +47,7 @@ func (f *flags) setLists() error {
 	return nil
 }
 
-// optionFlag sets an option in a layout.
+// optionFlag is a pflag.Value that validates a table option and stores it in an export.Layout.
 type optionFlag struct {
 	tableoption.Option
 	layout *export.Layout

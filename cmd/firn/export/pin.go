@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// takePin pins the remote segments that a new plan may need, so that they can be read directly from the bucket.
+// takePin pins the topic's remote segments, starting at each partition's offset in from, so that they can be read
+// directly from the bucket. It does nothing with --no-broker or --from-brokers.
 func (s *session) takePin(from map[int32]int64) error {
 	if s.client == nil || s.flags.fromBrokers {
 		return nil
@@ -54,7 +55,8 @@ func (s *session) Pin() json.RawMessage {
 	return pin
 }
 
-// Resume implements export.Topic. The rest of the plan is read from the objects that were pinned for it.
+// Resume implements export.Topic. It checks that an uncommitted plan belongs to this topic, and prepares to read from
+// the objects that were pinned for the plan.
 func (s *session) Resume(ctx context.Context, plan *export.Plan) error {
 	if plan.TopicID != s.topicID.Hex() && s.Table != nil {
 		return fmt.Errorf("plan %d belongs to a different topic named %s: check -b", plan.Number, s.topic)
@@ -108,8 +110,8 @@ func (s *session) openBucket(url string) (err error) {
 	return err
 }
 
-// doWithoutBucket turns a bucket failure into a warning, so that the export reads from the brokers. With
-// --from-bucket, it returns the error.
+// doWithoutBucket turns a bucket failure into a warning, so that the export reads from the brokers. With --from-bucket,
+// or after an interrupt, it returns the error instead.
 func (s *session) doWithoutBucket(reason error) error {
 	if reason == nil || s.flags.store != "" || s.ctx.Err() != nil {
 		return reason

@@ -114,7 +114,7 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 			s.notePartition(partition, span.Note)
 		}
 		if s.client == nil {
-			b.End = -1 // the log continues beyond the remote end
+			b.End = -1 // unknown: the log may extend beyond the segments in the bucket
 		}
 		wanted = append(wanted, export.Wanted{
 			Range: export.Range{Partition: partition, From: span.Start, To: span.End}, LogStart: b.LogStart, LogEnd: b.End,

@@ -26,7 +26,7 @@ type progress struct {
 	TotalBytes  int64 `json:"total_bytes"`
 	Rows        int64 `json:"rows"`
 	Files       int64 `json:"files"`
-	SecondsLeft int64 `json:"seconds_left"` // −1 until something is done
+	SecondsLeft int64 `json:"seconds_left"` // an estimate, or -1 while Bytes is 0
 }
 
 func progressOf(counted *export.Progress, elapsed time.Duration) progress {

@@ -44,7 +44,7 @@ type Reader struct {
 	session *session
 }
 
-// Open finds a topic.
+// Open validates the flags, and returns a Reader for a topic. The caller must close it.
 func (f *SourceFlags) Open(topic string) (*Reader, error) {
 	s := &session{flags: f.flags, ctx: f.flags.cmd.Context()}
 	err := s.flags.check()
@@ -68,14 +68,14 @@ func (f *SourceFlags) Open(topic string) (*Reader, error) {
 	}, nil
 }
 
-// Wanted returns the offsets that the flags and a window select at this moment.
+// Wanted returns the offset ranges that the flags and a time window currently select.
 func (r *Reader) Wanted(window records.Window) ([]export.Wanted, error) {
 	r.session.source.Window = window
 	return r.session.wanted()
 }
 
-// Prepare pins the remote segments of each partition in from, starting at its offset. It also sets the time window,
-// outside which reads may skip records.
+// Prepare pins the topic's remote segments, starting at each partition's offset in from. It also sets the time window;
+// reads may skip records outside it.
 func (r *Reader) Prepare(window records.Window, from map[int32]int64) error {
 	r.session.source.Window = window
 	return r.session.takePin(from)

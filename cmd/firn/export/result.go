@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// result is what an export, a split or a commit has added to the table.
+// result describes what `firn export`, `export run` or `export commit` has written.
 type result struct {
 	Topic string `json:"topic"`
 	To    string `json:"to"`
@@ -26,18 +26,19 @@ type result struct {
 
 	// Table is set for an Iceberg table.
 	Table *printedTable `json:"table,omitempty"`
-	// TableMisfits counts the unrepaired values that do not fit their columns, over all runs into an Iceberg table.
+	// TableMisfits counts the values in the whole Iceberg table that do not fit their columns and have not been repaired,
+	// including those from earlier exports.
 	TableMisfits []columns.Misfit `json:"table_misfits,omitempty"`
-	// Diverged are offsets whose rows the table keeps, although the log has lost their records.
+	// Diverged lists exported offset ranges whose records the log has since lost. Their rows remain in the table.
 	Diverged []export.Range `json:"diverged,omitempty"`
 	// Unverified are exported offsets whose records may since have been replaced by a restore or an election. They are
 	// not exported again.
 	Unverified []export.Range `json:"unverified,omitempty"`
-	// Waiting are deleted records that an undo can still bring back. The table does not continue past them while an
-	// undo is possible.
+	// Waiting lists offset ranges that were deleted before their export, but that an undo can still restore. The export
+	// does not advance past them while an undo is possible.
 	Waiting []export.Range `json:"waiting,omitempty"`
 
-	split  bool // the result of one uncommitted split
+	split  bool // true for the result of `export run`, which is not committed yet
 	brief  bool // omit the example queries
 	layout export.Layout
 }
@@ -127,7 +128,8 @@ func (r *result) problems() error {
 	return cli.Partial(errors.Join(found...))
 }
 
-// allMisfits returns the misfits of the whole table. Plain files and uncommitted splits have only those of the run.
+// allMisfits returns the misfits of the whole Iceberg table. For plain files or an uncommitted split, it returns only
+// the misfits of this export.
 func (r *result) allMisfits() []columns.Misfit {
 	if r.Table == nil || r.split {
 		return r.Misfits
@@ -135,8 +137,8 @@ func (r *result) allMisfits() []columns.Misfit {
 	return r.TableMisfits
 }
 
-// misfitProblem returns an error for values that do not fit a declared schema. Misfits in inferred columns are
-// allowed.
+// misfitProblem returns an error if the table has more misfits than the layout tolerates. With an inferred schema,
+// values that merely do not match their column's type are not an error.
 func (r *result) misfitProblem() error {
 	all := r.allMisfits()
 	if r.layout.Schema == "" || r.layout.Tolerates(all) || r.layout.Schema == export.SchemaInfer &&
@@ -165,7 +167,7 @@ func (s *session) noteMisfits(done *result) {
 	}
 }
 
-// printedPlan is what a scheduler needs to know of a plan.
+// printedPlan is the output of `firn export plan`: the fields of a plan that an external job scheduler needs.
 type printedPlan struct {
 	Version int             `json:"version"`
 	Number  int             `json:"number"`

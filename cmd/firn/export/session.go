@@ -22,7 +22,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// session is one command with its destination and its topic.
+// session is the state of a running export command, including its open topic and destination.
 type session struct {
 	export.Export
 	flags       *flags
@@ -40,9 +40,9 @@ type session struct {
 	snapshot   *bulk.Snapshot     // set only with --no-broker
 	bucket     *objectstore.Store // nil until it is needed
 	pin        *view.Pin          // the pin of the uncommitted plan, or nil
-	continued  bool               // an earlier run has already printed the note about -o
+	continued  bool               // true after the first plan, so that --every does not repeat the note about -o
 
-	misfitsNoted bool // --every repeats the warning only for new misfits
+	misfitsNoted bool // true once misfits have been reported; --every then warns only if there are new ones
 
 	telling sync.Mutex // guards stderr
 }
@@ -115,7 +115,8 @@ func (s *session) openDestination() error {
 	return err
 }
 
-// reopenTopic starts over for another run: the cluster may have been unreachable, or the topic may have changed.
+// reopenTopic reconnects and looks up the topic again before a repeated export. Since the last export, the client may
+// have given up on an unreachable cluster, or the topic may have changed.
 func (s *session) reopenTopic() error {
 	if s.client != nil {
 		s.client.Close()

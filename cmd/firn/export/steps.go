@@ -41,7 +41,8 @@ func runCommand() *cobra.Command {
 }
 
 func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, error) {
-	if (n < 0 || n >= len(plan.Splits)) && (!committed || s.Table == nil) { // a table does not keep committed plans
+	// An Iceberg table does not keep a committed plan's splits.
+	if (n < 0 || n >= len(plan.Splits)) && (!committed || s.Table == nil) {
 		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, numbered from 0", n,
 			len(plan.Splits)))
 	}
@@ -117,8 +118,8 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 // step is the action of `export run` or `export commit` on a plan, which may already be committed.
 type step func(s *session, plan *export.Plan, committed bool) (*result, error)
 
-// withPlan loads the plan that name identifies, and calls do with it. name is a printed plan or a destination; in both
-// cases the plan's content is read from the destination.
+// withPlan loads an export plan, and calls do with it. name is either a file with the output of `firn export plan`, or
+// a destination, whose newest plan is used. In both cases the full plan is read from the destination.
 func (f *flags) withPlan(name string, do step) (*result, error) {
 	if err := f.check(); err != nil {
 		return nil, cli.UsageError(f.cmd, err)
@@ -177,7 +178,8 @@ func (s *session) findPlan(named printedPlan) (plan *export.Plan, committed bool
 	return plan, committed, err
 }
 
-// readPlanArgument reads a printed plan. If name is a destination instead, it sets only To.
+// readPlanArgument parses the named file, which holds the output of `firn export plan`. If name is a directory or URL
+// instead, it returns a printedPlan with only To set.
 func readPlanArgument(name string) (named printedPlan, err error) {
 	if info, err := os.Stat(name); strings.Contains(name, "://") || err == nil && info.IsDir() {
 		return printedPlan{To: name}, nil

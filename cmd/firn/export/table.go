@@ -20,7 +20,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// httpTimeout bounds requests to the HTTP listener, which is optional for an export.
+// httpTimeout limits an export's optional requests to the HTTP API, such as the health check.
 const httpTimeout = 15 * time.Second
 
 // holds reports whether any object key under prefix contains text.
@@ -74,7 +74,7 @@ func (s *session) openTable() (err error) {
 	}
 }
 
-// ask reads a document of the HTTP API, if the cluster has one.
+// ask sends a GET request to the cluster's HTTP API, and decodes the response. It fails if no HTTP listener is found.
 func (s *session) ask(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
@@ -84,9 +84,9 @@ func (s *session) ask(ctx context.Context, path string, into any) error {
 	return s.flags.server.Get(ctx, path, into)
 }
 
-// checkOwner returns an error if the cluster has been superseded, such as by a cluster restored from its bucket. The
-// check is skipped if the cluster's health is unavailable. The leader epochs in the table then reject the old cluster
-// once its successor has written there.
+// checkOwner returns an error if the cluster must not write to the Iceberg table: a restored cluster has taken over its
+// bucket, or it runs from old or cloned disks. The check is skipped if the cluster's health is unavailable. Even then,
+// the leader epochs stored in the table fence the old cluster once its successor has written to the table.
 func (s *session) checkOwner(ctx context.Context) error {
 	if s.Table == nil || s.clusterID == (kafka.UUID{}) {
 		return nil
@@ -114,7 +114,7 @@ func (s *session) checkOwner(ctx context.Context) error {
 	return nil
 }
 
-// printedTable says where an Iceberg table is.
+// printedTable describes an Iceberg table's location in the command's output.
 type printedTable struct {
 	Location string `json:"location"`
 	Metadata string `json:"metadata"` // the current metadata file
@@ -123,7 +123,7 @@ type printedTable struct {
 	catalog *catalog.Handle
 }
 
-// writeQueries prints how other programs open the table.
+// writeQueries prints examples that read the table with DuckDB, PyIceberg and Spark.
 func (t *printedTable) writeQueries(w io.Writer) {
 	sql := func(text, quote string) string { return quote + strings.ReplaceAll(text, quote, quote+quote) + quote }
 	if t.to.catalog == "" {

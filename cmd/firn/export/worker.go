@@ -18,7 +18,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// WorkerCommand is the process that a node starts for the topics with firn.export.table.
+// WorkerCommand returns the hidden command for the export process, which a node starts to export topics that set
+// firn.export.table.
 func WorkerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: worker.CommandName, Short: "Export tables for the node that started this process", Hidden: true,
@@ -29,7 +30,8 @@ func WorkerCommand() *cobra.Command {
 				return errors.New("only a node runs this command: set firn.export.table on a topic, or use `firn export`")
 			}
 			cli.LowerPriority(cmd.Context())
-			// If memory runs out, Linux should kill this process and not the node. Other systems have neither file.
+			// If memory runs out, Linux should kill this process rather than the node. Errors are ignored, because these files
+			// exist only on Linux.
 			_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 			_ = os.WriteFile("/proc/self/comm", []byte("firn-export"), 0)
 			conn, ended := worker.New(node, workerOptions()), make(chan struct{})
@@ -40,7 +42,8 @@ func WorkerCommand() *cobra.Command {
 			<-conn.Closed()
 			select {
 			case <-ended:
-			case <-time.After(worker.ExitTimeout): // an export hangs, and the node may not be alive to kill this process
+			case <-time.After(worker.ExitTimeout):
+				// Exit even if an export hangs, because the node may no longer be there to kill this process.
 			}
 			return nil
 		},

@@ -12,12 +12,12 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// groupOutcomes is what a command did to each group.
+// groupOutcomes is the result of `group delete`.
 type groupOutcomes struct {
 	Groups []groupOutcome `json:"groups"`
 }
 
-// groupOutcome is what happened to one group.
+// groupOutcome is the result of deleting one group.
 type groupOutcome struct {
 	Group  string `json:"group"`
 	Status string `json:"status"`
@@ -46,7 +46,7 @@ func deleteCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		// If there are responses, err concerns only the groups without one.
+		// After a partial failure, err applies only to the groups that are missing from responses.
 		responses, err := deleteGroups(client, names)
 		if len(responses) == 0 && err != nil {
 			return nil, fmt.Errorf("delete groups: %w", cli.BrokerFailure(err))

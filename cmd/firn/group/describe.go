@@ -24,7 +24,7 @@ const (
 	stateDead  = "Dead"
 )
 
-// groupDescriptions is what `group describe` found.
+// groupDescriptions is the result of `group describe`.
 type groupDescriptions struct {
 	Groups []groupDescription `json:"groups"`
 }
@@ -92,8 +92,8 @@ func describeCommand() *cobra.Command {
 	})
 }
 
-// describeGroup returns a group's state and members. A missing group gives GROUP_ID_NOT_FOUND, even on older
-// clusters, which report it as Dead.
+// describeGroup returns a group's state and members. For a missing group it returns GROUP_ID_NOT_FOUND, even on older
+// clusters, which report such a group as Dead.
 func describeGroup(client *cli.Session, name string) (groupDescription, error) {
 	return cli.RetryCoordinator(client, func() (groupDescription, error) { return describeAnyType(client, name) })
 }
@@ -101,7 +101,7 @@ func describeGroup(client *cli.Session, name string) (groupDescription, error) {
 func describeAnyType(client *cli.Session, name string) (groupDescription, error) {
 	described, err := describeConsumerGroup(client, name)
 	if err != nil {
-		// The group uses the classic protocol, or the cluster supports no other.
+		// The group may be a classic group, or the cluster may not support ConsumerGroupDescribe.
 		described, err = describeClassicGroup(client, name)
 	}
 	if err == nil && described.State == stateDead {
@@ -156,7 +156,7 @@ func describeClassicGroup(client *cli.Session, name string) (groupDescription, e
 		m := &found.Members[i]
 		member := groupMember{Member: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost,
 			Assignment: make(map[string][]int32)}
-		// Other protocols (Connect's) assign no partitions.
+		// Only the consumer protocol assigns partitions; Kafka Connect's, for example, does not.
 		if assigned, ok := m.Assigned.AsConsumer(); ok {
 			for _, topic := range assigned.Topics {
 				member.Assignment[topic.Topic] = topic.Partitions

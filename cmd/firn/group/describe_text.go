@@ -80,7 +80,8 @@ func (g *groupDescription) writePartitions(w io.Writer) error {
 	return cli.Table(w, header, rows)
 }
 
-// beyondNote explains an offset beyond the end of the log, which would otherwise just show a lag of 0.
+// beyondNote returns a note for a committed offset beyond the log end offset, which would otherwise just show a lag of
+// 0. It returns "" if beyondEnd is false.
 func (g *groupDescription) beyondNote(beyondEnd bool) string {
 	if !beyondEnd {
 		return ""

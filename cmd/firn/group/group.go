@@ -25,7 +25,8 @@ func Command() *cobra.Command {
 	)
 }
 
-// completeGroups completes group names for the first limit arguments (all if 0). behind, if set, completes the rest.
+// completeGroups returns a shell completion function that offers group names for the first limit arguments, or for all
+// if limit is 0. The function behind, if not nil, completes the remaining arguments.
 func completeGroups(brokers *cli.BrokerFlag, limit int, behind cobra.CompletionFunc) cobra.CompletionFunc {
 	groups := cli.CompleteNames(brokers, 0, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
 		listed, err := admin.ListGroups(ctx)

@@ -17,7 +17,7 @@ type groupList struct {
 
 type listedGroup struct {
 	Group       string `json:"group"`
-	Type        string `json:"type"`     // classic, consumer, …; empty where the cluster does not say
+	Type        string `json:"type"`     // classic, consumer, …; empty if the broker does not report it
 	Protocol    string `json:"protocol"` // consumer, connect, …; empty for a group that only has offsets
 	State       string `json:"state"`
 	Coordinator int32  `json:"coordinator"`

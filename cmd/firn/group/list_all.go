@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// failoverTimeout outlasts a failover with the default broker.session.timeout.ms. failoverBackoff is the retry
-	// interval.
+	// failoverTimeout is how long an incomplete listing of groups is retried, every failoverBackoff. It is longer than a
+	// failover takes with the default broker.session.timeout.ms.
 	failoverTimeout = 15 * time.Second
 	failoverBackoff = 500 * time.Millisecond
 )
@@ -28,10 +28,11 @@ type listing struct {
 	groups   map[string]listedGroup
 	answered int   // number of brokers that responded
 	gap      error // why groups may be missing
-	lasts    bool  // retrying cannot help
+	lasts    bool  // true if retrying would not resolve gap
 }
 
-// listAll lists the groups of all brokers, sorted by name. If some may be missing, it returns the rest with an error.
+// listAll lists the groups of all brokers, sorted by name. It retries an incomplete listing for up to failoverTimeout,
+// and then returns the groups that it found together with an error.
 func listAll(client *cli.Session, types, states []string) (*groupList, error) {
 	for begun := time.Now(); ; {
 		found := listOnce(client, types, states)
@@ -59,8 +60,8 @@ func listAll(client *cli.Session, types, states []string) (*groupList, error) {
 	}
 }
 
-// listOnce queries all brokers in parallel. The list is complete if all respond and every partition of
-// __consumer_offsets kept its leader throughout.
+// listOnce sends ListGroups to all brokers in parallel. The list is complete if all brokers respond and agree on the
+// coordinators, and every partition of __consumer_offsets keeps its leader throughout.
 func listOnce(client *cli.Session, types, states []string) listing {
 	before, err := offsetsTopicMetadata(client)
 	if err != nil {
@@ -156,8 +157,8 @@ func leaders(metadata *kmsg.MetadataResponse) (ids []int32) {
 	return ids
 }
 
-// downBroker returns an error if a broker is fenced. It is the fallback for users who may not describe
-// __consumer_offsets.
+// downBroker returns an error if any broker is fenced, because its groups may be missing from a listing. It is the
+// fallback for users who are not authorized to describe __consumer_offsets.
 func downBroker(client *cli.Session) error {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true

@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// deletedOffsets is what `group offset-delete` did in each partition.
+// deletedOffsets is the result of `group offset-delete`.
 type deletedOffsets struct {
 	Group      string          `json:"group"`
 	Partitions []deletedOffset `json:"partitions"`

@@ -62,7 +62,7 @@ func groupPartitions(committed kadm.OffsetResponses, owners map[string]map[int32
 		p := &partitions[i]
 		p.Start, p.End = offsets.Start.Of(p.Topic, p.Partition), offsets.End.Of(p.Topic, p.Partition)
 		p.Lag = lagOf(p.Committed, p.Start, p.End)
-		// The end offsets were fetched after the commits, so an active consumer cannot cause this.
+		// The end offsets were fetched after the committed offsets, so an active consumer cannot cause a false positive.
 		p.BeyondEnd = p.Committed != nil && p.End != nil && *p.Committed > *p.End
 		if owner, ok := owners[p.Topic][p.Partition]; ok {
 			p.Member = &owner

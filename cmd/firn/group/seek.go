@@ -23,7 +23,7 @@ import (
 const seekHelp = `new offset: start, end, an offset, +N (N after the start), -N (N before the end), or @TIME for the
 first record at that time: Unix ms, 2013-01-31, RFC 3339, -2h (ago)`
 
-// seekRequest is the command line of `group seek`.
+// seekRequest holds the flags and arguments of `firn group seek`.
 type seekRequest struct {
 	group   string
 	choice  cli.PartitionChoice
@@ -105,9 +105,9 @@ type seekPlan struct {
 type seekPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed_offset"` // null: none
+	Committed *int64 `json:"committed_offset"` // the offset before the seek; null if there is none
 	Offset    int64  `json:"offset"`           // the new offset
-	Lag       int64  `json:"lag"`              // at the new offset
+	Lag       int64  `json:"lag"`              // the lag at the new offset
 	Note      string `json:"note,omitempty"`
 	Status    string `json:"status"`
 	Error     string `json:"error,omitempty"`
@@ -196,7 +196,8 @@ func (s *seekRequest) targets(client *cli.Session, model kadm.OffsetResponses) (
 	return targets, nil
 }
 
-// plan turns the targets into offsets.
+// plan computes the new offset for each partition in targets. model holds the offsets that --shift or --to-group start
+// from.
 func (s *seekRequest) plan(ctx context.Context, targets map[string][]int32, committed, model kadm.OffsetResponses,
 	bounds records.ListedBounds,
 ) (*seekPlan, error) {
@@ -253,7 +254,8 @@ func (p *seekPlan) settle(answers kadm.OffsetResponses) error {
 		move := &p.Partitions[i]
 		answer, ok := answers.Lookup(move.Topic, move.Partition)
 		err := errors.Join(answer.Err, cli.RequireInResponse(ok))
-		if errors.Is(err, kerr.UnknownMemberID) { // a non-member's commit to a group that has members
+		// The coordinator's error for a non-member's commit while the group has members.
+		if errors.Is(err, kerr.UnknownMemberID) {
 			err = fmt.Errorf("members have joined the group, stop them first: %w", err)
 		}
 		move.Status = "moved"

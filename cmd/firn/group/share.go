@@ -64,7 +64,8 @@ func asCommitted(starts kadm.ShareOffsets) kadm.OffsetResponses {
 	return committed
 }
 
-// addSharePartitions is addPartitions for a share group, whose lag only the broker can compute.
+// addSharePartitions adds a share group's start offset and lag for each partition. The lag comes from the broker,
+// because it cannot be computed from the offsets.
 func (g *groupDescription) addSharePartitions(client *cli.Session) error {
 	starts, err := cli.ShareOffsets(client, g.Group)
 	if err != nil {

@@ -59,7 +59,8 @@ func describeStreamsGroup(client *cli.Session, name string, notFound error) (gro
 	return described, nil
 }
 
-// requestStreamsGroup returns a group and its coordinator, or nil without an error if it is not a streams group.
+// requestStreamsGroup sends StreamsGroupDescribe, and returns the group with its coordinator's id. It returns nil
+// without an error if there is no such streams group, or the coordinator does not support the request.
 func requestStreamsGroup(client *cli.Session, name string) (*kmsg.StreamsGroupDescribeResponseGroup, int32, error) {
 	coordinator := client.Admin.FindGroupCoordinators(client.Ctx, name)[name]
 	if coordinator.Err != nil {

@@ -25,15 +25,15 @@ import (
 const (
 	// timeout limits each request, except those sent with Upload.
 	timeout = 20 * time.Second
-	// maxResponseBytes limits a response body. It has room for more than a million objects.
+	// maxResponseBytes limits the size of a response body. It is enough to list more than a million bucket objects.
 	maxResponseBytes = 1 << 30
-	// largeBodyBytes is the size from which a body waits for 100 Continue. Otherwise a rejection would reset the
-	// connection.
+	// largeBodyBytes is the request body size above which the client waits for 100 Continue. If the server rejected a
+	// request while a large body was being sent, the client would see only a connection reset.
 	largeBodyBytes = 64 << 10
 )
 
 var (
-	// ErrNotThere says that nothing listens at the address.
+	// ErrNotThere is returned, wrapped, if nothing listens at the address.
 	ErrNotThere = errors.New("connection refused")
 
 	errWantsTLS = errors.New("it requires TLS")
@@ -50,8 +50,8 @@ type Client struct {
 	// Address is HOST:PORT, optionally with http:// or https://. Without a scheme, HTTPS is used if TLS is set.
 	Address string
 	TLS     *tls.Config
-	// Authorization, if not nil, returns the Authorization header. Unlike SCRAM, it exposes the password, so without
-	// TLS it is sent only if Address explicitly starts with http://.
+	// Authorization, if not nil, returns the value of the Authorization header. The header exposes the password or token,
+	// so it is sent without TLS only if Address explicitly starts with http://.
 	Authorization func(ctx context.Context) (string, error)
 	// Anonymous omits the Authorization header, for an Address that is not trusted.
 	Anonymous bool
@@ -59,7 +59,7 @@ type Client struct {
 	Cluster string
 }
 
-// Get asks the listener at address, HOST:PORT, for the document at path, without a login.
+// Get sends an unauthenticated GET request for path to the listener at address (HOST:PORT), and decodes the response.
 func Get(ctx context.Context, address, path string, into any) error {
 	return Client{Address: address}.Ask(ctx, http.MethodGet, path, nil, into)
 }
@@ -104,11 +104,11 @@ func (c Client) decode(got rawResponse, into any) error {
 	return nil
 }
 
-// Ready returns an error unless the node serves clients. For a bare loopback address it detects whether to use TLS,
-// so that a container's health check needs no settings.
+// Ready returns an error unless the node is serving clients. If Address is a loopback IP address without a scheme,
+// Ready detects whether to use TLS, so that a container's health check needs no settings.
 func (c Client) Ready(ctx context.Context) error { return c.ready(ctx, "/readyz") }
 
-// InSync is Ready for a node that must also have caught up since it started.
+// InSync is like Ready, but also requires that the node has caught up since it started.
 func (c Client) InSync(ctx context.Context) error { return c.ready(ctx, "/readyz?replicas=in-sync") }
 
 func (c Client) ready(ctx context.Context, path string) error {
@@ -143,7 +143,7 @@ type rawResponse struct {
 	retriable bool // the request was not executed, and a retry may succeed
 }
 
-// target is where requests go.
+// target returns the URL scheme and the HOST:PORT for requests.
 func (c Client) target() (scheme, address string) {
 	address = strings.TrimSuffix(c.Address, "/")
 	if scheme, rest, found := strings.Cut(address, "://"); found {

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// request is the command line of `import`.
+// request holds the flags of `firn import`.
 type request struct {
 	reading                      rowfile.Options
 	encoding, delimiter, decimal string

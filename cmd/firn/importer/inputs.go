@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// input is a source with its own import position: a file, a stream, or the per-day files of one exported offset
-// range.
+// input is a source of rows that is imported as a unit: a file, a stream, or all the per-day files that `firn export`
+// wrote for one offset range.
 type input struct {
 	name      string
 	files     []string // empty for a stream, which can be read only once
@@ -80,7 +80,8 @@ func findInputs(args []string, stdin io.Reader) ([]*input, error) {
 	return append(inputs, exported...), nil
 }
 
-// addDirectoryFields gives each file the constant fields that NAME=VALUE directories in its path define.
+// addDirectoryFields sets each input's constant fields from the NAME=VALUE directories in its path, such as year=2013,
+// unless --no-directory-fields is set.
 func (r *request) addDirectoryFields(inputs []*input) {
 	if r.noDirectoryFields {
 		return
@@ -191,8 +192,8 @@ func (in *input) open(ctx context.Context, options rowfile.Options) (err error) 
 	return err
 }
 
-// interruptible reads a stream in a goroutine of its own, since such a read cannot be interrupted. If the command ends
-// early, the goroutine is left in its read until the process ends.
+// interruptible returns a reader for a stream whose reads fail once ctx ends. A blocking read of the stream itself
+// cannot be interrupted, so it runs in a separate goroutine, which may stay blocked until the process exits.
 func interruptible(ctx context.Context, open func() (io.ReadCloser, error)) io.ReadCloser {
 	reader, writer := io.Pipe()
 	stop := context.AfterFunc(ctx, func() { _ = writer.CloseWithError(ctx.Err()) })

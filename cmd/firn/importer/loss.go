@@ -17,19 +17,20 @@ import (
 )
 
 // markerOffsets is the number of offsets after a transaction's last record within which its commit marker is expected.
-// If the leader epoch ends sooner, the log may have lost the marker and aborted the transaction. Only such partitions
-// are read to check that, because reading all would take too long.
+// If the record's leader epoch ended within this distance, the log may have lost the marker and aborted the
+// transaction. findAborted reads only such partitions, because reading all would take too long.
 const markerOffsets = 10_000
 
 // loss describes imported records that are missing from the topic. Records removed by retention, compaction or a
 // deletion do not count as lost.
 type loss struct {
 	cause string // empty if nothing is lost
-	whole bool   // all imported records are lost, so the import can start over
-	doubt bool   // the position has too little detail to rule out a loss in an unclean election
+	whole bool   // true if all imported records are lost, so that the import can start over
+	doubt bool   // true if the stored import position has too little detail to rule out a loss in an unclean election
 }
 
-// checkPosition compares the committed position with the log. If all its records are lost, the input starts again.
+// checkPosition verifies that the topic still has the records that earlier runs imported from an input. If all of them
+// are lost, it resets the position so that the input is imported again. A partial loss is an error.
 func (j *job) checkPosition(in *input, p *producer) error {
 	if p.committed.Records == 0 || breakage.ImportTrustsPosition {
 		return nil
@@ -118,8 +119,8 @@ func (p *producer) epochEnds() records.EpochEnds {
 	}
 }
 
-// keptEnds returns, for each partition, the current end offset of the leader epoch of its last imported record
-// (KIP-320). If that epoch is unknown, it returns the log end offset.
+// keptEnds looks up, for each partition, the leader epoch in which its last imported record was written, and returns
+// the offset at which that epoch now ends (KIP-320). If the epoch is unknown, it returns the log end offset.
 func (p *producer) keptEnds(of marks) (map[int32]epochs.End, error) {
 	asked := map[int32]int32{}
 	for partition, m := range of {
@@ -198,7 +199,8 @@ func (p *producer) findAborted(kept map[int32]epochs.End) (string, error) {
 	return "", nil
 }
 
-// isAborted reports whether an offset has a record that only a read_uncommitted consumer gets.
+// isAborted reports whether the record at offset belongs to an aborted transaction, by checking whether only a
+// read_uncommitted fetch returns it.
 func (p *producer) isAborted(partition int32, offset int64) (bool, error) {
 	for _, isolation := range []kgo.IsolationLevel{kgo.ReadCommitted(), kgo.ReadUncommitted()} {
 		fetched, _, err := records.FetchOnce(p.client.Ctx, p.client.Client, p.topic, partition, offset, isolation)

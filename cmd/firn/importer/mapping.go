@@ -20,7 +20,7 @@ const noField = -1
 // mapping converts rows to records. Each goroutine needs its own copy.
 type mapping struct {
 	fields                      []string
-	key, value, time, partition int // indexes of fields
+	key, value, time, partition int // indexes into fields, or noField
 	headers                     []headerField
 	times                       rowfile.Times
 	repartition                 bool
@@ -101,7 +101,7 @@ func (m *mapping) apply(row *rowfile.Row, record *kgo.Record) (err error) {
 			return fmt.Errorf("field %s: %w", m.fields[m.time], err)
 		}
 	}
-	// kgo converts timestamps to int64 nanoseconds, which would overflow.
+	// Reject a time that would overflow when kgo converts it to int64 nanoseconds.
 	if seconds := record.Timestamp.Unix(); max(seconds, -seconds) >= math.MaxInt64/int64(time.Second) {
 		return fmt.Errorf("its time %s is not between the years 1678 and 2261", timeText(record.Timestamp))
 	}

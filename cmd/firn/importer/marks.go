@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// pageMarks is the number of marks in one committed offset's metadata. That is about 1 KB, a quarter of the default
-// offset.metadata.max.bytes.
+// pageMarks is the maximum number of partition offset ranges (marks) stored in one committed offset's metadata. They
+// take about 1 KB, a quarter of the default offset.metadata.max.bytes.
 const pageMarks = 16
 
 // mark is the offset range of an input's imported records in one partition.
@@ -26,17 +26,17 @@ type mark struct {
 	epoch      kafka.LeaderEpoch // leader epoch of the last record, or -1
 }
 
-// marks has a mark for each partition with records.
+// marks maps each partition to the offset range of an input's imported records. It omits partitions without any.
 type marks map[int32]mark
 
-// page holds up to pageMarks marks, each as [partition, first, end, epoch]. Page N is stored in the metadata of the
-// group's committed offset for partition N.
+// page is the JSON form of up to pageMarks imported offset ranges, each as [partition, first, end, epoch]. Page N is
+// stored in the metadata of the group's committed offset for partition N.
 type page struct {
 	Marks [][4]int64 `json:"marks,omitempty"`
 	More  int32      `json:"more_pages,omitempty"` // number of further pages; set only in page 0
 }
 
-// pages splits the marks into pages. It returns one page even if there are no marks.
+// pages splits m into pages that each fit one committed offset's metadata. It returns at least one page.
 func (m marks) pages() []page {
 	pages := make([]page, 1+max(len(m)-1, 0)/pageMarks)
 	for i, partition := range slices.Sorted(maps.Keys(m)) {
@@ -47,8 +47,8 @@ func (m marks) pages() []page {
 	return pages
 }
 
-// parseMarks decodes the marks from the metadata of a group's committed offsets. incomplete is true if a page is
-// missing.
+// parseMarks decodes the imported offset ranges from the metadata of a group's committed offsets. incomplete is true if
+// the metadata of one of those offsets is missing or invalid.
 func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool) {
 	found := marks{}
 	for n, last := int32(0), int32(0); n <= last; n++ {
@@ -64,7 +64,7 @@ func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool
 	return found, false
 }
 
-// noteSent adds an acknowledged record to the open transaction.
+// noteSent extends the open transaction's offset range in a partition to include an acknowledged record.
 func (p *producer) noteSent(record *kgo.Record) {
 	for int(record.Partition) >= len(p.sent) {
 		p.sent = append(p.sent, mark{})
@@ -76,7 +76,8 @@ func (p *producer) noteSent(record *kgo.Record) {
 	sent.end = max(sent.end, record.Offset+1)
 }
 
-// nextMarks returns the marks after the open transaction, whose records are all acknowledged.
+// nextMarks returns the committed offset ranges (p.marks), extended by the open transaction's records. All of those
+// records must already be acknowledged.
 func (p *producer) nextMarks() (marks, error) {
 	next, written := marks{}, []int32{}
 	maps.Copy(next, p.marks)
@@ -116,13 +117,14 @@ func (p *producer) nextMarks() (marks, error) {
 	return next, err
 }
 
-// logEnds returns the leader epoch and the end offset of some partitions.
+// logEnds returns the leader epoch and end offset of each of the given partitions.
 func (p *producer) logEnds(partitions []int32) (map[int32]epochs.End, error) {
 	const latest = -1
 	return p.listOffsets(partitions, latest)
 }
 
-// listOffsets returns the first offset at or after a timestamp in some partitions, or -1 where there is none.
+// listOffsets sends a ListOffsets request for a timestamp, and returns each partition's offset and leader epoch. The
+// offset is -1 if no record is at or after the timestamp.
 func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]epochs.End, error) {
 	ends := map[int32]epochs.End{}
 	if len(partitions) == 0 {

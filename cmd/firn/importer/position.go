@@ -24,9 +24,10 @@ const (
 	sumBytes = 256 << 10
 )
 
-// position is how far an input is imported: a committed offset and its metadata (docs/internals/format.md).
+// position is the progress of an input's import. It is stored as a group's committed offset, with the exported fields
+// as its metadata (see docs/internals/format.md).
 type position struct {
-	row           int64 // the number of the last row that is sent or rejected
+	row           int64 // the number of the last row that was sent or rejected; stored as the offset
 	Version       int   `json:"version"`
 	Records       int64 `json:"records"`
 	Rejected      int64 `json:"rejected"`
@@ -35,8 +36,8 @@ type position struct {
 	// Marked is how many of Records lie in the stored offset ranges (marks). It is less than Records if an earlier
 	// release, which stored no marks, began the import.
 	Marked int64 `json:"marked,omitempty"`
-	// State is a Writer's state. It is stored in parts; MoreState counts the parts that are kept in additional
-	// groups.
+	// State is the state that a Writer saves with each commit. It is split into chunks for storage, and MoreState is the
+	// number of chunks stored in additional consumer groups.
 	State     string `json:"state,omitempty"`
 	MoreState int    `json:"more_state,omitempty"`
 }
@@ -50,7 +51,8 @@ func parsePosition(offset int64, metadata string) (position, error) {
 	return at, nil
 }
 
-// metadata returns the offset commit metadata for partition 0, and for as many further partitions as the marks need.
+// metadata encodes the position and the imported offset ranges m as offset commit metadata. texts[n] belongs to
+// partition n; there is more than one text only if m needs several pages.
 func (p position) metadata(m marks) (texts []string) {
 	p.Version = positionVersion
 	for n, one := range m.pages() {
@@ -67,8 +69,8 @@ func (p position) metadata(m marks) (texts []string) {
 	return texts
 }
 
-// fingerprint identifies the import of an input into a topic. It hashes the whole content, so that a file that
-// differs only in the middle is not mistaken for one already imported.
+// fingerprint returns an id for the import of an input into a topic. It hashes a file's whole content, so that a file
+// that differs only in the middle is not mistaken for one already imported. For a stream, the id is random.
 func fingerprint(ctx context.Context, in *input, topic target, id string) (string, error) {
 	if in.stream != nil {
 		return rand.Text(), nil
@@ -98,8 +100,8 @@ func withConstants(fingerprint string, constants []rowfile.Constant) string {
 	return hex.EncodeToString(digest.Sum(nil)[:16])
 }
 
-// sumFile writes a line with the size and two CRC-32 checksums of each block of a file to digest. Together they give 64
-// bits, and are much faster than SHA-256.
+// sumFile writes one line to digest for each block of a file, with the block's size and two different CRC-32 checksums.
+// The two provide 64 bits, and are much faster to compute than SHA-256.
 func sumFile(ctx context.Context, digest io.Writer, name string, block []byte) error {
 	file, err := os.Open(name)
 	if err != nil {

@@ -29,7 +29,8 @@ const (
 	// transactions. Every cluster supports it. kgo commits offsets only for group members, so the import sends these
 	// requests itself.
 	explicitVersion = 4
-	// The retry backoff: transaction markers take milliseconds, and a coordinator failover takes seconds.
+	// firstPause and longestPause bound the retry backoff. Writing transaction markers takes milliseconds, while a
+	// coordinator failover takes seconds.
 	firstPause   = 5 * time.Millisecond
 	longestPause = 500 * time.Millisecond
 )
@@ -45,8 +46,8 @@ type producer struct {
 	id        int64
 	epoch     int16
 	timeout   time.Duration
-	stalled   *time.Timer // reset by each new wait and each acknowledged batch
-	waiting   atomic.Bool // blocked on the cluster rather than on the input
+	stalled   *time.Timer // enforces --timeout; reset by each call to wait and each acknowledged batch
+	waiting   atomic.Bool // true while the import waits for the cluster rather than for input
 	unwatch   func()
 	failure   atomic.Pointer[error] // the error of the first record that failed
 	producing bool                  // kgo has a transaction open
@@ -54,10 +55,11 @@ type producer struct {
 
 	committed  position
 	marks      marks // offset ranges of the committed records
-	incomplete bool  // some marks could not be read
+	incomplete bool  // true if some of the stored offset ranges could not be read
 }
 
-// connect creates an input's producer, which aborts any transaction left by an earlier run, and reads the position.
+// connect creates an input's transactional producer, which aborts any transaction left by an earlier run. Unless the
+// input is a stream, it then reads the committed import position.
 func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*producer, error) {
 	p := &producer{topic: j.topic.name, topicID: j.topic.id, name: namePrefix + fingerprint, timeout: j.sending.Timeout}
 	if in.stream == nil {
@@ -118,7 +120,7 @@ func (p *producer) readPosition() error {
 	return p.readState()
 }
 
-// hasPosition reports whether another group has a committed position in the topic.
+// hasPosition reports whether the given group has a committed import position for the topic.
 func (p *producer) hasPosition(group string) (found bool, err error) {
 	err = p.ask("read the position in group "+group, func() error {
 		offsets, err := p.fetchOffsets(p.client.Ctx, group)
@@ -171,7 +173,7 @@ func (p *producer) failed() error {
 	return nil
 }
 
-// commit commits the records and the position in one transaction.
+// commit commits the open transaction, including the import position at unless the input is a stream.
 func (p *producer) commit(at position) error {
 	ctx := p.client.Ctx
 	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
@@ -191,7 +193,7 @@ func (p *producer) commit(at position) error {
 	case err != nil:
 	case p.producing:
 		err = p.wait("commit", func() error { return p.client.EndTransaction(ctx, kgo.TryCommit) })
-	case p.group != "": // kgo knows nothing of a transaction without records
+	case p.group != "": // the transaction has only offsets, so kgo is unaware of it and cannot end it
 		err = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
 	}
 	if err != nil {
@@ -199,15 +201,16 @@ func (p *producer) commit(at position) error {
 	}
 	clear(p.sent)
 	if p.committed, p.marks, p.producing = at, next, false; at.Done && at.Records > 0 {
-		// EndTxn returns before consumers see the commit, but a repeated one succeeds only afterwards. Repeating it
-		// ensures that the next command sees all records.
+		// EndTxn returns before the commit is visible to consumers, but a repeated EndTxn succeeds only once it is. Repeat
+		// it, so that all records are readable when the import exits.
 		_ = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
 	}
 	return nil
 }
 
-// writeOffsets adds a group's offset commits to the transaction, one partition for each page. It uses the producer
-// epoch under which the position was read, so it fails if another run has started since.
+// writeOffsets adds a group's offset commits to the transaction: for each partition n, the offset row with the metadata
+// pages[n]. It uses the producer epoch under which the position was read, so it fails if another run of the same import
+// has started since.
 func (p *producer) writeOffsets(group string, row int64, pages []string) error {
 	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group}
 	added, err := add.RequestWith(p.client.Ctx, p.client)
@@ -253,7 +256,8 @@ func (p *producer) close() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(p.client.Ctx), cli.InterruptGrace)
 		defer cancel()
 		if p.client.AbortBufferedRecords(ctx) == nil {
-			_ = p.end(ctx, kgo.TryAbort) // kgo's abort could bump the epoch and fence a newer run
+			// Send EndTxn directly: kgo's abort could bump the producer epoch and fence a newer import.
+			_ = p.end(ctx, kgo.TryAbort)
 		}
 	}
 	p.unwatch()
@@ -284,7 +288,7 @@ func (p *producer) ask(doing string, do func() error) error {
 	return p.wait(doing, func() error { return retry.Do(p.client.Ctx, policy, do) })
 }
 
-// untilReady repeats a request while the cluster responds that it is not ready.
+// untilReady returns a policy that retries retriable Kafka errors and CONCURRENT_TRANSACTIONS for up to timeout.
 func untilReady(timeout time.Duration) retry.Policy {
 	return retry.Policy{
 		Backoff: retry.Backoff{Min: firstPause, Max: longestPause}, Limit: retry.SinceStart(timeout),

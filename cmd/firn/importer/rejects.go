@@ -12,7 +12,7 @@ import (
 
 const rejectedSuffix = ".rejected"
 
-// rejectedRow is a line of a file of bad rows.
+// rejectedRow is one JSON line of a .rejected file: an input row that could not be imported, and the reason.
 type rejectedRow struct {
 	Line   int64  `json:"line,omitempty"`
 	Row    int64  `json:"row,omitempty"`
@@ -34,7 +34,7 @@ func newRejectedRow(reader *rowfile.Reader, row *rowfile.Row, reason error) reje
 
 func (r rejectedRow) number() int64 { return max(r.Line, r.Row) }
 
-// rejects is the file of an input's bad rows. It is created on the first write.
+// rejects is the .rejected file that collects the rejected rows of one input. It is created on the first write.
 type rejects struct {
 	name string
 	file *os.File
@@ -45,17 +45,17 @@ func newRejects(in *input, folder, fingerprint string) *rejects {
 	own, name := filepath.Split(in.name)
 	switch {
 	case folder != "" || in.stream != nil:
-		name += "." + fingerprint[:8] // inputs with the same name share this directory
+		name += "." + fingerprint[:8] // several inputs with the same name may write their rejected rows to this directory
 	case in.reader.Format == rowfile.Parquet:
-		folder, name = own, "_"+name // readers of the directory skip names with an underscore
+		folder, name = own, "_"+name // tools that read a directory of Parquet files skip names that start with an underscore
 	default:
 		folder = own
 	}
 	return &rejects{name: filepath.Join(folder, name+rejectedSuffix)}
 }
 
-// write appends rows and returns the file's size. The first call truncates the file to keep bytes, to drop what a
-// crashed run did not commit.
+// write appends rows and returns the file's new size. The first call discards everything after the first keep bytes,
+// which removes rows that a crashed run wrote but did not commit.
 func (r *rejects) write(rows []rejectedRow, keep int64) (int64, error) {
 	if r.file == nil {
 		if err := r.open(keep); err != nil {
@@ -79,7 +79,7 @@ func (r *rejects) open(keep int64) (err error) {
 	if err := os.MkdirAll(filepath.Dir(r.name), 0o755); err != nil {
 		return err
 	}
-	// The rows may be confidential.
+	// Only the owner may read the file, because the rows may be confidential.
 	if r.file, err = os.OpenFile(r.name, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// job is one run of the command.
+// job holds the state of one run of `firn import`.
 type job struct {
 	*request
 	brokers       *cli.BrokerFlag
@@ -29,14 +29,14 @@ type job struct {
 	noted         map[string]bool
 	resumed       map[string]bool // the content fingerprints that inputs of this run have used
 
-	restores map[int32]epochs.Start // the last restore of each partition; nil until needed
+	restores map[int32]epochs.Start // by partition, the first leader epoch after the latest restore; nil until needed
 }
 
-// imported is what the command has done.
+// imported is the result of `firn import`.
 type imported struct {
 	Topic    string         `json:"topic"`
 	Records  int64          `json:"records"`  // committed by this run
-	Bytes    int64          `json:"bytes"`    // keys, values and headers
+	Bytes    int64          `json:"bytes"`    // size of the keys, values and headers that this run committed
 	Earlier  int64          `json:"earlier"`  // records of these files that earlier runs have committed
 	Rejected int64          `json:"rejected"` // number of rows rejected in all runs
 	Seconds  float64        `json:"seconds"`
@@ -46,14 +46,14 @@ type imported struct {
 type importedFile struct {
 	File         string `json:"file"`
 	Format       string `json:"format"`
-	Group        string `json:"group"` // stores the position; empty for a stream
+	Group        string `json:"group"` // consumer group that stores the import position; empty for a stream
 	Records      int64  `json:"records"`
 	Earlier      int64  `json:"earlier"`
 	Rejected     int64  `json:"rejected"`
 	RejectedFile string `json:"rejected_file,omitempty"`
 	Done         bool   `json:"done"`
-	// Notes are warnings and the reader's decisions on how to parse the file. Doubts count the affected values. Both
-	// cover only this run.
+	// Notes lists warnings and the reader's decisions on how to parse the file. Doubts counts the values or rows that may
+	// have been misread. Both cover only this run.
 	Notes  []string        `json:"notes"`
 	Doubts []rowfile.Doubt `json:"doubts"`
 }
@@ -108,7 +108,7 @@ func (j *job) run(ctx context.Context, inputs []*input) (*imported, error) {
 	return &j.result, nil
 }
 
-// send imports what is left of one input.
+// send imports the rows of one input that earlier runs have not committed.
 func (j *job) send(ctx context.Context, in *input) error {
 	if err := in.open(ctx, j.reading); err != nil {
 		return err

@@ -24,13 +24,14 @@ const (
 	// small.
 	defaultTransactionBytes = 64 << 20
 	transactionInterval     = 5 * time.Second
-	// maxDecoders is enough to saturate one producer.
+	// maxDecoders limits the queue of chunks that are being decoded in parallel. This many saturate one producer.
 	maxDecoders = 8
 	// spareChunks limits the pool of reusable chunks to about what fits into the producer's buffer.
 	spareChunks = 128
 )
 
-// sender imports one input: one goroutine cuts it into chunks, several decode these, and one sends them in order.
+// sender imports one input. One goroutine splits the input into chunks, several decode the chunks in parallel, and one
+// sends their records in input order.
 type sender struct {
 	*job
 	in       *input
@@ -40,7 +41,7 @@ type sender struct {
 
 	at      position // position after the last row sent
 	pending int64    // bytes of the open transaction
-	notes   []string // the reader's warnings
+	notes   []string // warnings about this input, for the command's result
 }
 
 // chunk is a piece of the input with its records. It is reused once they are all acknowledged.
@@ -50,10 +51,11 @@ type chunk struct {
 	records  []kgo.Record
 	bytes    int64
 	rejected []rejectedRow
-	err      error // ends the import before this chunk; io.EOF if there is no more
+	err      error // if set, the import stops without sending this chunk; io.EOF at the end of the input
 }
 
-// Run sends all rows after the position.
+// Run sends and commits all rows after s.at. If interrupt is canceled, it commits the rows sent so far and returns an
+// error.
 func (s *sender) Run(interrupt context.Context) error {
 	ctx, cancel := context.WithCancel(interrupt)
 	var running sync.WaitGroup
@@ -93,7 +95,8 @@ func (s *sender) Run(interrupt context.Context) error {
 	return err
 }
 
-// cut reads the next piece that has row numbers greater than after.
+// cut reads the next piece of the input into a chunk. It skips pieces that end at or before the row numbered after,
+// which an earlier run has imported.
 func (s *sender) cut(ctx context.Context, after int64) (c *chunk) {
 	select {
 	case c = <-s.spare:
@@ -140,7 +143,8 @@ func (s *sender) decode(c *chunk, after int64) {
 	})
 }
 
-// take sends a chunk, and commits if it is time.
+// take saves a chunk's rejected rows and sends its records. It commits when the transaction reaches its size limit or
+// the input ends.
 func (s *sender) take(c *chunk) error {
 	for _, text := range s.in.reader.Notes() {
 		s.note(s.in.name + ": " + text)
@@ -193,7 +197,8 @@ func (s *sender) setAside(c *chunk) (err error) {
 	return nil
 }
 
-// commit syncs the rejected rows and then commits the transaction, because a restart will not read them again.
+// commit commits the transaction with the current position. It first syncs the file of rejected rows, because a resumed
+// import does not process the rows before that position again.
 func (s *sender) commit() error {
 	if s.at == s.producer.committed {
 		return nil
@@ -208,7 +213,8 @@ func (s *sender) commit() error {
 	return nil
 }
 
-// report adds what is committed to the result.
+// report adds this input's committed counts and its warnings to the job's result. start is the position at which this
+// run began.
 func (s *sender) report(start position) {
 	end := s.producer.committed
 	file := importedFile{File: s.in.name, Format: s.in.reader.Format, Group: s.producer.group,

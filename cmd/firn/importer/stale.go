@@ -15,7 +15,8 @@ import (
 // clockSkew is how far the brokers' clocks may be behind the clock that set a file's modification time.
 const clockSkew = time.Minute
 
-// restoredEpochs returns the leader epochs that are high enough to follow a restore or a quorum recovery.
+// restoredEpochs returns the current leader epochs that are at least epochs.Margin, by partition. A restore or a quorum
+// recovery raises epochs by that margin, so these partitions may have been through one.
 func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
 	restored := map[int32]int32{}
 	for partition, detail := range partitions {
@@ -26,9 +27,9 @@ func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
 	return restored
 }
 
-// staleWarning warns that rows of a file may be imported twice after a restore, or returns "". A restore takes the
-// import position from the last checkpoint but records from the last upload, so it can keep records beyond the
-// position. Records do not identify their file, so this cannot be confirmed.
+// staleWarning returns a warning if rows of a file may be imported twice because of a restore, and otherwise "". A
+// restore takes the import position from the last metadata checkpoint but records from the last upload, so it can keep
+// records beyond the position. This is only a suspicion, because records do not identify their file.
 func (j *job) staleWarning(in *input, p *producer) (string, error) {
 	if in.stream != nil || p.committed.Done || len(j.topic.restoredEpochs) == 0 {
 		return "", nil
@@ -51,7 +52,8 @@ func (j *job) staleWarning(in *input, p *producer) (string, error) {
 			}
 		}
 		suspected, err = p.hasUncounted(j.restores, modified.Add(-clockSkew))
-		if err == nil && !suspected && len(p.marks) == 0 { // check again without the time, which copying the file resets
+		// Copying a file resets its modification time, so check again without that time.
+		if err == nil && !suspected && len(p.marks) == 0 {
 			ifCopied, err = p.hasUncounted(j.restores, time.Time{})
 		}
 		return err
@@ -68,7 +70,8 @@ func (j *job) staleWarning(in *input, p *producer) (string, error) {
 		"report, remove the duplicates downstream or import into a new topic", j.topic.name), nil
 }
 
-// lastRestores returns the first epoch after the last restore, in the partitions that have records from before it.
+// lastRestores returns the first leader epoch after the latest restore, and its start offset, for each partition that
+// has records from before that restore. newest maps the partitions to check to their current leader epochs.
 func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start, error) {
 	jumps := func(_ int32, traced epochs.History) bool {
 		return len(traced) > 1 && epochs.SkipsMargin(traced[0].Epoch, traced[1].Epoch)
@@ -86,9 +89,10 @@ func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start,
 	return restores, nil
 }
 
-// hasUncounted reports whether a partition has restored records beyond the import position, and a restored record or
-// marker with a timestamp at or after since. That works even for rows with old timestamps, because commit markers have
-// the broker's time.
+// hasUncounted reports whether a restore may have kept imported records that the import position does not count. That
+// requires a partition with restored records beyond the position. If the position has no offset ranges yet, a restored
+// record or marker must also have a timestamp at or after since. This works even for rows with old timestamps, because
+// commit markers carry the broker's time.
 func (p *producer) hasUncounted(restores map[int32]epochs.Start, since time.Time) (bool, error) {
 	if len(p.marks) > 0 { // the import has begun, so the file's modification time is irrelevant
 		since = time.Time{}

@@ -9,15 +9,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// statePartBytes is how much of a Writer's state is stored in one committed offset's metadata. It leaves room for a
-// page of marks within the default offset.metadata.max.bytes.
+// statePartBytes is the maximum amount of a Writer's state that is stored in one committed offset's metadata. It leaves
+// space for one page of imported offset ranges (see page) within the default offset.metadata.max.bytes.
 const statePartBytes = 2400
 
-// stateGroup names the group that stores an additional part of a Writer's state. The topic may have too few
-// partitions to store all parts in one group.
+// stateGroup returns the name of the consumer group that stores the given additional part of a Writer's state. Each
+// part has its own group, because a group holds only one offset per partition and the topic may have too few
+// partitions.
 func (p *producer) stateGroup(part int) string { return fmt.Sprintf("%s-%d", p.group, part) }
 
-// writePosition adds a position to the transaction.
+// writePosition adds the position and the imported offset ranges m to the transaction, as offset commits. A state
+// longer than statePartBytes is split across additional groups.
 func (p *producer) writePosition(at position, m marks) error {
 	state := at.State
 	part := func(n int) string { return state[n*statePartBytes : min((n+1)*statePartBytes, len(state))] }

@@ -68,7 +68,8 @@ func (s *survey) add(in *input, m mapping) error {
 		example []byte
 		present = make([]bool, len(m.fields))
 	)
-	for i, field := range m.fields { // a directory field counts as present, even if it is null
+	// A field taken from a directory name, such as day=1, counts as present even if it is null.
+	for i, field := range m.fields {
 		present[i] = slices.ContainsFunc(in.constants, func(c rowfile.Constant) bool { return c.Name == field })
 	}
 	_ = reader.Decode(piece, func(row *rowfile.Row) error {
@@ -89,7 +90,7 @@ func (s *survey) add(in *input, m mapping) error {
 		}
 		return nil
 	})
-	// The header of a CSV file has shown that the fields exist.
+	// CSV is exempt from this check, because its header has already shown that the fields exist.
 	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !s.lenient {
 		return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
 			m.fields[at], example)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// managedTable is a directory whose own metadata says which files and rows are current. Obsolete files stay for a
-// while after a delete, an update or a compaction.
+// managedTable is the directory of a Delta Lake, Hudi or Iceberg table. Only the table's metadata determines which
+// files and rows are current: obsolete files remain for a while after a delete, an update or a compaction.
 type managedTable struct{ format, directory string }
 
 func (t managedTable) String() string {
@@ -17,7 +17,7 @@ func (t managedTable) String() string {
 		t.directory, t.format)
 }
 
-// managedTables remembers for each directory the table that it belongs to; the zero value if there is none.
+// managedTables caches the table that each directory belongs to. A directory outside any table maps to the zero value.
 type managedTables map[string]managedTable
 
 // of returns the table that a data or metadata file belongs to.
@@ -45,13 +45,14 @@ func (m managedTables) around(directory string) managedTable {
 	return table
 }
 
-// tableFormat returns the format of the table whose root a directory is, or "".
+// tableFormat returns the format of the table rooted at directory, or "" if directory is not the root of a table.
 func tableFormat(directory string) string {
 	has := func(name string) bool {
 		info, err := os.Stat(filepath.Join(directory, name))
 		return err == nil && info.IsDir()
 	}
-	metadata, _ := os.ReadDir(filepath.Join(directory, "metadata")) // most directories have none
+	// Ignore the error: most directories have no metadata subdirectory.
+	metadata, _ := os.ReadDir(filepath.Join(directory, "metadata"))
 	switch {
 	case has("_delta_log"):
 		return "Delta Lake"

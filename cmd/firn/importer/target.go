@@ -34,7 +34,7 @@ type target struct {
 	batchBytes int32
 	records.TopicRules
 
-	restoredEpochs map[int32]int32 // the result of restoredEpochs: leader epochs that indicate a restore
+	restoredEpochs map[int32]int32 // by partition, the current leader epoch if it is high enough to indicate a restore
 }
 
 // prepareTopic finds or creates the topic, and checks its settings against the first rows.
@@ -61,7 +61,8 @@ func (j *job) prepareTopic(ctx context.Context, found survey) error {
 		j.topic.rejectSize(found.bytes))
 }
 
-// HistoryConfigs returns the topic settings for keeping old records indefinitely. The settings in chosen override them.
+// HistoryConfigs returns the topic settings for keeping old records indefinitely, overridden by the settings in chosen.
+// ownTimestamps is true if the records carry their original timestamps.
 func HistoryConfigs(ownTimestamps bool, chosen map[string]string) map[string]string {
 	configs := map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
 	if ownTimestamps {
@@ -111,7 +112,8 @@ func (j *job) describeTopic(client *cli.Session) error {
 	return nil
 }
 
-// checkTopic returns an error if the topic's settings do not suit a record. This stops the whole import.
+// checkTopic returns an error if the record's partition does not exist, or if the topic would overwrite its timestamp
+// or treat it as too old. Such an error stops the whole import.
 func (t *target) checkTopic(record *kgo.Record, now time.Time) error {
 	switch age := now.UnixMilli() - record.Timestamp.UnixMilli(); {
 	case record.Partition >= t.partitions:
@@ -146,7 +148,8 @@ func (t *target) checkBatch(record *kgo.Record) error {
 	return nil
 }
 
-// reject returns an error for a record that the broker would reject, which would fail the whole transaction.
+// reject returns an error if the broker would reject the record. The caller sets such a row aside, because sending it
+// would fail the whole transaction.
 func (t *target) reject(record *kgo.Record, now time.Time) error {
 	switch err := t.checkBatch(record); {
 	case err != nil:

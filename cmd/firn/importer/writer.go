@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// writerBufferBytes bounds what a Writer has sent without an acknowledgement, unless one batch may be larger.
+// writerBufferBytes limits a Writer's unacknowledged bytes. If the maximum batch size is larger, it is the limit
+// instead.
 const writerBufferBytes = 12 << 20
 
 // Target is a destination topic for other commands, such as `firn replay`, that reuse the import's exactly-once writes.
@@ -27,7 +28,7 @@ type Target struct {
 	job        *job
 }
 
-// TargetOptions say how to find a Target.
+// TargetOptions are the parameters of FindTarget.
 type TargetOptions struct {
 	Brokers *cli.BrokerFlag
 	Topic   string
@@ -36,7 +37,8 @@ type TargetOptions struct {
 	Await   bool // wait for the topic to appear, because it was just created
 }
 
-// FindTarget describes a topic. If it does not exist, the error is kerr.UnknownTopicOrPartition.
+// FindTarget looks up the destination topic and its settings. If the topic does not exist, the error is
+// kerr.UnknownTopicOrPartition.
 func FindTarget(client *cli.Session, o TargetOptions) (_ *Target, err error) {
 	o.Sending.BufferBytes = bufferBytes
 	j := &job{request: &request{sending: o.Sending, force: o.Force}, brokers: o.Brokers, topic: target{name: o.Topic}}
@@ -59,18 +61,20 @@ func (t *Target) CheckBatch(record *kgo.Record) error { return t.job.topic.check
 // Writer writes records in transactions. Each commit also stores a caller-defined state, from which a later run can
 // resume.
 type Writer struct {
-	Group string // stores the position; also the transactional id
+	Group string // consumer group that stores the position; also the transactional id
 	State string // the state that an earlier run committed last, or ""
-	// Lost says that the topic has lost all records of earlier runs, which State still counts.
+	// Lost is true if the topic has lost all records of earlier runs. State still describes those records as written.
 	Lost bool
-	// MayRepeat says that a restore has kept records which State does not count. They may be another producer's.
+	// MayRepeat is true if a restore has kept records that State does not account for, so resuming may write duplicates.
+	// The records could also be another producer's.
 	MayRepeat bool
 
 	producer *producer
 	at       position
 }
 
-// Open fences earlier writers of the same name, reads their position, and compares it with the log.
+// Open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
+// It fails if the topic has lost some, but not all, of their records.
 func (t *Target) Open(ctx context.Context, name string) (*Writer, error) {
 	p, err := t.job.connect(ctx, name, &input{})
 	if err != nil {
@@ -107,7 +111,8 @@ func (w *Writer) checkPosition(topic *target) error {
 	return err
 }
 
-// Committed returns the number of records that all runs have committed, and whether one has finished.
+// Committed returns the number of records that all runs have committed, and whether the last commit marked the work as
+// done.
 func (w *Writer) Committed() (count int64, done bool) {
 	return w.producer.committed.Records, w.producer.committed.Done
 }
@@ -118,11 +123,12 @@ func (w *Writer) Produce(batch []kgo.Record, done func()) error {
 	return w.producer.produce(batch, done)
 }
 
-// Commit ends the transaction. The state is ASCII text of any length.
+// Commit commits the transaction together with state, which is ASCII text of any length. done marks the work as
+// finished.
 func (w *Writer) Commit(state string, done bool) error {
 	w.at.row, w.at.Marked, w.at.State, w.at.Done = w.at.row+1, w.at.Records, state, done
 	return w.producer.commit(w.at)
 }
 
-// Close aborts an open transaction.
+// Close aborts any open transaction and closes the Writer's client.
 func (w *Writer) Close() { w.producer.close() }

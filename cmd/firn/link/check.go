@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// unnamed is the placeholder link name for a check that is given none.
+// unnamed is the placeholder link name that `link check` uses when it is run without NAME.
 const unnamed = "unnamed"
 
 func checkCommand() *cobra.Command {

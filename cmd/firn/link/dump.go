@@ -33,7 +33,7 @@ type dumpedFile struct {
 	snapshot   bool
 	start, end int64 // the offsets of the log that it covers
 	records    []scramRecord
-	announced  int64 // the end offset of its last batch
+	announced  int64 // end offset according to the last batch header; a log segment that stops before it is truncated
 	footer     bool  // the snapshot's footer was seen
 }
 
@@ -83,14 +83,14 @@ func readDump(in io.Reader) ([]view.LinkCredential, error) {
 
 func scanDump(in io.Reader) ([]*dumpedFile, error) {
 	start := regexp.MustCompile(`^\s*(?:(Snapshot end|Log starting|Starting|\|) offset: (\d{1,18})\b|KRaft bootstrap)`)
-	file := &dumpedFile{} // for a dump that was filtered down to its SCRAM records
+	file := &dumpedFile{} // collects records that precede any file header, as in a dump filtered down to its SCRAM records
 	files := []*dumpedFile{file}
 	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, maxDumpLineBytes)
 	lines.Split(scanWholeLines)
 	batch := regexp.MustCompile(`^\s*baseOffset: \d+ lastOffset: (\d{1,18}) `)
 	heading := regexp.MustCompile(`^Dumping .*\.(?:log|checkpoint)\s*$`)
-	named := false // a file name was read, but not yet its first line
+	named := false // true between a "Dumping FILE" heading and the line with that file's offset
 	for number := 1; lines.Scan(); number++ {
 		text := lines.Bytes()
 		match := start.FindSubmatch(text)
@@ -129,7 +129,8 @@ func scanDump(in io.Reader) ([]*dumpedFile, error) {
 	return files, lines.Err()
 }
 
-// scanWholeLines is bufio.ScanLines, but a last line without a newline must end with a record's whole JSON.
+// scanWholeLines is like bufio.ScanLines, but returns errTruncated if the last line of text has no newline and does not
+// end with a complete JSON object.
 func scanWholeLines(data []byte, atEOF bool) (int, []byte, error) {
 	if atEOF && bytes.IndexByte(data, '\n') < 0 && bytes.IndexByte(data, 0) < 0 && len(bytes.TrimSpace(data)) > 0 {
 		if at := bytes.IndexByte(data, '{'); at < 0 || !json.Valid(data[at:]) {
@@ -158,14 +159,16 @@ func (f *dumpedFile) add(offset int64, text []byte) error {
 		return errors.New("has an incomplete SCRAM record")
 	case r.Type != setRecord && r.Type != removeRecord:
 		return nil
-	case !utf8.Valid(payload) || bytes.ContainsRune(payload, '?'): // Java prints ? in an ASCII locale
+	case !utf8.Valid(payload) || bytes.ContainsRune(payload, '?'):
+		// In an ASCII locale, Java prints non-ASCII characters as ?
 		return errors.New("has a user name that was not saved as UTF-8 (set LC_ALL=C.UTF-8, or write a real ? as \\u003f)")
 	}
 	f.records = append(f.records, r)
 	return nil
 }
 
-// replay applies the latest snapshot and then the log after it, in whichever order the files were dumped.
+// replay applies the latest snapshot and then the log after it, and returns the resulting credentials. The files may be
+// in any order.
 func replay(files []*dumpedFile) (map[access.CredentialID]scramRecord, error) {
 	base := &dumpedFile{}
 	for _, file := range files {

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// maxShown keeps a list on one screen. The JSON output has the rest.
+// maxShown limits the items of a list in text output, so that it fits on one screen. It does not apply to JSON output.
 const maxShown = 20
 
 // line prints one line. It escapes control characters, because names and errors come from the source cluster.

@@ -6,20 +6,22 @@ import (
 	"github.com/firnlog/firn/tiering/backup"
 )
 
-// dumpedRestorePoint is a restore point of the continuous backup, or the record of the restore that has used it.
+// dumpedRestorePoint is the header of a restore point of the continuous backup, or of the copy that a restore saves to
+// record which point it used.
 type dumpedRestorePoint struct {
 	File                string `json:"file"`
 	TakenAt             int64  `json:"takenAt"` // Unix milliseconds
 	MetadataIndex       uint64 `json:"metadataIndex"`
 	Partitions          int    `json:"partitions"`
-	Objects             int    `json:"objects"` // number of objects with records
+	Objects             int    `json:"objects"` // number of backup objects that the restore point refers to
 	CommittingProducers int    `json:"committingProducers"`
 }
 
-// String prints it as a heading.
+// String formats the restore point as a heading line.
 func (p dumpedRestorePoint) String() string { return "Restore point: " + p.File + fieldsOf(p) }
 
-// dumpedBackupEntry is a partition of a restore point. Its backup objects have the offsets [BaseOffset, EndOffset).
+// dumpedBackupEntry is one partition's entry in a restore point. The backup objects hold the partition's offsets
+// [BaseOffset, EndOffset).
 type dumpedBackupEntry struct {
 	TopicID          string `json:"topicId"`
 	Partition        int32  `json:"partition"`
@@ -28,19 +30,20 @@ type dumpedBackupEntry struct {
 	EndOffset        int64  `json:"endOffset"`
 	LastStableOffset int64  `json:"lastStableOffset"`
 	LogStartOffset   int64  `json:"logStartOffset"`
-	Problem          string `json:"problem"` // why the entry is not exact for the restore point
+	Problem          string `json:"problem"` // why the partition is not up to date in this restore point; empty if it is
 }
 
-// String prints the entry in one line.
+// String formats the entry as one line.
 func (e dumpedBackupEntry) String() string { return "| partition" + fieldsOf(e) }
 
-// dumpedBackupObject is an object with batches of many partitions, or with snapshots of __consumer_offsets.
+// dumpedBackupObject is the header of a backup object, which holds batches of many partitions or snapshots of
+// __consumer_offsets.
 type dumpedBackupObject struct {
 	File  string `json:"file"`
 	Parts int    `json:"parts"`
 }
 
-// String prints it as a heading.
+// String formats the backup object as a heading line.
 func (o dumpedBackupObject) String() string { return "Backup object: " + o.File + fieldsOf(o) }
 
 // dumpedBackupPart is one partition's data in a backup object. For a snapshot, BaseOffset equals EndOffset.
@@ -49,10 +52,10 @@ type dumpedBackupPart struct {
 	Partition  int32  `json:"partition"`
 	BaseOffset int64  `json:"baseOffset"`
 	EndOffset  int64  `json:"endOffset"` // exclusive
-	DataBytes  int    `json:"dataBytes"` // size after unpacking
+	DataBytes  int    `json:"dataBytes"` // uncompressed size
 }
 
-// String prints the part in one line.
+// String formats the part as one line.
 func (p dumpedBackupPart) String() string { return "| part" + fieldsOf(p) }
 
 func dumpedBackup(file string, contents *backup.Contents) []fmt.Stringer {

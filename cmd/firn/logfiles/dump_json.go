@@ -62,7 +62,8 @@ func dumpedLine(item fmt.Stringer) dumpedItem {
 	return dumpedPart(item)
 }
 
-// dumpedPart is dumpedLine for the items of manifests, checkpoints and backups.
+// dumpedPart wraps an item of a manifest, checkpoint or backup with its JSON type name. An item of an unlisted type is
+// wrapped as text, with the type "other".
 func dumpedPart(item fmt.Stringer) dumpedItem {
 	switch item := item.(type) {
 	case dumpedSealed:
@@ -97,7 +98,7 @@ func dumpedPart(item fmt.Stringer) dumpedItem {
 	return dumpedItem{"other", item.String()}
 }
 
-// writeDumpSchema prints each type of line.
+// writeDumpSchema prints the JSON fields of each type of line, for `log dump -f help`.
 func writeDumpSchema(w io.Writer) error {
 	for _, item := range []fmt.Stringer{
 		storage.DumpedFile{}, dumpedObject{}, storage.DumpedBatch{}, storage.DumpedRecord{}, storage.DumpedOffset{},

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/manifest"
 )
 
-// dumpedSealed is the header of a sealed manifest object.
+// dumpedSealed is the header of a manifest object (.leaf or .node), which holds an older part of a partition's
+// manifest.
 type dumpedSealed struct {
 	File        string `json:"file"`
 	ClusterID   string `json:"clusterId"`
@@ -25,10 +26,10 @@ type dumpedSealed struct {
 	Items       int    `json:"items"`
 }
 
-// String prints it as a heading.
+// String formats the manifest header as a heading line.
 func (s dumpedSealed) String() string { return "Manifest: " + s.File + fieldsOf(s) }
 
-// dumpedSegment is one segment object of a manifest. Times are Unix milliseconds, −1 unknown.
+// dumpedSegment is a manifest's entry for one remote segment. Times are Unix milliseconds, or −1 if unknown.
 type dumpedSegment struct {
 	BaseOffset         int64  `json:"baseOffset"`
 	EndOffset          int64  `json:"endOffset"` // exclusive
@@ -46,10 +47,11 @@ type dumpedSegment struct {
 	HasAborted         bool   `json:"hasAbortedTransactions"`
 }
 
-// String prints the entry in one line.
+// String formats the entry as one line.
 func (s dumpedSegment) String() string { return "| segment" + fieldsOf(s) }
 
-// dumpedReference is one sealed object of a manifest, which lists segments or other references.
+// dumpedReference is a manifest's reference to a manifest object in the bucket, which in turn lists segments or further
+// references.
 type dumpedReference struct {
 	Level        int    `json:"level"` // 1 for a leaf, which lists segments; 2 for a node, which lists leaves
 	BaseOffset   int64  `json:"baseOffset"`
@@ -67,7 +69,7 @@ type dumpedReference struct {
 	HasAborted   bool   `json:"hasAbortedTransactions"`
 }
 
-// String prints the reference in one line.
+// String formats the reference as one line.
 func (r dumpedReference) String() string { return "| reference" + fieldsOf(r) }
 
 func dumpedManifest(name string, sealed *manifest.Sealed) []fmt.Stringer {
@@ -100,7 +102,7 @@ func dumpedItems(items []command.Item) []fmt.Stringer {
 	return dumped
 }
 
-// dumpedCheckpoint is the root of a checkpoint.
+// dumpedCheckpoint is the root object (.ckpt) of a metadata checkpoint.
 type dumpedCheckpoint struct {
 	File           string            `json:"file"`
 	ClusterID      string            `json:"clusterId"`
@@ -114,18 +116,18 @@ type dumpedCheckpoint struct {
 	FeatureLevel        int16                        `json:"featureLevel"` // 0 if the checkpoint predates feature levels
 }
 
-// String prints it as a heading.
+// String formats the checkpoint as a heading line.
 func (c dumpedCheckpoint) String() string { return "Checkpoint: " + c.File + fieldsOf(c) }
 
-// dumpedShardName is one shard that a checkpoint consists of.
+// dumpedShardName is an entry in a checkpoint's list of shards, the objects that hold its data.
 type dumpedShardName struct {
 	Key      string `json:"key"`
-	Contents string `json:"contents"` // topics, groups, offsets or group settings
+	Contents string `json:"contents"` // the kind of data in the shard, such as topics or offsets
 	Number   uint32 `json:"number"`
 	Bytes    int64  `json:"bytes"`
 }
 
-// String prints it in one line.
+// String formats the shard entry as one line.
 func (s dumpedShardName) String() string { return "| shard" + fieldsOf(s) }
 
 // dumpedShard is the header of a checkpoint shard.
@@ -136,7 +138,7 @@ type dumpedShard struct {
 	Number    uint32 `json:"number"`
 }
 
-// String prints it as a heading.
+// String formats the shard header as a heading line.
 func (s dumpedShard) String() string { return "Shard: " + s.File + fieldsOf(s) }
 
 // dumpedTopic is a topic in a checkpoint. Its partitions are separate items, and may be in other shards.
@@ -145,16 +147,16 @@ type dumpedTopic struct {
 	TopicID    string            `json:"topicId"`
 	Partitions int               `json:"partitions"`
 	Configs    map[string]string `json:"configs"`
-	// Ids of the clusters that wrote its objects; empty if only this one did.
+	// Origins lists the ids of the clusters that wrote the topic's objects. It is empty if only this cluster did.
 	Origins []string `json:"origins"`
 	// ReplicationFactor is the intended number of replicas. 0 means not recorded, and is treated as 1.
 	ReplicationFactor int16 `json:"replicationFactor"`
 }
 
-// String prints it in one line.
+// String formats the topic as one line.
 func (t dumpedTopic) String() string { return "| topic" + fieldsOf(t) }
 
-// dumpedPartition is a partition in a checkpoint. The items of its manifest follow.
+// dumpedPartition is a partition in a checkpoint. In the dump, it is followed by the items of its manifest.
 type dumpedPartition struct {
 	TopicID     string `json:"topicId"`
 	Partition   int32  `json:"partition"`
@@ -168,17 +170,17 @@ type dumpedPartition struct {
 	Items       int    `json:"items"`
 }
 
-// String prints it in one line.
+// String formats the partition as one line.
 func (p dumpedPartition) String() string { return "| partition" + fieldsOf(p) }
 
-// dumpedGroup is a group in a checkpoint. Its offsets follow.
+// dumpedGroup is a group in a checkpoint. In the dump, it is followed by its committed offsets.
 type dumpedGroup struct {
 	Group   string            `json:"group"`
 	Configs map[string]string `json:"configs"`
 	Offsets int               `json:"offsets"`
 }
 
-// String prints it in one line.
+// String formats the group as one line.
 func (g dumpedGroup) String() string { return "| group" + fieldsOf(g) }
 
 // dumpedCommit is an offset that a group has committed.
@@ -193,7 +195,7 @@ type dumpedCommit struct {
 	ExpiresAt   int64  `json:"expiresAt"` // Unix milliseconds; 0 unless the client set an expiry
 }
 
-// String prints it in one line.
+// String formats the committed offset as one line.
 func (c dumpedCommit) String() string { return "| commit" + fieldsOf(c) }
 
 func dumpedCheckpointObject(name string, object *checkpoint.Object) []fmt.Stringer {
@@ -244,7 +246,7 @@ type dumpedAccess struct {
 	Rule string `json:"rule"`
 }
 
-// String prints it in one line.
+// String formats the entry as one line.
 func (a dumpedAccess) String() string { return "| access" + fieldsOf(a) }
 
 func appendAccess[T fmt.Stringer](items []fmt.Stringer, kind string, rules []T) []fmt.Stringer {

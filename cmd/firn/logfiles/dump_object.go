@@ -37,7 +37,7 @@ type dumpedObject struct {
 	MaxTimestamp   int64  `json:"maxTimestamp"`
 }
 
-// String prints the object in one line.
+// String formats the object's metadata as a heading line.
 func (o dumpedObject) String() string { return "Object: " + o.File + fieldsOf(o) }
 
 // fieldsOf formats an item's fields with their JSON names. It omits "file", which the heading shows.

@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 	)
 }
 
-// verified is what `log verify` found.
+// verified is the result of `log verify`.
 type verified struct{ storage.VerifyReport }
 
 func verifyCommand() *cobra.Command {

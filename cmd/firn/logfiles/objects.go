@@ -207,7 +207,7 @@ func (o bucketObject) readFull(dst []byte, position int64) error {
 	return err
 }
 
-// blockBytes is the size of a range read, so that one request covers thousands of batches.
+// blockBytes is the size of a blockReader's range requests. It is large so that one request covers many batches.
 const blockBytes = 4 << 20
 
 // blockReader reads an object in blocks. It caches the last two, because batch scanners read the next header before
@@ -215,7 +215,7 @@ const blockBytes = 4 << 20
 type blockReader struct {
 	get    func(position int64, dst []byte) error
 	size   int64
-	blocks [2]block // the newest first
+	blocks [2]block // most recently used first
 }
 
 type block struct {

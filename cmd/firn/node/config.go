@@ -46,7 +46,7 @@ func (f *nodeFlags) takeFile(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// load reads the file, the environment and the flags.
+// load builds the node's configuration from the properties file, the environment and the flags.
 func (f *nodeFlags) load() (firn.Config, error) {
 	sources := firn.Sources{
 		Environ: os.Environ(), Set: f.set, DataDir: f.dataDir, AddScram: f.addScram,
@@ -79,11 +79,11 @@ type configNotice struct {
 	Text    string `json:"text"`
 }
 
-// configResult is a node's configuration.
+// configResult is the result of `firn config`.
 type configResult struct {
 	Settings []configSetting `json:"settings"`
 	Notices  []configNotice  `json:"notices"`
-	hidden   int             // settings that were left out
+	hidden   int             // number of settings omitted without --all
 }
 
 // ConfigCommand is `firn config`.

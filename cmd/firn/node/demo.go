@@ -53,7 +53,9 @@ func DemoCommand() *cobra.Command {
 			options.Out = cmd.ErrOrStderr()
 		}
 		options.Terminal = cli.IsTerminal(options.Out)
-		if !cmd.Flags().Changed("serve") { // scripts, which use --dir or read the output, expect an exit
+		// serve by default only in interactive use: a script, which sets --dir or reads the output, expects the command to
+		// exit.
+		if !cmd.Flags().Changed("serve") {
 			*serving = options.Keep && options.Dir == "" && options.Terminal && *format == cli.FormatText
 		}
 		options.Keep = options.Keep || *serving
@@ -81,7 +83,7 @@ func DemoCommand() *cobra.Command {
 
 // configForDemo returns the demo node's configuration. It ignores config files and the environment.
 func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
-	if settings == nil { // only the demo connects to this node
+	if settings == nil { // use free ports, since only the demo connects to this node
 		settings = []string{
 			"listeners=PLAINTEXT://127.0.0.1:0",
 			"firn.http.listener=127.0.0.1:0",

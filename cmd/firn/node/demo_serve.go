@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/demo"
 )
 
-// serveDemo runs a broker on what the demo has left in dir, says where its console is, and stops it when ctx ends.
+// serveDemo runs a broker on the demo's data in dir and prints its addresses. It stops the broker when ctx is done or
+// the broker fails.
 func serveDemo(ctx context.Context, out io.Writer, logger *slog.Logger, dir, store string) error {
 	cfg, err := configForDemo(dir, store,
 		"listeners=PLAINTEXT://"+usualOrFree(ctx, demo.UsualKafka), "firn.http.listener="+usualOrFree(ctx, demo.UsualHTTP),

@@ -90,7 +90,8 @@ func (f *devFlags) run(cmd *cobra.Command) error {
 	level.Set(f.level)
 	ctx, logger := cmd.Context(), newLogger(cmd.ErrOrStderr(), f.format, level)
 	boundMemory(logger)
-	notes := newLogger(cmd.ErrOrStderr(), f.format, slog.LevelInfo) // independent of the brokers' log level
+	// Logs the command's own messages, regardless of --log-level.
+	notes := newLogger(cmd.ErrOrStderr(), f.format, slog.LevelInfo)
 	if ignored := config.SettingVariables(os.Environ()); len(ignored) > 0 {
 		notes.Warn("ignoring settings in the environment: use --set KEY=VALUE", "variables", ignored)
 	}

@@ -22,15 +22,17 @@ import (
 )
 
 const (
-	// mostDevBrokers is small enough for a laptop, and keeps the port ranges from overlapping.
+	// mostDevBrokers is the maximum for --brokers. It is small enough for a laptop, and keeps the port ranges from
+	// overlapping.
 	mostDevBrokers = 9
-	// devReplicas is the usual replication factor in production.
+	// devReplicas is the default replication factor of `firn dev`, given enough brokers. It matches the usual production
+	// value.
 	devReplicas = 3
 	// devControllerPorts is added to a broker's Kafka port to get its controller port.
 	devControllerPorts = 100
 	// devHost is the address of all listeners, so that only local clients can connect.
 	devHost = "127.0.0.1"
-	// usualRegistryPort is where clients expect a schema registry.
+	// usualRegistryPort is the conventional port of a schema registry.
 	usualRegistryPort = 8081
 )
 
@@ -99,7 +101,8 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 	}
 	replicas := min(c.brokers, devReplicas)
 	set := append([]string{
-		"firn.remote.storage.default=false", "firn.backup.interval.ms=0", // the bucket is on the same disk
+		// No tiering or backup by default, because the bucket is on the same disk.
+		"firn.remote.storage.default=false", "firn.backup.interval.ms=0",
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)),
 		fmt.Sprint("offsets.topic.replication.factor=", replicas),
 		fmt.Sprint("transaction.state.log.replication.factor=", replicas),
@@ -113,7 +116,8 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 			devAddress(c.port+devControllerPorts+id-1)),
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"inter.broker.listener.name=PLAINTEXT", "firn.http.listener="+devAddress(c.httpPort+id-1),
-		"firn.registry.listener="+devAddress(0), // commands find a registry through any broker
+		// Every broker runs a schema registry, so that commands can find one through any broker.
+		"firn.registry.listener="+devAddress(0),
 		"firn.object.store="+(&url.URL{Scheme: "file", Path: filepath.ToSlash(bucket)}).String(),
 	)
 	return firn.LoadConfig(firn.Sources{
@@ -122,7 +126,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 	})
 }
 
-// start starts all brokers and returns once each of them serves.
+// start starts all brokers and returns once they are all serving clients.
 func (c *devCluster) start(ctx context.Context, logger *slog.Logger, level *slog.LevelVar) ([]*firn.Node, error) {
 	configs := make([]firn.Config, c.brokers)
 	for i := range configs {
@@ -156,7 +160,8 @@ func (c *devCluster) start(ctx context.Context, logger *slog.Logger, level *slog
 	return nodes, nil
 }
 
-// registryAddress returns the registry listener of the first broker.
+// registryAddress returns the address for the first broker's schema registry. It uses --registry-port, or port 0 if
+// that port is busy or belongs to another listener of the cluster.
 func (c *devCluster) registryAddress(ctx context.Context) string {
 	for _, first := range []int{c.port, c.port + devControllerPorts, c.httpPort} {
 		if c.registryPort >= first && c.registryPort < first+c.brokers {
@@ -166,8 +171,8 @@ func (c *devCluster) registryAddress(ctx context.Context) string {
 	return usualOrFree(ctx, devAddress(c.registryPort))
 }
 
-// checkPorts checks that all ports are free before any broker starts. Otherwise the others would wait for a broker
-// that failed to bind.
+// checkPorts checks that the Kafka, controller and HTTP ports are free before any broker starts. Otherwise a broker
+// that failed to bind would leave the remaining brokers waiting for it.
 func (c *devCluster) checkPorts(ctx context.Context) error {
 	for _, ports := range []struct {
 		first int
@@ -205,7 +210,7 @@ func (c *devCluster) makeBrokerDirs() error {
 	return nil
 }
 
-// waitForDev returns when the command is interrupted, or with the first broker that fails.
+// waitForDev blocks until ctx is done or a broker fails. It returns an error only if a broker fails.
 func waitForDev(ctx context.Context, nodes []*firn.Node) error {
 	waits, ctx := errgroup.WithContext(ctx)
 	for i, node := range nodes {
@@ -250,7 +255,7 @@ type devResult struct {
 	Registry string      `json:"registry"`
 }
 
-// devBroker is where clients find a broker.
+// devBroker holds a broker's id and client addresses.
 type devBroker struct {
 	ID    int    `json:"id"`
 	Kafka string `json:"kafka"`
@@ -265,7 +270,7 @@ func (c *devCluster) describe(nodes []*firn.Node) *devResult {
 	return result
 }
 
-// WriteText prints a line for each broker, and where the data and the console are.
+// WriteText prints a line for each broker, then the data directory and the URLs of the schema registry and the console.
 func (r *devResult) WriteText(w io.Writer) error {
 	var rows [][]string
 	for _, broker := range r.Brokers {

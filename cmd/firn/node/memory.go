@@ -9,20 +9,23 @@ import (
 	"github.com/firnlog/firn/internal/cgroup"
 )
 
-// leastMemory is the minimum container memory for a few topics and typical clients, as in docs/guides/install.md.
+// leastMemory is the minimum memory that a node needs for a few topics and typical clients (see
+// docs/guides/install.md). A node with less logs a warning.
 const leastMemory = 128 << 20
 
 // processMemory is the memory available to a node.
 type processMemory struct {
 	// total is the machine's memory or the container's limit, whichever is lower; 0 if neither is known.
 	total int64
-	// collector is the garbage collector's memory limit: GOMEMLIMIT if set, otherwise leftForGo(total).
+	// collector is the garbage collector's memory limit: GOMEMLIMIT if set, otherwise leftForGo(total), or math.MaxInt64
+	// if total is unknown too.
 	collector int64
 }
 
 // findMemory reads the memory limits from the system and the environment.
 func findMemory() processMemory {
-	found := processMemory{total: totalMemory(os.DirFS("/")), collector: debug.SetMemoryLimit(-1)} // -1 only reads it
+	// -1 reads the runtime's limit without changing it.
+	found := processMemory{total: totalMemory(os.DirFS("/")), collector: debug.SetMemoryLimit(-1)}
 	if found.total > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		found.collector = leftForGo(found.total)
 	}

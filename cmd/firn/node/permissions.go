@@ -25,7 +25,8 @@ func warnOfOpenDirectories(logger *slog.Logger, cfg firn.Config) {
 	}
 }
 
-// closedToOthers reports whether a directory is missing, or whether it or one of its parents keeps other users out.
+// closedToOthers reports whether other users cannot enter dir, because it or one of its parents lacks execute
+// permission for others. It also returns true if dir is missing or cannot be examined.
 func closedToOthers(dir string) bool {
 	dir, err := filepath.Abs(dir)
 	if err == nil {

@@ -23,19 +23,21 @@ import (
 )
 
 const (
-	// kubernetesTimeout is the request timeout. There is no retry, because Kubernetes restarts a failed init
-	// container.
+	// kubernetesTimeout is the timeout for the request to the Kubernetes API server. The request is not retried, because
+	// Kubernetes restarts a failed init container.
 	kubernetesTimeout = 30 * time.Second
-	// maxKubernetesResponse limits the response. It exceeds the largest object that Kubernetes stores.
+	// maxKubernetesResponse limits the bytes read from the API server's response. It exceeds the largest object that
+	// Kubernetes stores.
 	maxKubernetesResponse = 4 << 20
 )
 
-// isKubernetesName accepts node names and label values. They need no escaping in a URL or a properties file.
+// isKubernetesName reports whether text has the form of a Kubernetes node name or label value. Such text needs no
+// escaping in a URL or a properties file.
 func isKubernetesName(text string) bool {
 	return regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,252}$`).MatchString(text)
 }
 
-// foundRack is what `kubernetes-rack` found.
+// foundRack is the result of `firn kubernetes-rack`.
 type foundRack struct {
 	Rack     string `json:"rack"`
 	Label    string `json:"label"`

@@ -17,7 +17,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// recoverResult is the state of a stopped node, and whether it was made the only voter.
+// recoverResult is the result of `cluster recover`: the state of the stopped node, and whether it was made the only
+// voter.
 type recoverResult firn.RecoverReport
 
 // RecoverCommand is `firn cluster recover`.
@@ -128,7 +129,7 @@ func (r *recoverResult) WriteText(w io.Writer) error {
 	return err
 }
 
-// writeLogs compares the metadata logs of the nodes that are left.
+// writeLogs prints a table of where each surviving node's metadata log ends.
 func (r *recoverResult) writeLogs(w io.Writer) error {
 	if len(r.Logs) == 0 {
 		return nil
@@ -164,7 +165,8 @@ func (r *recoverResult) writeBehind(w io.Writer) error {
 	return nil
 }
 
-// writeNotes says where the metadata comes from, and what may be missing in it.
+// writeNotes prints the recovery's warnings: whether metadata or committed offsets come from a checkpoint in the
+// bucket, and which changes and records may be lost.
 func (r *recoverResult) writeNotes(w io.Writer) {
 	notes, since := slices.Clone(r.Warnings), r.Position
 	if r.CheckpointAt != "" {
@@ -199,7 +201,7 @@ func (r *recoverResult) writeNotes(w io.Writer) {
 	}
 }
 
-// advice says what to do next.
+// advice returns the closing text of the report, which tells the operator what to do next.
 func (r *recoverResult) advice() string {
 	switch {
 	case r.Executed:

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/node/restore"
 )
 
-// restoreResult is what `restore` has brought back, or would.
+// restoreResult is the result of `firn restore`: what was restored or, with --dry-run, what would be.
 type restoreResult firn.RestoreReport
 
 // restoreFlags are the flags of `firn restore`.

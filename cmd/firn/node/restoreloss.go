@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/node/restore"
 )
 
-// restoreLoss sums up what the partitions of tiered topics have lost.
+// restoreLoss summarizes the offsets of tiered topics that a restore could not recover.
 type restoreLoss struct {
 	rows                 [][]string
 	offsets              int64
@@ -48,7 +48,8 @@ func (r *restoreResult) loss() (loss restoreLoss) {
 	return loss
 }
 
-// lostRecords reports whether a watermark or a committed offset shows that a tiered topic has lost records.
+// lostRecords reports whether a tiered topic is known to have lost records, because a leader had reported, or a group
+// had committed, an offset that was not restored.
 func (r *restoreResult) lostRecords() bool {
 	tiered := map[string]bool{}
 	for _, topic := range r.Topics {

@@ -108,7 +108,7 @@ func (r *restoreResult) writeTopics(w io.Writer) error {
 	return err
 }
 
-// topicRow sums up the partitions of a topic.
+// topicRow returns one table row that summarizes all partitions of a topic.
 func topicRow(topic *firn.RestoredTopic) []string {
 	sum := topic.Partitions[0]
 	offsets, highestNext := sum.End-sum.Start, sum.NextOffset
@@ -210,7 +210,7 @@ func (r *restoreResult) writeRewinds(w io.Writer) error {
 		return nil
 	}
 	if !r.GroupsRewound {
-		if r.Offsets > 0 && !r.lostRecords() { // otherwise writeLastWarning prints a warning
+		if r.Offsets > 0 && !r.lostRecords() { // if records were lost, writeLastWarning prints a warning instead
 			fmt.Fprintln(w, "WARNING: groups may be ahead of the results that they wrote, and will not process those records\n"+
 				"again. To rewind them, restore with --rewind-groups complete, or with a later time if the partitions\n"+
 				"that end earlier were idle.")

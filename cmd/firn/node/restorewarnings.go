@@ -22,7 +22,8 @@ func (r *restoreResult) writeChangelogsAhead(w io.Writer) {
 	}
 }
 
-// writeWarning writes a paragraph. It breaks no line within backticks, so that commands can be copied.
+// writeWarning prints text as a word-wrapped warning. It never breaks a line inside backticks, so that commands can be
+// copied.
 func writeWarning(w io.Writer, text string) {
 	line := "WARNING:"
 	fmt.Fprintln(w)

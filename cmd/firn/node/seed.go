@@ -25,9 +25,9 @@ const seedUsage = "create the missing topics from the files in `DIR`: orders.csv
 type seeder struct {
 	logger *slog.Logger
 	broker string
-	// stateDir holds the rejected rows, and a marker file for each topic that is not fully seeded yet. Without the
-	// markers, a restart would either leave a topic half filled or, once the import's committed offsets have expired,
-	// fill it twice.
+	// stateDir holds the rejected rows, and a marker file for each topic that is not fully seeded yet. After a restart, an
+	// existing topic is seeded only if it has a marker. Skipping all existing topics could leave one half filled, and
+	// importing into all of them would duplicate records once the import's committed offsets have expired.
 	stateDir string
 }
 

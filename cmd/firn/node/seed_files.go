@@ -10,13 +10,14 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// seedTopic is what a seed directory has for one topic.
+// seedTopic holds the input files and command flags that a seed directory provides for one topic.
 type seedTopic struct {
 	inputs []string // files and directories; without any, the topic stays empty
 	flags  []string
 }
 
-// readSeedDir returns the topics of a seed directory by name, and the files that belong to none.
+// readSeedDir returns the topics of a seed directory by name, and the files that it ignored for lack of a known
+// extension.
 func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -30,7 +31,7 @@ func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err
 			continue
 		}
 		path := filepath.Join(dir, entry.Name())
-		info, err := os.Stat(path) // follows links, as in a mounted ConfigMap
+		info, err := os.Stat(path) // os.Stat follows symlinks, which a mounted Kubernetes ConfigMap consists of
 		if err != nil {
 			return nil, nil, err
 		}
@@ -57,7 +58,8 @@ func readSeedDir(dir string) (topics map[string]seedTopic, ignored []string, err
 	return topics, ignored, nil
 }
 
-// readSeedFlags reads one flag a line. The rest of the line is its value, so that needs no quotes.
+// readSeedFlags reads a TOPIC.flags file, which holds one flag per line. Everything after the flag's name is its value,
+// so quotes are optional.
 func readSeedFlags(path string) (flags []string, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// stopTimeout bounds a clean shutdown. Exiting after it is safe, because the node recovers as from a crash.
+// stopTimeout limits how long a clean shutdown may take. Exiting on a timeout is safe, because the next start recovers
+// as it would from a crash.
 const stopTimeout = 60 * time.Second
 
 // ServeCommand is `firn serve`.
@@ -97,7 +98,7 @@ func serve(ctx context.Context, cfg firn.Config, deps firn.Dependencies, seedDir
 	}
 	warnOfOpenDirectories(logger, cfg)
 	reload := make(chan os.Signal, 1)
-	if cfg.UsesTLS() { // otherwise keep the defaults: SIGHUP exits, and SIGUSR1 is ignored
+	if cfg.UsesTLS() { // these signals reload TLS certificates; without TLS, SIGHUP still exits and SIGUSR1 is ignored
 		signal.Notify(reload, syscall.SIGHUP, syscall.SIGUSR1)
 		defer signal.Stop(reload)
 	}
@@ -153,7 +154,8 @@ func newLogger(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
-// printableAttr escapes control characters in client-supplied names, which tint would pass on to the terminal.
+// printableAttr replaces the ESC character in a log attribute with "^[". Attributes can hold client-supplied names, and
+// the tint handler would pass their escape sequences on to the terminal.
 func printableAttr(_ []string, attr slog.Attr) slog.Attr {
 	if kind := attr.Value.Kind(); kind == slog.KindString || kind == slog.KindAny {
 		if text := attr.Value.String(); strings.Contains(text, "\x1b") {

@@ -8,7 +8,8 @@ import (
 	"github.com/firnlog/firn"
 )
 
-// storeName returns the object store's URL for the log.
+// storeName returns the object store's URL for logging, "none" if tiered storage is disabled, or "(hidden)" if the
+// setting must not be shown.
 func storeName(cfg *firn.Config) string {
 	switch {
 	case !cfg.Tier.Enabled:

@@ -22,9 +22,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
 
-// copyResult is what `tier copy` has done.
+// copyResult is the result of `tier copy`.
 type copyResult struct {
-	To string `json:"to"` // URL
+	To string `json:"to"` // URL of the destination object store
 	transfer.Report
 }
 
@@ -90,7 +90,7 @@ func copyHistory(ctx context.Context, cfg firn.Config, to string, notes io.Write
 
 func storeDependencies(logger *slog.Logger) objectstore.Dependencies {
 	var seed [32]byte
-	_, _ = rand.Read(seed[:]) // never fails, as crypto/rand says
+	_, _ = rand.Read(seed[:]) // crypto/rand.Read never returns an error
 	return objectstore.Dependencies{
 		Logger: logger, Registerer: prometheus.NewRegistry(), FS: vfs.OS(), Rand: mathrand.New(mathrand.NewChaCha8(seed)),
 	}

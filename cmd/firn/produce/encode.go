@@ -39,7 +39,7 @@ type encoder struct {
 type encodedField struct {
 	name, header     string
 	version, message string
-	encoder          *schema.Encoder // for the schema flag; nil if the flag is not given
+	encoder          *schema.Encoder // encoder for --schema or --key-schema; nil if that flag is not set
 }
 
 func (e *encoder) addFlags(cmd *cobra.Command) {
@@ -55,7 +55,8 @@ func (e *encoder) addFlags(cmd *cobra.Command) {
 	e.registry = cli.AddRegistryFlag(cmd)
 }
 
-// check rejects flags that would leave records unencoded without notice.
+// check validates the schema flags. It rejects combinations that would silently leave records unencoded, such as
+// --message without --schema.
 func (e *encoder) check(given func(flag string) bool, format string) error {
 	for _, field := range []struct{ prefix, version string }{{"", e.values.version}, {"key-", e.keys.version}} {
 		flag := field.prefix + "schema"
@@ -76,7 +77,7 @@ func (e *encoder) check(given func(flag string) bool, format string) error {
 	return nil
 }
 
-// start loads the schemas of the command line, so that a wrong one fails before any input is read.
+// start loads the schemas named by --schema and --key-schema, so that a wrong name fails before any input is read.
 func (e *encoder) start(session *cli.Session) (err error) {
 	e.session, e.named = session, map[inputSchema]*schema.Encoder{}
 	for _, field := range []*encodedField{&e.keys, &e.values} {
@@ -126,7 +127,8 @@ func (e *encoder) load(id schema.ID, stored schema.Stored, message string) (*sch
 	return schema.NewEncoder(id, parsed, message)
 }
 
-// inputSchema is a schema that a line of the input names. The topic selects the context of its id.
+// inputSchema identifies a schema that a line of the input refers to. It includes the topic, which determines the
+// schema registry context in which the id is looked up.
 type inputSchema struct {
 	records.Schema
 	topic string
@@ -163,7 +165,7 @@ func (e *encoder) forInput(named inputSchema) (found *schema.Encoder, err error)
 // apply encodes a record's key and value in place.
 func (e *encoder) apply(record *kgo.Record) (err error) {
 	named := records.SchemasOf(record)
-	record.Context = nil // the client sets its own
+	record.Context = nil // the context carried the input's schemas; clear it so that kgo sets its own
 	if record.Key, err = e.field(&e.keys, named.KeySchema, record, record.Key); err != nil {
 		return err
 	}
@@ -194,7 +196,7 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 	if data, err = encode(text); err != nil {
 		return nil, f.explain(text, err)
 	}
-	// A header from the input would override the new id.
+	// Replace or remove any schema header from the input, because consumers would prefer it to the new schema id.
 	if header := chosen.Header(); !slices.Equal(header, schema.Header(record, f.header)) {
 		record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool {
 			return h.Key == f.header || h.Key == schema.ApicurioHeader(f.header)
@@ -206,7 +208,8 @@ func (e *encoder) field(f *encodedField, named *records.Schema, record *kgo.Reco
 	return data, nil
 }
 
-// explain names the cause if the input does not have one JSON value on each line.
+// explain returns a helpful error for text that failed to encode. It recognizes blank lines and multi-line JSON, and
+// reports anything else as a schema mismatch.
 func (f *encodedField) explain(text []byte, err error) error {
 	switch string(bytes.TrimSpace(text)) {
 	case "":

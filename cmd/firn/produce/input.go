@@ -19,7 +19,7 @@ type inputFiles struct {
 	names   []string
 	stdin   io.Reader
 	open    func(in io.Reader, note func(text string)) (records.Input, error)
-	note    func(text string) // nil after the first warning, to avoid repeating it for each file
+	note    func(text string) // prints a warning; set to nil after the first, to avoid repeating it for each file
 	current records.Input     // nil until the next input is opened
 	file    io.Closer         // the open file; nil for standard input
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// Explain says which of the three size limits a record exceeded, and how to raise it. It also explains a read-only
-// topic, because the client drops the broker's message.
+// Explain rewrites a produce error for the user. For MESSAGE_TOO_LARGE, it names the limit that was exceeded:
+// --buffer-memory, --batch-size or max.message.bytes. For INVALID_TOPIC_EXCEPTION, it explains that the topic is
+// read-only, because kgo drops the broker's message. Other errors are returned unchanged.
 func (s *SendingFlags) Explain(limits *records.TopicLimits, record *kgo.Record, err error) error {
 	if errors.Is(err, kerr.InvalidTopicException) {
 		return cli.BrokerError{Code: kerr.InvalidTopicException, Message: fmt.Sprintf("topic %s is read-only, because it "+

@@ -15,8 +15,8 @@ import (
 // linkPollInterval is how often a stalled producer checks whether its topic is linked and waiting for a promotion.
 const linkPollInterval = 500 * time.Millisecond
 
-// awaitPromotion explains a wait for a linked topic, and suspends the default timeout during it. It returns when ctx
-// ends.
+// awaitPromotion watches for records that are blocked because their topic is a link's read-only copy. It then prints a
+// note and, unless --timeout was set, suspends the timeout until the topic is promoted. It returns when ctx is done.
 func (d *delivery) awaitPromotion(ctx context.Context) {
 	var acknowledged int64
 	for retry.Sleep(ctx, linkPollInterval) == nil {

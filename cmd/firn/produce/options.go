@@ -19,7 +19,8 @@ const (
 	acksAll = "all"
 	// defaultLinger is the Java producer's default linger.ms since Kafka 4.
 	defaultLinger = 5 * time.Millisecond
-	// defaultBufferBytes bounds what waits in memory when the input is faster than the cluster.
+	// defaultBufferBytes is the default of --buffer-memory, which limits the records buffered when the input is faster
+	// than the cluster.
 	defaultBufferBytes = 256 << 20
 	// recordRetries is the default retry limit for a record. After that, the broker's last error is returned.
 	recordRetries = 10
@@ -56,7 +57,8 @@ func (s *SendingFlags) AddFlags(flags *pflag.FlagSet) {
 	flags.DurationVar(&s.Timeout, "timeout", 30*time.Second, "fail if the cluster acknowledges nothing for this long")
 }
 
-// AddTransactionalFlags adds the flags that apply to a transactional producer. The others keep their defaults.
+// AddTransactionalFlags adds only --compression, --batch-size and --timeout, for a command that always produces in
+// transactions. The remaining fields of s are set to their defaults.
 func (s *SendingFlags) AddTransactionalFlags(flags *pflag.FlagSet) {
 	var all pflag.FlagSet
 	s.AddFlags(&all)
@@ -72,7 +74,8 @@ func CompleteSending(cmd *cobra.Command) {
 	cli.CompleteFlag(cmd, "partitioner", records.Partitioners()...)
 }
 
-// Settle turns idempotence off by default unless --acks is all.
+// Settle turns idempotence off if --acks is 0 or 1 and --idempotent was not set. given reports whether a flag was set
+// on the command line.
 func (s *SendingFlags) Settle(given func(flag string) bool) {
 	if !given("idempotent") && s.Acks != acksAll && s.Acks != "-1" {
 		s.Idempotent = false

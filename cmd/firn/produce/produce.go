@@ -19,7 +19,7 @@ import (
 
 // produceRequest is the command line of `produce`.
 type produceRequest struct {
-	topic       string // empty: each record names its own
+	topic       string // if empty, each record must name its topic
 	inputs      []string
 	format      string
 	separator   string
@@ -149,9 +149,9 @@ func (p *produceRequest) settle(given func(flag string) bool) {
 	}
 }
 
-// recordDefaults is what the command line gives to each record.
+// recordDefaults holds the command-line defaults and overrides that apply to each record.
 type recordDefaults struct {
-	topic     string // wins over the record's own; empty: the record must name one
+	topic     string // overrides the record's topic; if empty, the record must name one
 	key       []byte
 	headers   []kgo.RecordHeader
 	timestamp time.Time
@@ -201,12 +201,14 @@ func (p *produceRequest) defaults() (recordDefaults, error) {
 	return defaults, nil
 }
 
-// describesText reports whether a flag for splitting text input is set.
+// describesText reports whether a flag that requires --format text is set: --key-separator, or a --delimiter other than
+// the default.
 func (p *produceRequest) describesText() bool {
 	return p.separator != "" || p.exact && p.delimiter != `\n`
 }
 
-// apply fills in what the record lacks.
+// apply sets the record's key and timestamp if they are missing, appends the headers, and applies the topic, partition
+// and null overrides.
 func (d *recordDefaults) apply(record *kgo.Record) error {
 	if d.topic != "" {
 		record.Topic = d.topic
@@ -245,7 +247,7 @@ func checkPartition(record *kgo.Record, partitions int32) error {
 	return nil
 }
 
-// input returns a reader for the inputs. It checks that all files exist, but they are opened one at a time.
+// input returns a reader over all inputs. It checks up front that the files exist; the reader opens them one at a time.
 func (p *produceRequest) input(stdin io.Reader) (*inputFiles, error) {
 	separator, err := records.Unescape(p.separator)
 	if err != nil {

@@ -48,7 +48,7 @@ func (r *rejections) Log(_ kgo.LogLevel, message string, values ...any) {
 	}
 }
 
-// errorCodes is above every error code that Kafka has.
+// errorCodes is an exclusive upper bound on Kafka's error codes, for iterating over them.
 const errorCodes = 200
 
 // retriedFor extracts the error code from kgo's log summary of a Produce response. It returns nil if nothing is

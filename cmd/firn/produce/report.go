@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// syncReport is what --sync prints for each record unless told otherwise.
+// syncReport is the default --output-format with --sync.
 const syncReport = `partition %p offset %o\n`
 
 // reportJSON is an acknowledged record as one JSON line.
@@ -24,7 +24,7 @@ type reportJSON struct {
 	Timestamp int64  `json:"timestamp"`
 }
 
-// report prints acknowledged records. A nil one prints nothing.
+// report prints acknowledged records in the --output-format. A nil *report prints nothing.
 type report struct {
 	out    *bufio.Writer
 	append records.Output
@@ -69,13 +69,13 @@ func (r *report) flush() error {
 	return r.out.Flush()
 }
 
-// produceSummary is what was sent.
+// produceSummary holds the totals that `firn produce` prints when it ends.
 type produceSummary struct {
 	Topics  []string `json:"topics"`
-	Records int64    `json:"records"` // acknowledged
-	Bytes   int64    `json:"bytes"`   // keys, values and headers
+	Records int64    `json:"records"` // number of acknowledged records
+	Bytes   int64    `json:"bytes"`   // size of the acknowledged keys, values and headers
 	Failed  int64    `json:"failed"`
-	Unknown int64    `json:"unknown"` // still in flight when the command gave up
+	Unknown int64    `json:"unknown"` // records still in flight when the command gave up
 	Seconds float64  `json:"seconds"`
 	// Transaction is the outcome: committed, aborted or unknown. It is empty without a transaction.
 	Transaction string `json:"transaction,omitempty"`

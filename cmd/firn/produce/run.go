@@ -78,25 +78,27 @@ func (p *produceRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) error 
 	return errors.Join(err, summary.WriteText(cmd.ErrOrStderr()))
 }
 
-// delivery counts what the cluster has acknowledged and keeps the first failure.
+// delivery sends the records of one `firn produce` run. It counts the acknowledgements and keeps the first failure.
 type delivery struct {
 	client   *cli.Session
 	request  *produceRequest
 	limits   *records.TopicLimits
 	rejected *rejections
-	stop     chan struct{}   // closed at the first failure
-	number   int64           // number of the last record passed to the client
-	early    bool            // warned of a timestamp in seconds; owned by the reader goroutine
-	expiring map[string]bool // topics with a retention warning; owned by the reader goroutine
+	stop     chan struct{} // closed at the first failure
+	number   int64         // number of the last record passed to the client
+	// True once the user was warned that a timestamp seems to be in seconds; owned by the reader goroutine.
+	early    bool
+	expiring map[string]bool // topics for which a warning about too old records was printed; owned by the reader goroutine
 	report   *report         // guarded by mu once sending starts
 	progress *cli.Progress   // guarded by mu once sending starts
 
 	mu          sync.Mutex // guards the fields below
-	notes       io.Writer  // nil once the command has ended
+	notes       io.Writer  // receives warnings; nil once sending has finished
 	summary     produceSummary
 	failure     error
 	outstanding int64
-	stalled     *time.Timer // runs while anything is outstanding; each acknowledgement resets it
+	// Cancels the client after --timeout without a response; runs only while records are outstanding.
+	stalled *time.Timer
 }
 
 func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, rejected *rejections,
@@ -108,11 +110,12 @@ func newDelivery(client *cli.Session, request *produceRequest, limits *records.T
 	return d
 }
 
-// readAhead is how many records may wait between the reading of the input and kgo's buffer.
+// readAhead is the capacity, in records, of the channel from the goroutine that reads the input to the one that
+// produces.
 const readAhead = 256
 
-// send passes the input to the client until it ends, a record fails or there is an interrupt, and waits for the
-// acknowledgements.
+// send produces records until the input ends, a record fails or the command is interrupted, and then waits for the
+// outstanding acknowledgements.
 func (d *delivery) send(interrupt context.Context, input records.Input, defaults *recordDefaults) error {
 	defer d.stalled.Stop()
 	client := d.client
@@ -128,8 +131,8 @@ func (d *delivery) send(interrupt context.Context, input records.Input, defaults
 	inputErr := make(chan error, 1)
 	reading, stopReading := context.WithCancel(client.Ctx)
 	defer stopReading()
-	// Reading standard input cannot be interrupted. So it has a goroutine of its own, which after an interrupt is
-	// left behind in its read until the process ends, a moment later.
+	// A read from standard input cannot be canceled, so read in a separate goroutine. After an interrupt, the goroutine
+	// may stay blocked until the process exits.
 	go func() { inputErr <- d.read(reading, input, defaults, records) }()
 	interrupted, err := d.pass(interrupt, records)
 	if interrupted {
@@ -173,7 +176,8 @@ func (d *delivery) pass(interrupt context.Context, records <-chan *kgo.Record) (
 	}
 }
 
-// passRest gives to the client what was read before the interrupt and still waits to be sent.
+// passRest produces the records that are still queued in the channel after an interrupt. It does not wait for more
+// input.
 func (d *delivery) passRest(records <-chan *kgo.Record) {
 	for {
 		select {
@@ -189,7 +193,7 @@ func (d *delivery) passRest(records <-chan *kgo.Record) {
 	}
 }
 
-// read sends the records of an input to the channel and closes it.
+// read prepares each record of input and sends it on records. It closes the channel when it returns.
 func (d *delivery) read(ctx context.Context, input records.Input, defaults *recordDefaults, records chan<- *kgo.Record,
 ) error {
 	defer close(records)
@@ -261,7 +265,7 @@ func (d *delivery) produce(record *kgo.Record, number int64) {
 // failed counts a record that was not acknowledged. The caller holds d.mu.
 func (d *delivery) failed(err error) {
 	if d.client.Ctx.Err() != nil {
-		d.summary.Unknown++ // cancelled, so it may still have been written
+		d.summary.Unknown++ // the client was canceled, so the record may or may not have been written
 		return
 	}
 	d.summary.Failed++
@@ -303,7 +307,7 @@ func (d *delivery) note(text string) {
 	}
 }
 
-// finish prints what is left to print and returns the first failure.
+// finish ends the progress line, flushes the report of acknowledged records, and returns the first failure.
 func (d *delivery) finish() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

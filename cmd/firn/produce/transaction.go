@@ -95,7 +95,8 @@ func (t *transactionFlags) abort(ctx context.Context, client *cli.Session) error
 	return t.notAborted(client.EndTransaction(ctx, kgo.TryAbort))
 }
 
-// notAborted explains a failed abort: the coordinator aborts the transaction when it times out.
+// notAborted wraps the error of a failed abort, adding that the cluster aborts the transaction when it times out. It
+// returns nil if err is nil.
 func (t *transactionFlags) notAborted(err error) error {
 	if err == nil {
 		return nil

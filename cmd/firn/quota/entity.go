@@ -44,7 +44,7 @@ func (e entity) components() (components kadm.ClientQuotaEntity) {
 }
 
 func (e entity) filter() (filter []kadm.DescribeClientQuotaComponent) {
-	const matchDefault = 1 // 0 matches the name
+	const matchDefault = 1 // the DescribeClientQuotas match type for the default entity; 0 matches an exact name
 	for _, component := range e.components() {
 		match := kadm.DescribeClientQuotaComponent{Type: component.Type, MatchName: component.Name}
 		if component.Name == nil {
@@ -55,7 +55,7 @@ func (e entity) filter() (filter []kadm.DescribeClientQuotaComponent) {
 	return filter
 }
 
-// entityFlags name an entity.
+// entityFlags are the flags that select a quota entity: --user, --client-id, --ip and --default.
 type entityFlags struct {
 	command  *cobra.Command
 	names    map[string]*string
@@ -89,7 +89,7 @@ func (f *entityFlags) optional() (entity, error) {
 		}
 		name := *f.names[kind]
 		if kind == kindUser {
-			name = strings.TrimPrefix(name, "User:") // as ACLs write it
+			name = strings.TrimPrefix(name, "User:") // also accept a principal in ACL form, User:NAME
 		}
 		if _, twice := named[kind]; twice || name == "" {
 			return nil, fmt.Errorf("use either --%s with a name, or --default %s", kind, kind)

@@ -19,11 +19,13 @@ import (
 )
 
 const (
-	// pollInterval is how often moves are polled. It is short, because a tiered partition moves almost that quickly.
+	// pollInterval is how often reassignments are polled. It is short, because moving a tiered partition copies little
+	// data and can finish in about this time.
 	pollInterval = 250 * time.Millisecond
 	// retryTimeout is how long a request is retried. It outlasts a controller election.
 	retryTimeout = 30 * time.Second
-	// firnFeature is the Kafka feature that identifies a firn cluster. All releases with reassignments advertise it.
+	// firnFeature is the ApiVersions feature that identifies a firn cluster. Every firn release that supports
+	// reassignments advertises it.
 	firnFeature = "firn.version"
 )
 
@@ -35,7 +37,8 @@ type Client struct {
 	stop         func()
 }
 
-// Connect connects to the cluster. After an interrupt the client works for a moment longer, so that it can clean up.
+// Connect connects to the cluster. After an interrupt, the client stays usable for cli.InterruptGrace, so that the
+// command can clean up.
 func Connect(cmd *cobra.Command, brokers *cli.BrokerFlag) (*Client, error) {
 	session, release, err := brokers.ConnectBeyond(cmd.Context())
 	if err != nil {
@@ -52,8 +55,9 @@ func (c *Client) Close() {
 	c.Session.Close()
 }
 
-// RequireFirn fails unless the cluster is firn's. Commands that keep their state in firn's own cluster settings call it
-// before their first change: Apache Kafka stores unknown settings, but never returns their values.
+// RequireFirn returns an error unless the cluster runs firn. Commands that keep their state in firn-specific cluster
+// settings call it before their first change, because Apache Kafka stores unknown settings but never returns their
+// values.
 func (c *Client) RequireFirn() error {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = cli.Software()
@@ -115,7 +119,7 @@ func (c *Client) send(request kmsg.Request) (kmsg.Response, error) {
 	return c.stickyBroker.Request(c.Ctx, request)
 }
 
-// metadata describes topics; nil is all.
+// metadata returns the metadata of the given topics, or of all topics if none are given.
 func (c *Client) metadata(topics []string) ([]kmsg.MetadataResponseTopic, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	for _, topic := range topics {
@@ -214,7 +218,8 @@ func (c *Client) reassign(wanted []balance.Move) (rejected map[kafka.TopicPartit
 
 // elect runs preferred leader elections, and returns the number of partitions whose leader changed.
 func (c *Client) elect(partitions []kafka.TopicPartition) (elected int, err error) {
-	const atOnce = 1000 // batched as in the controller, because clients must find the new leaders
+	// The same batch size as in the controller; it limits how many new leaders clients must find at once.
+	const atOnce = 1000
 	for some := range slices.Chunk(partitions, atOnce) {
 		request := kmsg.NewPtrElectLeadersRequest()
 		for topic, numbers := range byTopic(some) {

@@ -67,7 +67,7 @@ func (c *Client) redirect(at replica, dir string) error {
 			response, answered := responses[at.partition.Topic][at.partition.Partition]
 			err = errors.Join(response.Err, cli.RequireInResponse(answered))
 		}
-		// The broker may hear of a new replica later than this command.
+		// Retry REPLICA_NOT_AVAILABLE for a while: the broker's metadata may not include a new replica yet.
 		if !errors.Is(err, kerr.ReplicaNotAvailable) || time.Since(begun) > metadataLagTimeout {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Execute carries out work and reports the outcome. If reassignments are already in progress, it waits for them and
-// then replans with again.
+// Execute carries out work and reports the outcome. If reassignments are already in progress, it waits for them, and
+// then replaces work with the plan that the function again makes from a fresh survey.
 func (c *Client) Execute(work *Work, flags *Flags, again func(*Survey) (*Work, error)) (*Report, error) {
 	begun := time.Now()
 	m := &mover{Client: c, flags: flags, owner: "command " + kafka.NewUUID().String(), active: moves{}}
@@ -76,20 +76,22 @@ type mover struct {
 	*Client
 	flags *Flags
 	owner string
-	noted bool // this command has stored its throttle.Note in the cluster, where another command may replace it
+	// True while this command believes it owns the cluster's throttle.Note; another command may replace the note.
+	noted bool
 
 	waiting  []balance.Move
 	active   moves
 	done     []balance.Move
 	rejected []Failure
-	astray   time.Time // when an active move was first found neither running nor done; zero if none
+	// When an active move was first seen to have ended without its planned replicas; zero if there is no such move.
+	astray time.Time
 }
 
 var errTakenOver = errors.New("the reassignments were cancelled, or taken over by another command: see `firn " +
 	"reassign status`")
 
-// takeOver waits for all running reassignments. Those of an earlier command or firn.rebalance get this command's
-// throttle.
+// takeOver waits for all running reassignments to finish. It applies this command's throttle to the reassignments that
+// an earlier command or firn.rebalance started.
 func (m *mover) takeOver(s *Survey) error {
 	cluster, err := m.ofCluster()
 	if err != nil {
@@ -112,8 +114,8 @@ func (s *Survey) sized(some moves) moves {
 	return some
 }
 
-// run starts and polls moves until none is waiting or active, and enough accepts the cluster's remaining
-// reassignments.
+// run starts the waiting moves and polls until they have all finished and their throttle is removed. It then keeps
+// polling until enough returns true for the reassignments still in progress in the cluster.
 func (m *mover) run(enough func(moves) bool) error {
 	progress := newProgress(m.cmd.ErrOrStderr(), slices.Concat(m.waiting, m.active.sorted()))
 	defer progress.end()
@@ -157,7 +159,8 @@ func (m *mover) copied() int64 {
 // metadataLagTimeout is how long to wait for a broker's lagging metadata before treating a move as failed.
 const metadataLagTimeout = 2 * time.Second
 
-// collect removes finished moves from m.active. A move that ended with other replicas than planned is an error.
+// collect removes from m.active the moves that are not in moving, the cluster's running reassignments. It returns an
+// error if such a partition still lacks its planned replicas after metadataLagTimeout.
 func (m *mover) collect(moving moves) error {
 	ended := slices.DeleteFunc(m.active.sorted(), func(move balance.Move) bool {
 		_, is := moving[move.Partition]
@@ -208,7 +211,7 @@ func (m *mover) advance(changed bool) error {
 	if !changed && len(next) == 0 && m.noted == (len(spec.Moves) > 0) {
 		return nil
 	}
-	m.noted = true // set first, in case the edits fail halfway
+	m.noted = true // set first, so that giveUp cleans up even if the config changes fail halfway
 	if err := m.throttle(cluster, spec); err != nil {
 		return err
 	}
@@ -230,10 +233,12 @@ func (m *mover) advance(changed bool) error {
 	return nil
 }
 
-// giveUp narrows the throttle to the moves still in progress, and describes them in the error.
+// giveUp cleans up after a failure or an interrupt. It removes the throttle from finished moves, and returns err with
+// advice about any moves that are still in progress.
 func (m *mover) giveUp(err error) error {
 	if errors.Is(err, context.Canceled) {
-		err = errors.New("interrupted") // cli.ErrorLine would drop the details from context.Canceled
+		// Replace context.Canceled, for which cli.ErrorLine would not print the advice added below.
+		err = errors.New("interrupted")
 	}
 	if !m.noted {
 		return err

@@ -19,7 +19,8 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// file is the JSON of kafka-reassign-partitions: where partitions go, or which topics are to be planned.
+// file is a JSON file in the format of kafka-reassign-partitions. It lists either the target replicas of partitions, or
+// the topics to generate a plan for.
 type file struct {
 	Version    *int        `json:"version"`
 	Partitions []fileEntry `json:"partitions"`
@@ -38,7 +39,7 @@ type fileEntry struct {
 const (
 	// anyDirectory lets the broker choose a replica's log directory.
 	anyDirectory = "any"
-	// maxFileBytes has room for a million partitions.
+	// maxFileBytes limits the size of a plan file. It is enough for a million partitions.
 	maxFileBytes = 128 << 20
 	fileExample  = `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2]}]}`
 )
@@ -54,7 +55,7 @@ func (e fileEntry) brokers() (ids []kafka.BrokerID) {
 	return ids
 }
 
-// readFile reads a file, or for "-" the standard input.
+// readFile reads and validates a plan file. The name "-" means standard input.
 func readFile(cmd *cobra.Command, name string) (*file, error) {
 	in := cmd.InOrStdin()
 	if name != "-" {
@@ -94,7 +95,7 @@ func parseFile(in io.Reader) (*file, error) {
 	return &read, read.check()
 }
 
-// jsonError says where in a text its JSON is wrong.
+// jsonError adds the line and column in text, and a hint, to a JSON syntax or type error.
 func jsonError(text []byte, err error) error {
 	at := func(offset int64) string {
 		before := text[:min(max(offset-1, 0), int64(len(text)))]

@@ -69,7 +69,7 @@ func (p *progress) tell(moved int, copied func() int64) {
 
 func (p *progress) end() { p.terminal.End() }
 
-// share is the part of the work that is done.
+// share returns the completed fraction of the work: by bytes, or by moves if there is nothing to copy.
 func (p *progress) share() float64 {
 	if p.bytes == 0 {
 		return float64(p.moved) / float64(p.moves)

@@ -28,7 +28,8 @@ type Flags struct {
 	atOnce  int
 }
 
-// defaultThrottle leaves more than half of a network of 1 Gbit/s to the clients.
+// defaultThrottle is the default of --throttle, in bytes per second. It leaves more than half of a 1 Gbit/s link for
+// clients.
 const defaultThrottle = 50 << 20
 
 // AddFlags adds the flags of a command that moves partitions, or plans to.
@@ -41,7 +42,7 @@ func AddFlags(cmd *cobra.Command) *Flags {
 	return f
 }
 
-// Rate is the throttle in bytes a second; 0 is none.
+// Rate returns the throttle in bytes per second, or 0 for no limit.
 func (f *Flags) Rate() int64 { return int64(f.rate) }
 
 // Connect checks the flags and connects to the cluster.

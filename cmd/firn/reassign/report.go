@@ -28,8 +28,9 @@ type Report struct {
 	Moves       []MoveReport    `json:"moves"`
 	Directories []DirectoryMove `json:"directories"`
 	Bytes       int64           `json:"bytes"`    // copied between brokers
-	Throttle    int64           `json:"throttle"` // bytes a second for each broker; 0: none
-	// Seconds is the estimated minimum duration, or the actual one. It is null for a plan without a throttle.
+	Throttle    int64           `json:"throttle"` // bytes per second per broker; 0 means no limit
+	// Seconds is the estimated minimum duration of a plan, or the actual duration of an execution. It is null for a plan
+	// without a throttle.
 	Seconds *float64       `json:"seconds"`
 	Elected int            `json:"elected"` // partitions that got their preferred leader at the end
 	Brokers []BrokerReport `json:"brokers"`
@@ -37,7 +38,7 @@ type Report struct {
 	Notes   []string       `json:"notes"`
 }
 
-// MoveReport is one partition that moves.
+// MoveReport describes the reassignment of one partition.
 type MoveReport struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -46,7 +47,7 @@ type MoveReport struct {
 	Bytes     int64   `json:"bytes"`
 }
 
-// DirectoryMove is a replica that goes to another log directory of its broker.
+// DirectoryMove describes the move of a replica to another log directory on the same broker.
 type DirectoryMove struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -172,7 +173,7 @@ func (r *Report) Err() error {
 	return err
 }
 
-// summary says in a line what moves.
+// summary returns a one-line summary of the plan or its outcome.
 func (r *Report) summary() string {
 	parts := human.Count(len(r.Moves), "partition")
 	if len(r.Directories) > 0 {
@@ -197,7 +198,8 @@ func (r *Report) summary() string {
 		human.Bytes(r.Throttle))
 }
 
-// WriteText prints a plan with its moves, and an outcome without them.
+// WriteText prints the brokers' loads, any failures and a summary. It lists the individual moves only for a plan that
+// has not been executed.
 func (r *Report) WriteText(w io.Writer) error {
 	var rows [][]string
 	if r.Status == statusPlanned {
@@ -239,7 +241,7 @@ func writeDirectories(w io.Writer, dirs []DirectoryMove) error {
 	return section(w, []string{"TOPIC", "PARTITION", "BROKER", "TO DIRECTORY"}, rows)
 }
 
-// section prints a table and an empty line, unless it has no rows.
+// section prints a table followed by an empty line. It prints nothing if there are no rows.
 func section(w io.Writer, header []string, rows [][]string) error {
 	if len(rows) == 0 {
 		return nil

@@ -25,8 +25,8 @@ func resource(topic string) kmsg.ConfigResourceType {
 	return kmsg.ConfigResourceTypeTopic
 }
 
-// describe returns the throttle settings of the topics that exist. The name "" selects the cluster-wide broker
-// settings.
+// describe returns the throttled-replica settings of each given topic, omitting topics that do not exist. The name ""
+// selects all cluster-wide broker settings instead.
 func (c *Client) describe(topics ...string) (map[string]map[string]string, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	for _, topic := range topics {
@@ -111,7 +111,8 @@ func (c *Client) throttle(cluster map[string]string, spec throttle.Spec) (err er
 	return c.alter(throttle.Edits(now, spec)...)
 }
 
-// narrow restricts the recorded throttle to the moves still in progress, and sets its owner. It returns their number.
+// narrow restricts the throttle recorded in the cluster's settings to the moves still in progress, and assigns it to
+// owner. It returns the number of moves that stay throttled.
 func (c *Client) narrow(owner string) (left int, err error) {
 	cluster, err := c.ofCluster()
 	if err != nil {
@@ -146,7 +147,7 @@ func (c *Client) Cordon(ids []kafka.BrokerID) error {
 	return c.changeCordon(func(cordoned []kafka.BrokerID) []kafka.BrokerID { return append(cordoned, ids...) })
 }
 
-// Uncordon lets brokers get replicas again.
+// Uncordon allows new replicas to be placed on the brokers again.
 func (c *Client) Uncordon(ids []kafka.BrokerID) error {
 	return c.changeCordon(func(cordoned []kafka.BrokerID) []kafka.BrokerID {
 		return slices.DeleteFunc(cordoned, func(id kafka.BrokerID) bool { return slices.Contains(ids, id) })
@@ -172,8 +173,8 @@ func (c *Client) changeCordon(change func([]kafka.BrokerID) []kafka.BrokerID) er
 	return c.alter(throttle.Edit{Values: map[string]*string{settings.CordonedBrokers: value}})
 }
 
-// ownRates warns about per-broker throttle rates, which override the cluster-wide one. It skips brokers that do not
-// respond.
+// ownRates returns a warning for each per-broker throttle rate, because it overrides the cluster-wide rate. It skips
+// brokers that do not respond.
 func (c *Client) ownRates(survey *Survey) (notes []string) {
 	var serving []int32
 	for _, b := range survey.Registered {

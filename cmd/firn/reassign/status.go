@@ -17,9 +17,9 @@ import (
 type status struct {
 	Moves       []moveStatus    `json:"moves"`
 	Directories []DirectoryMove `json:"directories"`
-	// Throttle is what firn reassign or firn.rebalance has set, in bytes a second for each broker; 0: none.
+	// Throttle is the rate set by `firn reassign` or firn.rebalance, in bytes per second per broker. 0 means no limit.
 	Throttle  int64    `json:"throttle"`
-	Automatic bool     `json:"automatic"` // the moves are those of firn.rebalance
+	Automatic bool     `json:"automatic"` // true if firn.rebalance started the moves
 	Notes     []string `json:"notes"`
 }
 
@@ -98,8 +98,8 @@ func (d disks) bound() map[replica]string {
 // owner updates it much sooner.
 const orphanTimeout = 3 * time.Second
 
-// tidy elects preferred leaders and removes the throttle if its owner is gone and its moves have finished. It returns
-// the throttle.Note that remains.
+// tidy cleans up after an interrupted command. If the cluster's throttle.Note lists no running move and stays unchanged
+// for orphanTimeout, it elects the preferred leaders and removes the throttle. Otherwise it returns the note.
 func (c *Client) tidy() (left throttle.Note, cleaned bool, err error) {
 	first := ""
 	for begun := time.Now(); ; {

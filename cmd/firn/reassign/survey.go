@@ -19,13 +19,15 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// Survey is a cluster as its brokers describe it.
+// Survey is a snapshot of a cluster's brokers, partitions, log directories and running reassignments.
 type Survey struct {
 	Registered []Broker         // sorted by id
 	Cordoned   []kafka.BrokerID // may include unregistered brokers
-	// Partitions is sorted. A partition that is being reassigned has its target replicas.
+	// Partitions is sorted by topic and partition. A partition that is being reassigned is listed with its target
+	// replicas.
 	Partitions []balance.Partition
-	// Hidden is not nil if a topic is missing here because the user may not describe it.
+	// Hidden is not nil if the survey lacks a topic that the user is not authorized to describe, or if checking for such
+	// topics failed.
 	Hidden error
 
 	moving moves
@@ -41,7 +43,7 @@ type Broker struct {
 	UsedBytes, FreeBytes *int64
 }
 
-// Survey describes the cluster. The partitions have no sizes: Weigh adds them.
+// Survey takes a snapshot of the cluster. It leaves the partition sizes unset; call Weigh to fill them in.
 func (c *Client) Survey() (*Survey, error) {
 	s := &Survey{disks: c.disks(nil)}
 	cluster, err := c.ofCluster()
@@ -96,7 +98,8 @@ func (c *Client) registered(s *Survey) ([]Broker, error) {
 	return brokers, nil
 }
 
-// hidden looks for a topic that is on the disks and not in the metadata, because the user may not describe it.
+// hidden returns an error if a topic in the brokers' log directories is missing from the metadata because the user is
+// not authorized to describe it.
 func (c *Client) hidden(s *Survey) error {
 	unknown := map[string]bool{}
 	for at := range s.disks.replicas {
@@ -117,7 +120,7 @@ func (c *Client) hidden(s *Survey) error {
 	return err
 }
 
-// Broker finds a registered broker; nil if there is none.
+// Broker returns the registered broker with the given id, or nil if there is none.
 func (s *Survey) Broker(id kafka.BrokerID) *Broker {
 	if at := slices.IndexFunc(s.Registered, func(b Broker) bool { return b.ID == id }); at >= 0 {
 		return &s.Registered[at]
@@ -125,7 +128,7 @@ func (s *Survey) Broker(id kafka.BrokerID) *Broker {
 	return nil
 }
 
-// partition finds a partition; nil if there is none.
+// partition returns the partition with the given id, or nil if there is none.
 func (s *Survey) partition(id kafka.TopicPartition) *balance.Partition {
 	at, found := slices.BinarySearchFunc(s.Partitions, id, func(p balance.Partition, id kafka.TopicPartition) int {
 		return balance.Compare(p.ID, id)
@@ -175,8 +178,8 @@ func (c *Client) Weigh(s *Survey) error {
 	return context.Cause(c.Ctx)
 }
 
-// offsets lists one kind of offset, stores it with take, and returns the topics that have it. A partition without
-// offsets is assumed to be copied in full.
+// offsets calls list for the topics, and take for each partition that returned an offset. It returns the topics of
+// those partitions. Errors are ignored: without offsets, the plan assumes that a partition must be copied in full.
 func (c *Client) offsets(s *Survey, topics []string,
 	list func(context.Context, ...string) (kadm.ListedOffsets, error), take func(*balance.Size, int64),
 ) []string {
@@ -209,7 +212,7 @@ type disks struct {
 	err      error                                     // why some brokers are missing
 }
 
-// disks asks all brokers about some partitions; nil is all of them.
+// disks sends DescribeLogDirs to all brokers, for the given partitions or, if there are none, for all partitions.
 func (c *Client) disks(partitions []kafka.TopicPartition) disks {
 	var wanted kadm.TopicsSet
 	for _, p := range partitions {

@@ -19,19 +19,19 @@ import (
 type Work struct {
 	survey *Survey
 	moves  []balance.Move
-	dirs   map[replica]string // the log directories that replicas go to
+	dirs   map[replica]string // the target of each move between log directories
 	// elect lists the partitions that get a preferred leader election at the end.
 	elect []kafka.TopicPartition
 	stuck []Failure
 }
 
-// Empty reports whether nothing has to move, and no move is in progress.
+// Empty reports whether the plan contains no moves and no unmovable partitions, and no reassignment is in progress.
 func (w *Work) Empty() bool { return len(w.moves)+len(w.dirs)+len(w.stuck)+len(w.survey.moving) == 0 }
 
 // Spec holds the goal and constraints of a plan.
 type Spec struct {
 	balance.Goal
-	// Roles gives a broker the role that it has in the plan.
+	// Roles returns a broker's role in the plan, which determines whether it may keep or receive replicas.
 	Roles func(Broker) balance.Role
 	// Partial skips partitions that cannot be moved, instead of failing.
 	Partial bool
@@ -78,7 +78,7 @@ func noTopic(name string) error {
 	return cli.BrokerError{Code: kerr.UnknownTopicOrPartition, Message: "there is no topic " + name}
 }
 
-// why says what keeps a partition from moving, and what helps.
+// why returns an error that explains why a partition cannot be moved and how to fix that.
 func (s *Survey) why(stuck balance.Stuck) error {
 	if stuck.Offline {
 		return fmt.Errorf("%s has no leader to copy it from: start broker %s, or delete the topic", stuck.Partition,
@@ -89,7 +89,8 @@ func (s *Survey) why(stuck balance.Stuck) error {
 		stuck.Partition.Topic)
 }
 
-// fromFile checks the partitions of a file against the cluster: all of them, before anything is moved.
+// fromFile builds a plan from the entries of a plan file. It validates every entry against the cluster, so that a bad
+// one fails before anything is moved.
 func fromFile(s *Survey, entries []fileEntry) (*Work, error) {
 	work := &Work{survey: s, dirs: map[replica]string{}}
 	for _, entry := range entries {
@@ -119,7 +120,8 @@ func fromFile(s *Survey, entries []fileEntry) (*Work, error) {
 	return work, nil
 }
 
-// checkTarget returns an error if a broker cannot receive a replica of p, because the move would never finish.
+// checkTarget returns an error if a broker is not a valid target for a replica of p. The broker must be registered.
+// Unless it already holds a replica, it must also be up and not cordoned, and p must have a leader to copy from.
 func (s *Survey) checkTarget(p *balance.Partition, id kafka.BrokerID) error {
 	switch b := s.Broker(id); {
 	case b == nil:
@@ -136,7 +138,7 @@ func (s *Survey) checkTarget(p *balance.Partition, id kafka.BrokerID) error {
 	return nil
 }
 
-// NoBroker is the error of an id that the cluster does not know.
+// NoBroker returns the error for a broker id that is not registered.
 func NoBroker(id kafka.BrokerID) error {
 	return fmt.Errorf("there is no broker %d: see `firn broker list`", id)
 }

@@ -23,7 +23,7 @@ import (
 // heapBytes is the Go runtime's soft memory limit, chosen to keep the process within 256 MiB.
 const heapBytes = 170 << 20
 
-// request is the command line.
+// request holds the flags of `firn replay`.
 type request struct {
 	cmd     *cobra.Command
 	from    *export.SourceFlags
@@ -131,7 +131,7 @@ func (j *job) settle() (err error) {
 	return nil
 }
 
-// rateFlag is records or bytes a second. Zero is no limit.
+// rateFlag is the value of --rate, in records or bytes per second. Zero means no limit.
 type rateFlag struct {
 	perSecond int64
 	inBytes   bool

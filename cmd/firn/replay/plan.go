@@ -16,19 +16,20 @@ import (
 
 const planVersion = 1
 
-// plan holds the offsets that a replay copies, and its progress. Each transaction stores it
-// (docs/internals/format.md).
+// plan holds the source offsets that a replay copies, and its progress. Each transaction commits the plan together with
+// the records (see docs/internals/format.md).
 type plan struct {
 	Version int            `json:"version"`
 	Window  records.Window `json:"window"`
-	// The target's partition count with --repartition, otherwise 0.
-	Repartition int32  `json:"repartition,omitempty"`
-	NoBroker    bool   `json:"no_broker,omitempty"` // made with --no-broker, so it covers only uploaded records
-	Missing     int64  `json:"missing,omitempty"`   // offsets that the source no longer had
-	Spans       []span `json:"spans"`
+	// Repartition is the target's partition count with --repartition, and otherwise 0.
+	Repartition int32 `json:"repartition,omitempty"`
+	NoBroker    bool  `json:"no_broker,omitempty"` // made with --no-broker, so it covers only uploaded records
+	// Number of planned offsets skipped because the source had deleted or lost them.
+	Missing int64  `json:"missing,omitempty"`
+	Spans   []span `json:"spans"`
 }
 
-// span is the offsets [first, end) of a source partition, of which those below next are done.
+// span is the offset range [first, end) to copy from one source partition. Offsets below next have been processed.
 type span struct {
 	partition        int32
 	first, next, end int64
@@ -68,7 +69,7 @@ func (p *plan) pending() map[int32]int64 {
 	return next
 }
 
-// rewind goes back to the first offsets.
+// rewind resets the progress of every span to its first offset.
 func (p *plan) rewind() {
 	for i := range p.Spans {
 		p.Spans[i].next = p.Spans[i].first
@@ -103,8 +104,8 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	return fmt.Sprintf("replay-%x", digest.Sum(nil)[:16])
 }
 
-// fixedOffsets normalizes the value of -o, so that different spellings give the same replay name. It returns a value
-// that depends on the current time unchanged.
+// fixedOffsets normalizes the value of --offset, so that different spellings yield the same replay name. If the value
+// is invalid or depends on the current time, it is returned unchanged.
 func fixedOffsets(text string) string {
 	one, err := records.ParseOffsetRange(text, time.Unix(1e9, 0))
 	other, otherErr := records.ParseOffsetRange(text, time.Unix(2e9, 0))

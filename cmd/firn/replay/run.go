@@ -17,11 +17,11 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// job is one run of the command.
+// job holds the state of one run of `firn replay`.
 type job struct {
 	*request
 	brokers   *cli.BrokerFlag   // the target cluster's brokers
-	registry  *cli.RegistryFlag // of the target
+	registry  *cli.RegistryFlag // the target cluster's schema registry
 	configs   map[string]string
 	filter    records.Filter
 	windowErr error // why the time window is invalid for a new replay
@@ -36,13 +36,13 @@ type job struct {
 	result   replayed
 }
 
-// replayed is what the command has done.
+// replayed is the result of `firn replay`.
 type replayed struct {
 	Topic   string   `json:"topic"`
 	To      string   `json:"to"`
-	Group   string   `json:"group"`   // stores the position; empty in a dry run
+	Group   string   `json:"group"`   // consumer group that stores the progress; empty in a dry run
 	Records int64    `json:"records"` // committed by this run, or counted by a dry run
-	Bytes   int64    `json:"bytes"`   // keys, values and headers
+	Bytes   int64    `json:"bytes"`   // size of the keys, values and headers counted in Records
 	Earlier int64    `json:"earlier"` // records that earlier runs have committed
 	Missing int64    `json:"missing_offsets"`
 	Done    bool     `json:"done"`
@@ -171,8 +171,8 @@ func (j *job) resume(writer *importer.Writer) (err error) {
 	return j.source.Prepare(j.plan.Window, j.plan.pending())
 }
 
-// changedFlag checks that this run's flags are compatible with the stored plan. It returns the first run's flag that
-// must be repeated, or "".
+// changedFlag returns "" if this run's flags are compatible with the stored plan. Otherwise it describes the flag of
+// the first run that the user must repeat.
 func (j *job) changedFlag() string {
 	switch first, now := j.plan.Window, j.filter.Window; {
 	case j.plan.Repartition > 0 != j.repartition:

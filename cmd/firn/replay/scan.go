@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// readers is the number of partitions that are read at a time. Each takes up to 16 MiB.
+	// readers is the number of partitions that are read concurrently. Each reader uses up to 16 MiB of memory.
 	readers = 4
 	// A chunk ends when it reaches any of these limits.
 	chunkBytes, chunkRecords, chunkHeaders, chunkReadBytes = 256 << 10, 1024, 4096, 4 << 20
@@ -26,13 +26,13 @@ const (
 	spareChunks = 48
 )
 
-// chunk holds the selected records from part of a span, up to the offset next. It is reused once they are all
-// acknowledged.
+// chunk holds the selected records of a contiguous offset range of one source partition, ending before next. It can be
+// reused once its records are all acknowledged.
 type chunk struct {
 	span    int // index into plan.Spans
 	next    int64
 	records []kgo.Record
-	deleted *export.GapError // deleted source offsets between the records and next, or nil
+	deleted *export.GapError // offsets after the chunk's records, up to next, that the source has deleted; nil if none
 
 	data    []byte
 	headers []kgo.RecordHeader
@@ -40,14 +40,14 @@ type chunk struct {
 	read    int   // bytes of source batches read
 }
 
-// scan reads the offsets of a plan that are not copied yet.
+// scan reads the source records that the plan has not copied yet.
 type scan struct {
 	*job
 	spare chan *chunk
 }
 
-// Run passes the chunks of each span to take, in order. It calls tick after each chunk, and periodically while it waits
-// for one.
+// Run reads the source partitions concurrently and calls take for each chunk, in offset order within a partition. It
+// calls tick after each chunk, and periodically while it waits for one.
 func (s scan) Run(take func(*chunk) error, tick func() error) error {
 	ctx, cancel := context.WithCancel(s.source.Ctx)
 	reading, ctx := errgroup.WithContext(ctx)
@@ -85,7 +85,7 @@ func (s scan) Run(take func(*chunk) error, tick func() error) error {
 }
 
 func (s scan) release(c *chunk) {
-	clear(c.records) // they may refer to large values
+	clear(c.records) // do not keep large values alive from the pool
 	clear(c.headers)
 	select {
 	case s.spare <- c:
@@ -93,7 +93,7 @@ func (s scan) release(c *chunk) {
 	}
 }
 
-// spanReader turns the batches of one span into chunks.
+// spanReader reads the planned offset range of one source partition, and collects the selected records into chunks.
 type spanReader struct {
 	scan
 	span
@@ -101,7 +101,7 @@ type spanReader struct {
 	out      chan<- *chunk
 	chunk    *chunk
 	iterator record.Iterator
-	current  kgo.Record // aliases a batch
+	current  kgo.Record // the record being filtered; its bytes alias the source batch
 }
 
 func (r *spanReader) read(ctx context.Context) error {
@@ -178,7 +178,8 @@ func (r *spanReader) visit(ctx context.Context, batch record.Batch) error {
 	return it.Err()
 }
 
-// selects applies the filters.
+// selects reports whether a record matches the filters. With --decode, a key or value that has a schema is matched in
+// its JSON form.
 func (j *job) selects(ctx context.Context, stored *kgo.Record) (selected bool, err error) {
 	if j.decoder == nil || !j.filter.Window.Contains(stored.Timestamp.UnixMilli()) {
 		return j.filter.Matches(stored), nil
@@ -224,7 +225,8 @@ func (c *chunk) keep(data []byte) []byte {
 	if data == nil || len(data) > chunkBytes/4 {
 		return slices.Clone(data)
 	}
-	if len(data) > cap(c.data)-len(c.data) { // earlier records keep the old block
+	// Start a new buffer without copying: earlier records still refer to the old one.
+	if len(data) > cap(c.data)-len(c.data) {
 		c.data = make([]byte, 0, min(4*(cap(c.data)+len(data)), chunkBytes+chunkBytes/4))
 	}
 	c.data = append(c.data, data...)

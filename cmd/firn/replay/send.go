@@ -15,12 +15,13 @@ import (
 const (
 	// transactionInterval is the time between commits, and so the delay for read_committed consumers of the target.
 	transactionInterval = time.Second
-	// stepsPerSecond spreads a rate-limited replay evenly over each second.
+	// stepsPerSecond is the number of portions in which a rate-limited replay sends each second's records, to avoid
+	// bursts.
 	stepsPerSecond = 10
 )
 
-// sender produces the remaining records of a plan to the target. The plan's positions advance only over records that
-// have been produced.
+// sender produces the remaining records of a plan to the target. It never commits progress past a selected record that
+// has not been produced.
 type sender struct {
 	scan
 	writer  *importer.Writer
@@ -33,7 +34,8 @@ type sender struct {
 	sent, sentBytes int64
 }
 
-// send stores the plan, and then copies its records. It commits what was sent before a failure of the source.
+// send commits the plan, and then copies its records. If anything but the writer fails, it still commits the records
+// sent so far.
 func (j *job) send(writer *importer.Writer) error {
 	s := &sender{
 		scan: scan{j, make(chan *chunk, spareChunks)}, writer: writer, pace: limit.NewBytes(float64(j.rate.perSecond)),
@@ -95,8 +97,8 @@ func (s *sender) produce(c *chunk, at *span) error {
 	return nil
 }
 
-// step returns the leading records of all that fit into one rate-limiting step, and at least one. cost is their count
-// or size, depending on the rate's unit.
+// step returns the records to send in the next rate-limiting step: the shortest non-empty prefix of all whose cost
+// reaches perSecond/stepsPerSecond, or the whole slice. cost is their count or size, depending on the rate's unit.
 func (r *rateFlag) step(all []kgo.Record) (first []kgo.Record, bytes, cost int64) {
 	n := 0
 	for ; n < len(all) && (n == 0 || cost < r.perSecond/stepsPerSecond); n++ {

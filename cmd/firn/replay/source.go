@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// newPlan resolves the selection to offsets.
+// newPlan sets j.plan for a new replay, by resolving the selected partitions, offsets and times to offset ranges.
 func (j *job) newPlan() error {
 	if j.windowErr != nil {
 		return cli.UsageError(j.cmd, j.windowErr)
@@ -46,7 +46,7 @@ func (j *job) newPlan() error {
 	return j.addEpochs()
 }
 
-// addEpochs finds the leader epoch of the last record of each span.
+// addEpochs stores in each span the leader epoch of its last record, so that checkSource can later detect lost records.
 func (j *job) addEpochs() error {
 	ctx := j.source.Ctx
 	logs, err := j.source.LeaderEpochs(ctx)
@@ -70,8 +70,9 @@ func (j *job) addEpochs() error {
 	return err
 }
 
-// checkSource checks by leader epoch whether the source has lost planned records, whose offsets may now hold other
-// records. from has the first offset to check in each partition. A loss is an error unless --allow-missing is set.
+// checkSource uses leader epochs to detect whether the source has lost planned records, whose offsets may now hold
+// different records. from maps each partition to the first offset to check. A loss is an error unless --allow-missing
+// is set, in which case the partition's span is shortened.
 func (j *job) checkSource(from map[int32]int64) error {
 	asked := map[int32]int32{}
 	for _, s := range j.plan.Spans {
@@ -90,7 +91,8 @@ func (j *job) checkSource(from map[int32]int64) error {
 			continue
 		}
 		lost := export.Range{Partition: s.partition, From: from[s.partition], To: s.end}
-		if kept.Epoch >= s.epoch { // otherwise the logs may diverge anywhere
+		// If the source lacks the epoch entirely, its log may differ anywhere, so the whole range counts as lost.
+		if kept.Epoch >= s.epoch {
 			lost.From = max(lost.From, kept.EndOffset)
 		}
 		if err := j.skip(lost, "lost, as in a restore or an unclean election"); err != nil {
@@ -101,7 +103,8 @@ func (j *job) checkSource(from map[int32]int64) error {
 	return nil
 }
 
-// skip counts offsets that the source no longer has, if the user allows that.
+// skip handles planned offsets that the source no longer has. With --allow-missing it reports and counts them;
+// otherwise it returns an error.
 func (j *job) skip(missing export.Range, cause string) error {
 	text := fmt.Sprintf("since the replay began, %s of topic %s were %s", missing, j.source.Topic, cause)
 	if !j.allowMissing {

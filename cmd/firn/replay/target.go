@@ -17,10 +17,12 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// maxTimestampMs is in the year 2262. The Kafka client counts nanoseconds, and would alter later timestamps.
+// maxTimestampMs is the latest timestamp that a replay can preserve, in the year 2262. kgo converts timestamps to int64
+// nanoseconds, which overflow beyond it.
 const maxTimestampMs = records.Unlimited / int64(time.Millisecond)
 
-// findTarget finds or creates the target. A dry run leaves it nil instead of creating it.
+// findTarget sets j.target, creating the topic if it is missing and --create is set. A dry run leaves j.target nil
+// instead of creating the topic. It fails if the target is the source topic itself.
 func (j *job) findTarget() error {
 	client, err := j.brokers.Connect(j.source.Ctx)
 	if err != nil {
@@ -71,7 +73,9 @@ func (j *job) createTarget(client *cli.Session) error {
 	return nil
 }
 
-// checkPartitions fails if a new replay would put keys into other partitions than the target's producers do.
+// checkPartitions fails if the source and target differ in partition count, because keys would then land in different
+// partitions than the target's producers choose. --repartition skips the check, as does --keep-partitions if the target
+// has every planned partition.
 func (j *job) checkPartitions() error {
 	if j.target == nil || j.repartition || int(j.target.Partitions) == j.source.Partitions {
 		return nil
@@ -140,7 +144,8 @@ func (j *job) compareSchemas() schema.Comparison {
 	}}
 }
 
-// checkChunk fails if the target would reject, delete or misread a record.
+// checkChunk fails if the target would reject a record of the chunk, delete it or replace its timestamp, or if the
+// record's schema id does not match the target's registry.
 func (j *job) checkChunk(c *chunk) error {
 	now := time.Now()
 	for i := range c.records {

@@ -18,7 +18,8 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// maxFileBytes is above the limit of firn's registry, because other registries may have a higher one.
+// maxFileBytes limits the size of a schema file. It exceeds the limit of firn's own registry, because other registries
+// may accept larger schemas.
 const maxFileBytes = 8 << 20
 
 const fileHelp = "" +
@@ -53,7 +54,8 @@ func (f *fileFlags) query(separator string) string {
 	return ""
 }
 
-// open reads a schema file, and resolves the latest versions of its references in the registry.
+// open reads a schema file and connects to the registry. It checks that each reference exists, and resolves a reference
+// without a version to the latest one.
 func (f *fileFlags) open(cmd *cobra.Command, file string) (*schema.Client, *schema.Stored, error) {
 	candidate, err := f.parse()
 	if err != nil {
@@ -106,7 +108,8 @@ func (f *fileFlags) parse() (*schema.Stored, error) {
 	return candidate, nil
 }
 
-// readText returns a file as UTF-8 with LF, so that it is the same schema whichever editor saved it.
+// readText reads a schema file and normalizes it to UTF-8 with LF line endings, so that the schema does not depend on
+// the editor that saved it.
 func readText(in io.Reader) (string, error) {
 	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxFileBytes+1))
 	switch invalid := textfile.NotUTF8(data); {
@@ -126,7 +129,7 @@ func readText(in io.Reader) (string, error) {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), nil
 }
 
-// typeOf returns the given type, or else detects it.
+// typeOf returns given if it is not empty. Otherwise it detects the schema type from the file's extension and content.
 func typeOf(given, file, text string) (string, error) {
 	switch extension := strings.ToLower(filepath.Ext(file)); {
 	case given != "":
@@ -151,8 +154,8 @@ func typeOf(given, file, text string) (string, error) {
 	return format.JSON, nil
 }
 
-// typeOfObject detects whether a JSON object is an Avro schema or a JSON Schema. If that is ambiguous it fails, because
-// almost any object is a valid JSON Schema that accepts everything.
+// typeOfObject detects whether a JSON object is an Avro schema or a JSON Schema. It fails if in doubt instead of
+// assuming JSON Schema, because almost any object is a valid JSON Schema that accepts all data.
 func typeOfObject(object map[string]any) (string, error) {
 	switch object["type"] {
 	case "record", "enum", "fixed", "map", "int", "long", "float", "double", "bytes":

@@ -18,7 +18,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
-// parallelRequests hides the latency of a remote registry without flooding it.
+// parallelRequests limits the concurrent requests of `schema list`. It is enough to hide the latency of a remote
+// registry without flooding it.
 const parallelRequests = 8
 
 type version struct {
@@ -116,7 +117,8 @@ func listNames[Name cmp.Ordered](ctx context.Context, client *schema.Client, pat
 	return rows, err
 }
 
-// describe completes the rows, and drops those that were deleted meanwhile.
+// describe fetches the version, id and type of each row from the registry. It drops rows that have been deleted since
+// they were listed.
 func describe(ctx context.Context, client *schema.Client, rows []listed) (*listing, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRequests)

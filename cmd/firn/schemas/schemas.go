@@ -31,7 +31,8 @@ const (
 	codeVersionNotDeleted  = 40407
 )
 
-// advise adds what to do to an error response.
+// advise rewrites common error responses of the registry to tell the user what to do. It returns other errors
+// unchanged.
 func advise(err error) error {
 	response, responded := errors.AsType[*schema.ResponseError](err)
 	if !responded {

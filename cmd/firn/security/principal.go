@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/internal/keystore"
 )
 
-// maxStoreBytes limits the file size. A key with its certificate chain is far smaller.
+// maxStoreBytes limits how much of a certificate or key store file is read. A key with its certificate chain is far
+// smaller.
 const maxStoreBytes = 4 << 20
 
 // Command is `firn security`.

@@ -8,8 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// rewarmPerGiB is what one read of a cold object adds to Amazon's bill for Intelligent-Tiering, in dollars: it spends
-// 30 days at $0.023 and 60 days at $0.0125 per GiB and month instead of at $0.004.
+// rewarmPerGiB is the extra storage cost, in dollars per GiB, of reading a cold object in Amazon S3
+// Intelligent-Tiering. After the read, the object is billed at $0.023 per GiB-month for 30 days and at $0.0125 for 60
+// days, instead of at $0.004.
 const rewarmPerGiB = 0.036
 
 // explainListing returns a note on why --depth listing is used, with what --depth tails would cost in the bucket's

@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// tierObjects is what `tier ls` found, or one page of it.
+// tierObjects is the result of `tier ls`, or one page of it.
 type tierObjects struct {
 	Topic   string           `json:"topic"`
 	TopicID string           `json:"topic_id"`
@@ -74,8 +74,8 @@ func objectPages(ctx context.Context, server *cli.HTTPFlag, topic string, partit
 	}
 }
 
-// writeJSONPages writes what cli.WriteJSON would write for one page with all entries. After an error, the document
-// stays incomplete.
+// writeJSONPages streams all pages as one JSON document, identical to cli.WriteJSON's output for a single page holding
+// all entries. After an error, the document is left incomplete.
 func writeJSONPages(w io.Writer, pages iter.Seq2[*tierObjects, error]) error {
 	const end = "\n  ]\n}\n"
 	var head *tierObjects
@@ -123,7 +123,7 @@ func writeTextPages(w io.Writer, pages iter.Seq2[*tierObjects, error]) error {
 	return nil
 }
 
-// WriteText prints the first page.
+// WriteText prints the entries as a table with a header. writeTextPages uses it only for the first page.
 func (o *tierObjects) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"PARTITION", "START", "END", "EPOCH", "BYTES", "NEWEST", "KEY"}, o.rows())
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// tierPins is what `tier pins` found.
+// tierPins is the result of `tier pins`.
 type tierPins view.Pins
 
 func pinsCommand() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// Command is `firn tier`. more are additional subcommands that do not use the HTTP API.
+// Command is `firn tier`. The commands in more, which do not use the HTTP API, are added as further subcommands.
 func Command(more ...*cobra.Command) *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{Use: "tier", Short: "Inspect and verify tiered storage"}, append(more,
 		statusCommand(),
@@ -31,7 +31,7 @@ func Command(more ...*cobra.Command) *cobra.Command {
 	)...)
 }
 
-// tierStatus is what `tier status` found.
+// tierStatus is the result of `tier status`.
 type tierStatus view.TierStatus
 
 func statusCommand() *cobra.Command {
@@ -64,8 +64,9 @@ func statusCommand() *cobra.Command {
 	})
 }
 
-// WriteText prints a table, with plain sizes if packing saves something. It adds a leader column if other brokers
-// than the queried one lead partitions.
+// WriteText prints a table of the partitions, followed by the backup status and the attached clusters. The PLAIN column
+// (size before packing) appears only if packing saves space, and LEADER only if a broker other than the queried one
+// leads a partition.
 func (s *tierStatus) WriteText(w io.Writer) error {
 	header := []string{"TOPIC", "PARTITION", "LOG START", "REMOTE", "OBJECTS", "BYTES", "LOCAL", "BYTES", "TO UPLOAD"}
 	const plainColumn = 6
@@ -135,8 +136,8 @@ func backupText(b view.BackupStatus) string {
 		time.Duration(b.IntervalMs)*time.Millisecond, human.Count(b.Objects, "object"), human.Bytes(b.Bytes))
 }
 
-// localRange formats the offset range on the leader's disk. It is unknown (−1) if the log is offline, or if the
-// leader has not reported it to the queried broker.
+// localRange formats the offset range on the leader's disk. If there is no range to show, it returns the reason: the
+// topic is attached, the leader is another broker that has not reported it, or the log is offline.
 func (s *tierStatus) localRange(p view.TierPartition) string {
 	switch {
 	case p.Attached && p.Leader >= 0:

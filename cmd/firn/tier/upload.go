@@ -63,7 +63,8 @@ func uploadCommand() *cobra.Command {
 	})
 }
 
-// leaderWait bounds the wait for the leaders of a new topic, or for an election.
+// leaderWait is how long `tier upload` waits for all leaders to report their offsets, as after a topic's creation or
+// during an election.
 const leaderWait = 20 * time.Second
 
 var errNoOffsets = errors.New("not all leaders have reported their offsets: see `firn cluster health`")

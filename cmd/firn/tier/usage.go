@@ -82,7 +82,8 @@ func readUsage(ctx context.Context, server *cli.HTTPFlag) (*clusterUsage, error)
 		if err := server.Get(ctx, path, &h); err != nil {
 			return nil, err
 		}
-		if h.Page.Number == number { // otherwise topics were deleted, and this is the previous page again
+		// A different page number means that deletions shortened the list, and the server repeated an earlier page.
+		if h.Page.Number == number {
 			topics = append(topics, h.Topics...)
 		}
 		if number*usagePageSize >= h.Page.Total {
@@ -93,7 +94,7 @@ func readUsage(ctx context.Context, server *cli.HTTPFlag) (*clusterUsage, error)
 	}
 }
 
-// pricedTable is a table with a last column of costs if there are prices.
+// pricedTable is a text table that gains a final column of monthly costs if prices is not nil.
 type pricedTable struct {
 	prices *view.Prices
 	rows   [][]string

@@ -149,7 +149,7 @@ func describeComparison(c *view.MetadataComparison) string {
 	return text + "\n"
 }
 
-// garbage is what `tier gc` found.
+// garbage is the result of `tier gc`.
 type garbage view.Garbage
 
 func garbageCommand() *cobra.Command {

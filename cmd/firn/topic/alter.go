@@ -67,7 +67,7 @@ func alterCommand() *cobra.Command {
 	})
 }
 
-// operations lists the changes of exactly the named settings; all others are left alone.
+// operations converts values to IncrementalAlterConfigs operations, sorted by name. A nil value deletes the setting.
 func operations(values map[string]*string) (changes []kadm.AlterConfig) {
 	for _, key := range cli.SortedKeys(values) {
 		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: values[key]}
@@ -79,7 +79,8 @@ func operations(values map[string]*string) (changes []kadm.AlterConfig) {
 	return changes
 }
 
-// run applies the changes, and removes the warnings of topics whose change is rejected.
+// run applies the config changes and adds partitions. For each topic whose config change is rejected, it deletes the
+// entry in warnings.
 func (a alterRequest) run(client *cli.Session, names []string, changes []kadm.AlterConfig, warnings Warnings) (
 	*topicOutcomes, error,
 ) {

@@ -42,7 +42,8 @@ func warnOfCompaction(client *cli.Session, names []string, changes []kadm.AlterC
 	}
 }
 
-// compactionWarning samples the oldest and newest records for missing keys. It returns "" for an empty topic.
+// compactionWarning returns the warning for enabling compaction on a topic, or "" if the topic is empty. It samples the
+// oldest and newest records of some partitions, and cites a record without a key if it finds one.
 func compactionWarning(client *cli.Session, topic string, bounds cli.TopicOffsets) string {
 	warning, sampled := "", 0
 	for partition := range bounds.Start[topic] {

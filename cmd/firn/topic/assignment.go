@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// assignment is --replica-assignment as Kafka's tool has it: the brokers of each partition, the preferred leader first.
+// assignment is the value of --replica-assignment, in the syntax of kafka-topics. It lists the brokers of each
+// partition, with the preferred leader first.
 type assignment [][]int32
 
 // Set implements pflag.Value.
@@ -51,7 +52,8 @@ func (a *assignment) String() string {
 // Type implements pflag.Value.
 func (a *assignment) Type() string { return "brokers" }
 
-// createAssigned creates topics on the brokers that the command line names, which kadm cannot.
+// createAssigned creates topics with the replicas of --replica-assignment. It builds the request itself, because kadm
+// does not support explicit assignments.
 func (c createRequest) createAssigned(client *cli.Session, names []string, configs map[string]*string,
 ) (kadm.CreateTopicResponses, error) {
 	request := kmsg.NewPtrCreateTopicsRequest()
@@ -85,8 +87,8 @@ func (c createRequest) createAssigned(client *cli.Session, names []string, confi
 	return responses, nil
 }
 
-// addAssigned adds partitions on the brokers that the command line names. The assignment may list only the new
-// partitions or, as in Kafka's tool, all of them. Existing partitions never move.
+// addAssigned adds partitions with the replicas of --replica-assignment. The assignment may list only the new
+// partitions or, as with kafka-topics, all partitions. Existing partitions never move.
 func (a alterRequest) addAssigned(client *cli.Session, names []string, problems map[string]error) error {
 	topics, err := client.Admin.ListTopicsWithInternal(client.Ctx, names...)
 	if err != nil {

@@ -64,7 +64,8 @@ func pointers(configs map[string]string) map[string]*string {
 	return values
 }
 
-// touches reports whether the change names a topic setting, or a broker setting that is its default.
+// touches reports whether the change sets or deletes the named topic setting or, for a broker-level change, a broker
+// setting that provides its default.
 func (c Change) touches(name string) bool {
 	names := []string{name}
 	if c.Source != kmsg.ConfigSourceDynamicTopicConfig {
@@ -77,7 +78,8 @@ func (c Change) touches(name string) bool {
 	})
 }
 
-// apply returns the values of a topic's retentionSettings before and after the change. configs must have synonyms.
+// apply returns the values of a topic's retentionSettings before and after the change. configs must come from a
+// DescribeConfigs request with IncludeSynonyms.
 func (c Change) apply(configs []kmsg.DescribeConfigsResponseResourceConfig) (before, after map[string]string) {
 	before, after = map[string]string{}, map[string]string{}
 	for _, name := range retentionSettings() {
@@ -126,7 +128,7 @@ func (c Change) resolve(name string, synonyms []kmsg.DescribeConfigsResponseReso
 	return inherited
 }
 
-// limits are the age and the size of a partition beyond which records are removed.
+// limits holds retention limits: the maximum record age in milliseconds and the maximum partition size in bytes.
 type limits struct{ ms, bytes int64 }
 
 // tightened returns the new values of the retention limits that a settings change lowers. A limit that is not lowered
@@ -135,7 +137,7 @@ func tightened(before, after map[string]string) limits {
 	disabling := settings.IsTiered(before) && !settings.IsTiered(after)
 	lowered := func(name string) int64 {
 		limit := limitOf(after, name)
-		if disabling { // only the records within the local limits stay
+		if disabling { // disabling tiered storage keeps only the records within local.retention.*
 			limit = min(limit, limitOf(after, "local."+name))
 		}
 		if limit < limitOf(before, name) {

@@ -63,7 +63,7 @@ func (t *topicCompaction) Busy() bool {
 	return slices.ContainsFunc(t.Partitions, func(p view.PartitionCompaction) bool { return p.Waiting })
 }
 
-// Progress is one line about all partitions.
+// Progress returns a one-line summary of the compaction of all partitions.
 func (t *topicCompaction) Progress() string {
 	var read, toRead int64
 	waiting := 0
@@ -79,7 +79,8 @@ func (t *topicCompaction) Progress() string {
 		human.Bytes(read), human.Bytes(toRead))
 }
 
-// failures are the partitions that could not be compacted.
+// failures returns the joined errors of the partitions that are uncleanable, whose compaction was aborted, or whose
+// progress is unknown.
 func (t *topicCompaction) failures() error {
 	var failed []error
 	for _, p := range t.Partitions {

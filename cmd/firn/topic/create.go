@@ -19,10 +19,9 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// cleanupPolicy is the setting that says whether old records are deleted, or compacted.
 const cleanupPolicy = "cleanup.policy"
 
-// createdTopics is what `topic create` did.
+// createdTopics is the result of `topic create`.
 type createdTopics struct {
 	Topics []createdTopic `json:"topics"`
 	// brokers is the number of brokers. It is set only if the default replication factor was used.
@@ -35,7 +34,7 @@ type createdTopic struct {
 	Replicas   int16 `json:"replicas"`
 	// RetentionMs is the retention time, by record timestamp. It is -1 for unlimited, and null if unknown.
 	RetentionMs *int64 `json:"retention_ms"`
-	ownRules    bool   // retention was set on the command line
+	ownRules    bool   // true if retention.ms is set on the topic rather than inherited
 }
 
 // createRequest is the command line of `topic create`.
@@ -173,7 +172,8 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 	return err
 }
 
-// retentionOf returns a topic's effective retention time, and whether it is set on the topic rather than inherited.
+// retentionOf returns a topic's effective retention time, and whether retention.ms is set on the topic rather than
+// inherited. The time is nil if unknown, and -1 if the cleanup policy does not include delete.
 func retentionOf(configs map[string]kadm.Config) (ms *int64, own bool) {
 	policy, retention := configs[cleanupPolicy], configs["retention.ms"]
 	if policy.Value == nil || retention.Value == nil {
@@ -198,7 +198,7 @@ func ageText(ms int64) string {
 	return (time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).String()
 }
 
-// splitList reads a setting that is a list.
+// splitList splits a comma-separated setting and trims spaces from each item.
 func splitList(value string) []string {
 	items := strings.Split(value, ",")
 	for i := range items {

@@ -83,7 +83,7 @@ func Delete(ctx context.Context, admin *kadm.Client, name string) error {
 	return nil
 }
 
-// deletions is what `topic delete` did to each topic.
+// deletions is the result of `topic delete`.
 type deletions struct {
 	Topics []deletion `json:"topics"`
 }
@@ -92,12 +92,14 @@ type deletion struct {
 	Topic  string `json:"topic"`
 	Status string `json:"status"`
 	Error  string `json:"error,omitempty"`
-	// Undo reports whether `firn undo topic` can restore the topic. If UndoUntil is set, it can at least until then.
+	// Undo reports whether `firn undo topic` can restore the topic. The undo is possible at least until UndoUntil, or
+	// indefinitely if UndoUntil is empty.
 	Undo      bool   `json:"undo"`
 	UndoUntil string `json:"undo_until,omitempty"`
 }
 
-// warnings says how many records were deleted with each topic, where that is known.
+// warnings returns a warning for each deleted topic that had records according to counts. It states their number and
+// whether they can be brought back.
 func (d *deletions) warnings(counts map[string]int64) Warnings {
 	warnings := Warnings{}
 	for _, topic := range d.Topics {
@@ -131,7 +133,7 @@ func (d *deletions) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"TOPIC", "STATUS"}, rows)
 }
 
-// deleteTimeoutMs is the time that the controller gets, as with kadm.
+// deleteTimeoutMs is the timeout in a DeleteTopics request. It equals kadm's default.
 const deleteTimeoutMs = 15_000
 
 func deleteTopics(client *cli.Session, names []string) (*deletions, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// topicDescriptions is what `topic describe` found.
+// topicDescriptions is the result of `topic describe`.
 type topicDescriptions struct {
 	Topics []topicDescription `json:"topics"`
 
@@ -47,8 +47,8 @@ type configDescription struct {
 	Sensitive bool    `json:"sensitive"`
 }
 
-// partitionDescription has the offsets of one partition: [Start, End) can be read, [LocalStart, End) is on the
-// leader's disk, [Start, TieredEnd) in the bucket. A null means that the broker did not say.
+// partitionDescription describes one partition's replicas and offsets. [Start, End) is readable, [LocalStart, End) is
+// on the leader's disk, and [Start, TieredEnd) is in the bucket. An offset is nil if the broker did not report it.
 type partitionDescription struct {
 	Partition   int32   `json:"partition"`
 	Leader      int32   `json:"leader"`
@@ -155,7 +155,8 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 		}
 		described.Topics = append(described.Topics, topic)
 	}
-	if len(brokers.silent) == 0 && len(brokers.stale) == 0 { // otherwise the sizes would be late and incomplete
+	// If a broker is unresponsive or has stale metadata, the size query would be slow and incomplete.
+	if len(brokers.silent) == 0 && len(brokers.stale) == 0 {
 		addStorage(client, server, described.Topics)
 	}
 	if len(names) == 1 && len(failed) == 1 {
@@ -178,7 +179,7 @@ func describeTopic(detail kadm.TopicDetail, offsets cli.TopicOffsets) topicDescr
 		partition.LocalStart = offsets.LocalStart.Of(detail.Topic, p.Partition)
 		partition.TieredEnd = offsets.LastTiered.Of(detail.Topic, p.Partition)
 		if partition.TieredEnd != nil {
-			*partition.TieredEnd++ // the protocol names the last tiered offset; our ranges end after it
+			*partition.TieredEnd++ // ListOffsets returns the last tiered offset, but TieredEnd is exclusive
 		}
 		topic.Partitions = append(topic.Partitions, partition)
 	}
@@ -213,7 +214,8 @@ func (t *topicDescription) compacted() bool {
 	return false
 }
 
-// syncNotes say in how many partitions replicas are not in sync, and what follows from that.
+// syncNotes returns notes that count the partitions below min.insync.replicas and the other under-replicated
+// partitions.
 func (t *topicDescription) syncNotes() (notes []string) {
 	minimum := 1
 	for _, config := range t.Configs {
@@ -245,13 +247,15 @@ func (t *topicDescription) syncNotes() (notes []string) {
 // firnSetting is a broker setting that only firn has.
 const firnSetting = "firn.log.flush.policy"
 
-// isFirn reports whether the cluster is firn's: its brokers describe a setting that Kafka does not know.
+// isFirn reports whether the cluster runs firn, by asking a broker for a setting that Apache Kafka lacks. It returns
+// false if the request fails.
 func isFirn(brokers *brokerStates) bool {
 	_, known := brokerSetting(brokers, firnSetting)
 	return known
 }
 
-// brokerSetting asks a broker for one of its settings; false if it does not have it.
+// brokerSetting returns the value of a setting on the first responding broker. known is false if the request fails or
+// the broker reports no value.
 func brokerSetting(brokers *brokerStates, name string) (value string, known bool) {
 	if len(brokers.responding) == 0 {
 		return "", false
@@ -277,7 +281,8 @@ func brokerSetting(brokers *brokerStates, name string) (value string, known bool
 	return "", false
 }
 
-// cappedNote returns a note if an internal topic has fewer replicas than configured, and otherwise "".
+// cappedNote returns a note if topic is __consumer_offsets or __transaction_state and has fewer replicas than
+// configured. Otherwise it returns "".
 func cappedNote(brokers *brokerStates, topic *topicDescription) string {
 	setting, ok := map[string]string{
 		kafka.GroupMetadataTopic:    "offsets.topic.replication.factor",

@@ -17,11 +17,12 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// brokerStates says which brokers a description can rely on. A broker that is down stays in the metadata until the
-// controller fences it, and for ever if there is no controller.
+// brokerStates records which brokers respond to `topic describe`, and which have stale metadata. Brokers must be
+// probed, because a broker that is down stays in the metadata until the controller fences it, or indefinitely if there
+// is no controller.
 type brokerStates struct {
 	client     *cli.Session
-	responding []int32                 // sorted
+	responding []int32                 // ids of the brokers that answered the probe, sorted
 	silent     []int32                 // listed in the metadata, and not responding
 	stale      map[int32]time.Duration // metadata age of brokers that have lost the controller
 
@@ -29,7 +30,7 @@ type brokerStates struct {
 	links   map[string]string            // the link name of each linked topic
 }
 
-// probeBrokers contacts all brokers at once.
+// probeBrokers contacts all brokers in parallel to find out which respond and which have stale metadata.
 func probeBrokers(client *cli.Session, brokers []kmsg.MetadataResponseBroker) *brokerStates {
 	ctx, cancel := context.WithTimeout(client.Ctx, cli.BrokerTimeout)
 	defer cancel()
@@ -56,7 +57,8 @@ func probeBrokers(client *cli.Session, brokers []kmsg.MetadataResponseBroker) *b
 	return states
 }
 
-// probeBroker returns the age of a broker's metadata; 0 if that is current, or the broker does not report it.
+// probeBroker checks that a broker responds, and returns the age of its metadata. The age is 0 if the metadata is
+// current or the broker does not report an age.
 func probeBroker(ctx context.Context, broker kmsg.Requestor) (time.Duration, error) {
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Topics = []kmsg.MetadataRequestTopic{}
@@ -82,7 +84,8 @@ func (b *brokerStates) request(request kmsg.Request) (kmsg.Response, error) {
 	return b.client.Broker(int(b.responding[current])).RetriableRequest(b.client.Ctx, request)
 }
 
-// notes say what a description lacks, and what in it may be out of date.
+// notes returns a note for each unresponsive broker that hosts a replica of the topic, and for each broker with stale
+// metadata.
 func (b *brokerStates) notes(topic *topicDescription) (notes []string) {
 	for _, id := range b.silent {
 		led, followed := 0, 0
@@ -114,7 +117,8 @@ func (b *brokerStates) notes(topic *topicDescription) (notes []string) {
 	return notes
 }
 
-// topicMetadata returns the newest metadata of some topics that can be had, and the state of the brokers.
+// topicMetadata probes the brokers, and returns their states and the metadata of the named topics. It prefers a broker
+// whose metadata is not stale.
 func topicMetadata(client *cli.Session, names []string) (kadm.TopicDetails, *brokerStates, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {

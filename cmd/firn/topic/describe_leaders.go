@@ -16,19 +16,19 @@ import (
 
 const (
 	consumerReplica = -1
-	// A broker that has just become a leader rejects requests for a moment.
+	// ListOffsets is retried, because a broker that has just become the leader briefly rejects requests.
 	leaderRetries, leaderBackoff = 5, 200 * time.Millisecond
 )
 
-// leaderFacts are what the leaders report of their partitions.
+// leaderFacts holds the offsets and follower lag that leaders report for their partitions.
 type leaderFacts struct {
 	offsets   cli.TopicOffsets
 	logEnds   cli.ListedOffsets // including uncommitted records
 	followers map[replicaKey]brokerinfo.Follower
 }
 
-// askLeaders requests the offsets of all partitions from the leaders that respond, separately, so that a failed
-// broker does not affect the others' results.
+// askLeaders lists the offsets of all partitions whose leader is responding. It queries each leader separately and in
+// parallel, so that one failed broker does not affect the results of the rest.
 func askLeaders(brokers *brokerStates, topics kadm.TopicDetails) *leaderFacts {
 	ctx, cancel := context.WithTimeout(brokers.client.Ctx, 2*cli.BrokerTimeout)
 	defer cancel()
@@ -79,7 +79,8 @@ func askLeaders(brokers *brokerStates, topics kadm.TopicDetails) *leaderFacts {
 	return f
 }
 
-// listOffsets sends a request. If retry is set, it retries while any partition has a retriable error.
+// listOffsets sends request to leader. If retry is set, it retries up to leaderRetries times while any partition has a
+// retriable error.
 func listOffsets(ctx context.Context, leader kmsg.Requestor, request *kmsg.ListOffsetsRequest, retry bool) (
 	*kmsg.ListOffsetsResponse, error,
 ) {

@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	// optionalTimeout is the timeout for the optional parts of a description.
+	// optionalTimeout is the timeout for requests whose results a command can do without, such as follower offsets and
+	// topic sizes.
 	optionalTimeout = 3 * time.Second
 	// debuggingReplica is the replica id that makes ListOffsets return a replica's own offsets, even on a follower.
 	debuggingReplica = -2
 	latestTimestamp  = -1
-	// stalledAfter is the lag of an in-sync follower that is worth a note.
+	// stalledAfter is how long an in-sync follower must lag before `topic describe` prints a note.
 	stalledAfter = 5 * time.Second
 )
 
-// followerDescription describes a follower replica. Null means not reported.
+// followerDescription describes a follower replica. A nil field was not reported.
 type followerDescription struct {
 	Broker int32  `json:"broker"`
 	InSync bool   `json:"in_sync"`
@@ -41,15 +42,16 @@ type replicaKey struct {
 	partition, broker int32
 }
 
-// replicaFacts are what followers and the controller know of some topics.
+// replicaFacts holds the replication state of some topics: the leaders' reports, the followers' log end offsets, and
+// the running reassignments.
 type replicaFacts struct {
 	leaders leaderFacts
 	ends    map[replicaKey]int64
-	moves   kadm.ListPartitionReassignmentsResponses // none for a user without Describe on the cluster
+	moves   kadm.ListPartitionReassignmentsResponses // empty if the user lacks the Describe permission on the cluster
 }
 
-// askReplicas queries all followers in parallel. Call it after listing the leaders' end offsets, so that records
-// arriving in between do not count as lag.
+// askReplicas fetches the followers' log end offsets and the running reassignments in parallel. Call it after listing
+// the leaders' end offsets, so that records arriving in between do not count as lag.
 func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leaderFacts) replicaFacts {
 	client := brokers.client
 	ctx, cancel := context.WithTimeout(client.Ctx, optionalTimeout)
@@ -111,7 +113,8 @@ func offsetsRequest(partitions kadm.TopicsSet, replica int32, timestamp int64) *
 	return request
 }
 
-// complete adds followers and moves to a topic.
+// complete adds the followers, log end offsets and running reassignments to a topic's description, with notes about
+// them.
 func (f replicaFacts) complete(topic *topicDescription) {
 	moving := 0
 	for i := range topic.Partitions {
@@ -138,8 +141,8 @@ func (f replicaFacts) complete(topic *topicDescription) {
 	}
 }
 
-// follower describes one follower. It prefers the lag that the leader reports, and otherwise compares their log end
-// offsets.
+// follower describes one follower. It uses the lag that the leader reports if there is one, and otherwise the
+// difference between the leader's and the follower's log end offsets.
 func (f replicaFacts) follower(topic string, p *partitionDescription, broker int32) followerDescription {
 	follower := followerDescription{Broker: broker, InSync: slices.Contains(p.ISR, broker)}
 	key := replicaKey{topic, p.Partition, broker}
@@ -166,7 +169,8 @@ func (f *followerDescription) lagTime() time.Duration {
 	return time.Duration(*f.LagMs) * time.Millisecond
 }
 
-// stalledNote counts the partitions whose high watermark waits for an in-sync follower; empty if there are none.
+// stalledNote returns a note that counts the partitions whose high watermark is held back by an in-sync follower
+// lagging for at least stalledAfter, or "" if there are none.
 func (t *topicDescription) stalledNote() string {
 	stalled := 0
 	for i := range t.Partitions {
@@ -183,7 +187,8 @@ func (t *topicDescription) stalledNote() string {
 		"consumers wait for them; see `firn cluster health`"
 }
 
-// lagText formats each follower's lag as BROKER:OFFSETS, or as BROKER:OFFSETS/TIME if it is a second or more.
+// lagText formats each follower's lag as BROKER:OFFSETS, or as BROKER:OFFSETS/TIME if the follower has been behind for
+// a second or more.
 func (p *partitionDescription) lagText() string {
 	texts := make([]string, len(p.Followers))
 	for i, follower := range p.Followers {

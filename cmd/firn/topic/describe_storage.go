@@ -15,7 +15,7 @@ import (
 type topicStorage struct {
 	view.HistoryUse
 	Currency string `json:"currency"`
-	Oldest   int64  `json:"oldest"` // at most the timestamp of the first record; -1 if there is none
+	Oldest   int64  `json:"oldest"` // lower bound on the first record's timestamp; -1 if there is none
 	Newest   int64  `json:"newest"`
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/settings"
 )
 
-// describeTable returns the state of a topic's table, or nil if it has none.
+// describeTable returns the state of the Iceberg table that a topic is exported to, or nil if firn.export.table is not
+// set.
 func describeTable(client *cli.Session, server *cli.HTTPFlag, topic *topicDescription) *view.TopicTable {
 	for _, config := range topic.Configs {
 		if config.Name != settings.ExportTable || config.Value == nil || *config.Value == "" {

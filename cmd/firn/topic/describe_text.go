@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// SourceName returns the short name of a source in a DescribeConfigs response.
+// SourceName returns the display name of a DescribeConfigs config source, such as "topic" for DYNAMIC_TOPIC_CONFIG.
 func SourceName(source string) string {
 	switch source {
 	case "DYNAMIC_TOPIC_CONFIG":

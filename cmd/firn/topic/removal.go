@@ -22,10 +22,10 @@ import (
 // retention during an outage.
 const countTimeout = 10 * time.Second
 
-// Warnings are lines for stderr by topic. Those under "" are about the whole command.
+// Warnings maps topic names to warning lines for stderr. The key "" holds warnings about the command as a whole.
 type Warnings map[string][]string
 
-// Print writes all lines.
+// Print writes the warnings to out, sorted by topic.
 func (w Warnings) Print(out io.Writer) {
 	for _, topic := range cli.SortedKeys(w) {
 		prefix := "firn: warning: "
@@ -55,8 +55,9 @@ func secondsWarnings(values map[string]*string) Warnings {
 	return warnings
 }
 
-// Warnings says how many records the change will remove from some topics, or from all if there are no names, and how
-// to undo that. Call it before the change is made. What cannot be checked is a warning too.
+// Warnings estimates how many records the change will remove from the named topics, or from all topics if names is
+// empty, and explains how to keep or recover them. Call it before making the change. A failed check is also reported as
+// a warning.
 func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []string) Warnings {
 	warnings := secondsWarnings(c.Values)
 	if !slices.ContainsFunc(retentionSettings(), c.touches) {
@@ -99,7 +100,8 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 	return warnings
 }
 
-// fallbackRetention reads the brokers' retention in minutes and hours, if the change deletes the one in milliseconds.
+// fallbackRetention returns a broker's log.retention.minutes and log.retention.hours, which may take effect if the
+// change deletes retention.ms or log.retention.ms. It returns an empty map if the change cannot make them apply.
 func (c Change) fallbackRetention(client *cli.Session) (map[string]string, error) {
 	static := map[string]string{}
 	if !c.touches(retentionMs) || c.Values[retentionMs] != nil || c.Values["log."+retentionMs] != nil {
@@ -121,7 +123,8 @@ func anyBrokerSetting(client *cli.Session, name string) (value string, known boo
 	return brokerSetting(&brokerStates{client: client, responding: brokers.NodeIDs()}, name)
 }
 
-// describeSettings returns some settings with their synonyms, for all topics if there are no names.
+// describeSettings describes the settings in keys, with their synonyms, for the named topics, or for all non-internal
+// topics if names is empty.
 func describeSettings(client *cli.Session, broker kmsg.Requestor, names, keys []string) (
 	[]kmsg.DescribeConfigsResponseResource, error,
 ) {
@@ -151,7 +154,8 @@ func (c Change) overrides(configs []kmsg.DescribeConfigsResponseResourceConfig) 
 		own[settings.UndoMs] = *limit
 	}
 	for i := range configs {
-		// A topic that was tiered by default stores that setting, but DescribeConfigs reports it as a default.
+		// Accept remote.storage.enable from any source: a topic that was tiered by default stores it as its own setting, but
+		// DescribeConfigs reports it as a default.
 		config := &configs[i]
 		if (config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Name == remoteStorage) && config.Value != nil {
 			own[config.Name] = *config.Value
@@ -176,7 +180,7 @@ func revertAdvice(topic string, before, after map[string]string, undo undoOutloo
 		undo.text("run that and `firn undo records "+topic+"`")
 }
 
-// undoOutlook says whether removed records can be brought back.
+// undoOutlook indicates whether `firn undo` can bring removed records back.
 type undoOutlook int
 
 const (

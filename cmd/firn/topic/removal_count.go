@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// removalCount estimates how many of a topic's records are beyond some limits. It counts offsets, and ignores that
-// retention waits for whole segments.
+// removalCount is an estimate of how many of a topic's records exceed given retention limits. It counts offsets, and
+// ignores that retention deletes only whole segments.
 type removalCount struct {
 	removed, total int64
 	atLeast        bool  // removed is a lower bound, because some partition could not be read far enough
@@ -57,7 +57,8 @@ func countRemoved(client *cli.Session, server *cli.HTTPFlag, limit limits, names
 	if limit.bytes != unlimited {
 		sizes = partitionSizes(client, server, topics)
 	}
-	// Retention counts a timestamp in the future as the time of its append, which clients cannot see.
+	// For a record with a future timestamp, retention uses the append time, which clients cannot see. Such a record
+	// therefore does not count as kept.
 	keeps := func(ms int64) bool { return ms >= kept.From.Value && ms <= time.Now().Add(time.Minute).UnixMilli() }
 	counts := map[string]removalCount{}
 	for _, name := range names {
@@ -86,7 +87,8 @@ type partitionKey struct {
 	partition int32
 }
 
-// partitionSizes returns the sizes that retention.bytes applies to. It omits those that it cannot find out.
+// partitionSizes returns each partition's size as retention.bytes counts it, including remote segments. It omits
+// partitions whose size is unavailable.
 func partitionSizes(client *cli.Session, server *cli.HTTPFlag, topics kadm.TopicDetails) map[partitionKey]int64 {
 	sizes, remote := map[partitionKey]int64{}, false
 	offsets := cli.ListTopicOffsets(client, topics.Names())
@@ -109,7 +111,8 @@ func partitionSizes(client *cli.Session, server *cli.HTTPFlag, topics kadm.Topic
 	for i := range status.Partitions {
 		p := &status.Partitions[i]
 		size := max(p.Bytes, p.PlainBytes)
-		if local := p.LogEnd - p.LocalStart; local > 0 { // add the share of the local records that is not uploaded
+		// Add the local bytes that are not uploaded yet, estimated from the share of offsets.
+		if local := p.LogEnd - p.LocalStart; local > 0 {
 			size += int64(float64(p.LocalBytes) * float64(p.LogEnd-max(p.End, p.LocalStart)) / float64(local))
 		}
 		sizes[partitionKey{p.Topic, p.Partition}] = size
@@ -117,7 +120,8 @@ func partitionSizes(client *cli.Session, server *cli.HTTPFlag, topics kadm.Topic
 	return sizes
 }
 
-// countRecords returns the number of offsets in each topic whose partitions all respond soon.
+// countRecords returns the number of offsets in each named topic. It omits a topic unless all its partitions report
+// their offsets within optionalTimeout.
 func countRecords(client *cli.Session, names []string) map[string]int64 {
 	client = client.Within(optionalTimeout)
 	defer client.Cancel(nil)

@@ -24,7 +24,8 @@ func Command() *cobra.Command {
 	)
 }
 
-// ParseConfigs reads KEY=VALUE settings, and converts units. A value may hold commas and equals signs of its own.
+// ParseConfigs parses KEY=VALUE settings, and converts values with units, such as 7d, to plain numbers. A value may
+// contain commas and equals signs.
 func ParseConfigs(settings []string) (map[string]string, error) {
 	configs := make(map[string]string, len(settings))
 	for _, setting := range settings {
@@ -44,7 +45,7 @@ func ParseConfigs(settings []string) (map[string]string, error) {
 	return configs, nil
 }
 
-// topicOutcomes is what a command did to each topic.
+// topicOutcomes is the result of `topic alter`.
 type topicOutcomes struct {
 	Topics []topicOutcome `json:"topics"`
 }
@@ -57,7 +58,7 @@ func (o *topicOutcomes) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"TOPIC", "STATUS"}, rows)
 }
 
-// topicOutcome is what happened to one topic.
+// topicOutcome is a command's result for one topic.
 type topicOutcome struct {
 	Topic  string `json:"topic"`
 	Status string `json:"status"`

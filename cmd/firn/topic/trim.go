@@ -76,7 +76,7 @@ func trimCommand() *cobra.Command {
 	})
 }
 
-// parseKept reads --before as the range of the records that stay.
+// parseKept parses --before and returns the range of records to keep.
 func parseKept(before string, now time.Time) (records.OffsetRange, error) {
 	kept, err := records.ParseOffsetRange(before, now)
 	switch timed := kept.From.Kind == records.AtTimestamp; {
@@ -158,7 +158,7 @@ func (t *trimmed) run(client *cli.Session) error {
 			err = cmp.Or(cli.BrokerFailure(requestErr), cli.ErrIncompleteResponse)
 		}
 		switch {
-		case errors.Is(err, kerr.PolicyViolation): // the response has no message
+		case errors.Is(err, kerr.PolicyViolation): // DeleteRecords responses carry no error message, so supply one
 			err = cli.KafkaError(err, "the topic is read-only, under a legal hold, or has no delete in its cleanup.policy")
 		case errors.Is(err, kerr.RequestTimedOut):
 			err = cli.KafkaError(err, "the records may have been deleted: see `firn topic describe`")

@@ -18,7 +18,7 @@ import (
 const (
 	// fenceTimeout is how long an abort waits for the transaction's markers to be written.
 	fenceTimeout = 20 * time.Second
-	// fenceBackoff is the delay between retries.
+	// fenceBackoff is the delay between the InitProducerId retries that fence a producer.
 	fenceBackoff = 100 * time.Millisecond
 )
 
@@ -88,7 +88,7 @@ func (a *abortRequest) check(args []string) (err error) {
 	return nil
 }
 
-// abortOutcomes is what `txn abort` did.
+// abortOutcomes is the result of `txn abort`.
 type abortOutcomes struct {
 	Transactions []abortOutcome `json:"transactions"`
 }

@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 	)
 }
 
-// transactionStates returns the states of Kafka's transaction coordinator.
+// transactionStates returns the names of Kafka's transaction states.
 func transactionStates() []string {
 	return []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead",
 		"PrepareEpochFence"}
@@ -36,7 +36,7 @@ func completeTransactions(brokers *cli.BrokerFlag) cobra.CompletionFunc {
 	})
 }
 
-// transactionList is what `txn list` found, by transactional id.
+// transactionList is the result of `txn list`, sorted by transactional id.
 type transactionList struct {
 	Transactions []listedTransaction `json:"transactions"`
 }
@@ -87,7 +87,7 @@ func (l *transactionList) WriteText(w io.Writer) error {
 	return cli.Table(w, []string{"TRANSACTIONAL ID", "PRODUCER ID", "STATE", "COORDINATOR"}, rows)
 }
 
-// transactionDescriptions is what `txn describe` found.
+// transactionDescriptions is the result of `txn describe`.
 type transactionDescriptions struct {
 	Transactions []transactionDescription `json:"transactions"`
 
@@ -100,9 +100,9 @@ type transactionDescription struct {
 	ProducerID      int64              `json:"producer_id"`
 	ProducerEpoch   int16              `json:"producer_epoch"`
 	TimeoutMs       int32              `json:"timeout_ms"`
-	StartTimestamp  *int64             `json:"start_timestamp"` // null: none is open
+	StartTimestamp  *int64             `json:"start_timestamp"` // Unix milliseconds; null if no transaction is open
 	Coordinator     int32              `json:"coordinator"`
-	Partitions      map[string][]int32 `json:"partitions"` // written to by the open transaction
+	Partitions      map[string][]int32 `json:"partitions"` // the partitions in the open transaction, by topic
 }
 
 func describeCommand() *cobra.Command {

@@ -1,3 +1,3 @@
-// Package undo is `firn undo`: it lists deleted topics and hidden records, brings them back, or drops them, through the
-// HTTP API. Its commands act at once, without a prompt.
+// Package undo implements `firn undo`, which lists deleted topics and hidden records, and restores or permanently drops
+// them, through the HTTP API. Its commands do not ask for confirmation.
 package undo

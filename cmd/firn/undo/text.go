@@ -11,13 +11,13 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// text is a document that can be printed as text.
+// text is a type constraint for a pointer to a command result T that can be printed as text.
 type text[T any] interface {
 	*T
 	WriteText(w io.Writer) error
 }
 
-// The documents that the commands print.
+// The results of `undo list`, `undo topic`, `undo records` and `undo drop`.
 type (
 	list          view.Undo
 	undoneTopic   view.UndoneTopic

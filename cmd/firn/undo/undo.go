@@ -90,7 +90,8 @@ func dropCommand() *cobra.Command {
 	return post[dropped](cmd, server, view.PathUndoDrop, func() (any, error) { return asked, nil })
 }
 
-// post makes a command send a document about the topic in its argument, and print the response.
+// post sets up cmd to POST the request that document returns to path/TOPIC, where TOPIC is the command's argument, and
+// to print the response.
 func post[T any, R text[T]](cmd *cobra.Command, server *cli.HTTPFlag, path string, document func() (any, error),
 ) *cobra.Command {
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (R, error) {

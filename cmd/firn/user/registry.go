@@ -16,7 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// registry is a store of SCRAM users. It uses only a credential's user, mechanism and iterations.
+// registry is a store of SCRAM users: a cluster or a data directory. Its methods read only the user, mechanism and
+// iterations of the credentials passed to them.
 type registry interface {
 	list() ([]access.Credential, error)
 	set(c access.Credential, password string) error
@@ -24,7 +25,8 @@ type registry interface {
 	Close()
 }
 
-// addRegistryFlags adds the flags that select a cluster or a data directory, and returns a function that opens it.
+// addRegistryFlags adds the flags that select a cluster or a data directory, and returns a function that opens the
+// selected user store.
 func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
 	dir := cmd.Flags().String("data-dir", "",
 		"work offline on the bootstrap users in this data `DIRECTORY`; a node adds them at startup if the cluster has "+
@@ -46,7 +48,7 @@ func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
 	}
 }
 
-// cluster keeps users in its metadata.
+// cluster is a registry that manages a running cluster's users through the Kafka protocol.
 type cluster struct{ *cli.Session }
 
 func (r cluster) list() (all []access.Credential, err error) {
@@ -90,7 +92,7 @@ func (r cluster) loggedInWith(c access.Credential) bool {
 	return r.Login != nil && r.Login.User == c.User && r.Login.Mechanism.Name() == c.Mechanism.String()
 }
 
-// directory is a node's data directory, which keeps the bootstrap users.
+// directory is a registry that manages the bootstrap users in a node's data directory.
 type directory string
 
 func (d directory) list() ([]access.Credential, error) {
@@ -119,7 +121,8 @@ func (directory) Close() {}
 // privateFiles creates files that only their owner can open, because SCRAM keys allow offline password guessing.
 type privateFiles struct{ vfs.FS }
 
-// Create implements vfs.FS. It replaces an existing file, since other processes may have it open.
+// Create implements vfs.FS. It removes an existing file instead of truncating it, so that a process that already has
+// the file open cannot read the new keys.
 func (p privateFiles) Create(name string) (vfs.File, error) {
 	if err := p.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err

@@ -20,7 +20,7 @@ func Command() *cobra.Command {
 		addCommand(), listCommand(), deleteCommand())
 }
 
-// users are the credentials that a command has found, set or deleted.
+// users is the result of a `firn user` command: the credentials that it listed, set or deleted.
 type users struct {
 	Users []credential `json:"users"`
 }

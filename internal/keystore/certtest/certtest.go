@@ -24,7 +24,7 @@ type Identity struct {
 	Certificate *x509.Certificate
 }
 
-// CA signs certificates. Its stores are trust stores.
+// CA is a certificate authority for tests. Its PEM, PKCS12 and JKS methods return trust stores.
 type CA Identity
 
 // NewCA makes a CA with the subject CN=name.
@@ -53,17 +53,17 @@ func Template(name string, hosts ...string) *x509.Certificate {
 	return c
 }
 
-// Issue signs a Template.
+// Issue returns a new identity whose certificate is Template(name, hosts...), signed by the CA.
 func (ca *CA) Issue(name string, hosts ...string) *Identity { return ca.Sign(Template(name, hosts...)) }
 
-// Sign makes a key and its certificate.
+// Sign generates a key, and returns it with a certificate that the CA signs from template.
 func (ca *CA) Sign(template *x509.Certificate) *Identity {
 	key := newKey()
 	der := must(x509.CreateCertificate(rand.Reader, template, ca.Certificate, key.Public(), ca.Key))
 	return &Identity{key, must(x509.ParseCertificate(der))}
 }
 
-// PEM is the CA's certificate.
+// PEM returns the CA's certificate in PEM form.
 func (ca *CA) PEM() []byte { return (*Identity)(ca).CertPEM() }
 
 // Pool returns a pool with the CA's certificate.
@@ -87,17 +87,17 @@ func (ca *CA) JKS(password string) []byte {
 	return encodeJKS(store, password)
 }
 
-// CertPEM is the certificate.
+// CertPEM returns the certificate in PEM form.
 func (id *Identity) CertPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: id.Certificate.Raw})
 }
 
-// KeyPEM is the key, as PKCS#8.
+// KeyPEM returns the private key as PEM-encoded PKCS#8.
 func (id *Identity) KeyPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(id.Key))})
 }
 
-// PEM is a key store: key and certificate.
+// PEM returns a PEM key store: the private key followed by the certificate.
 func (id *Identity) PEM() []byte { return append(id.KeyPEM(), id.CertPEM()...) }
 
 // PKCS12 returns the identity as a key store.
@@ -115,12 +115,12 @@ func (id *Identity) JKS(password, keyPassword string) []byte {
 	return encodeJKS(store, password)
 }
 
-// TLS is the identity for a tls.Config.
+// TLS returns the identity as a tls.Certificate.
 func (id *Identity) TLS() tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{id.Certificate.Raw}, PrivateKey: id.Key, Leaf: id.Certificate}
 }
 
-// Write makes or replaces a file in one step, and returns its path.
+// Write atomically creates or replaces a file in dir, and returns its path.
 func Write(dir, name string, data []byte) string {
 	path := filepath.Join(dir, name)
 	check(os.WriteFile(path+".new", data, 0o600))

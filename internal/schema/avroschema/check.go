@@ -13,7 +13,8 @@ type checker struct {
 	seen map[[2]*node]bool
 }
 
-// Check reports why a reader cannot resolve all data of a writer. Like Avro's Java library it ignores logical types.
+// Check adds to report the reasons why data written with the writer schema may be unreadable with the reader schema.
+// Like Avro's Java library, it ignores logical types.
 func Check(reader, writer *Schema, report *compat.Report) {
 	_, name := splitName(reader.root.name)
 	(&checker{Report: report, seen: map[[2]*node]bool{}}).compare("/"+name, reader.root, writer.root)
@@ -67,7 +68,8 @@ func shortName(n *node) string {
 	return name
 }
 
-// readersOf returns a kind, followed by those that it can be promoted to.
+// readersOf returns the Avro types that can read a value of type kind: kind itself, followed by the types that it can
+// be promoted to.
 func readersOf(kind string) []string {
 	numbers := []string{"int", "long", "float", "double"}
 	switch kind {

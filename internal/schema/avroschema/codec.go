@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// maxDefaultSteps bounds the expansion of all defaults. The default of a record includes those of its fields, so it
-	// can be exponentially larger than its text.
+	// maxDefaultSteps limits the total work of validating a schema's default values. A record's default includes the
+	// defaults of its fields, so it can be exponentially larger than its text.
 	maxDefaultSteps = 500_000
 	maxPrecision    = 1 << 16 // the Avro library's limit for the digits of a decimal
 	uuidBytes       = 16
 	durationBytes   = 12
 )
 
-// Codec returns the schema for encoding and decoding, without invalid defaults and invalid logical types.
+// Codec returns the Avro library's form of the schema, for encoding and decoding values. It omits invalid defaults and
+// invalid logical types.
 func (s *Schema) Codec() *avro.Schema { return s.codec }
 
 func (s *Schema) newCodec() (*avro.Schema, error) {
@@ -32,7 +33,8 @@ func (s *Schema) newCodec() (*avro.Schema, error) {
 	if codec, err := avro.Parse(p.print(s.root), anyName); err == nil {
 		return codec, nil
 	}
-	p.bare = true // the library is stricter than registries about aliases and other attributes
+	// Retry without aliases and other optional attributes, about which the library is stricter than registries.
+	p.bare = true
 	return avro.Parse(p.print(s.root), anyName)
 }
 
@@ -65,7 +67,7 @@ func (n *node) hasValidLogicalType() bool {
 	}
 }
 
-// fits reports whether a default is a value of a type.
+// fits reports whether tree, the JSON of a default value, is valid for type n. It returns false if the budget runs out.
 func fits(tree any, n *node, budget *compat.Budget) bool {
 	if !budget.Enter(1) {
 		return false

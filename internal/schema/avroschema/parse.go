@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
 
-// maxName bounds a name with its namespace, which every type inside it inherits.
+// maxName limits the length in bytes of a name, including its namespace. The limit matters because every nested type
+// repeats the namespace.
 const maxName = 1024
 
 // Schema is a parsed Avro schema.
@@ -25,10 +26,10 @@ type Schema struct {
 	codec *avro.Schema
 }
 
-// node is a type.
+// node is one type in a parsed Avro schema.
 type node struct {
 	kind       string           // a primitive type, record, enum, fixed, array, map or union
-	source     *jsontree.Object // empty if the type is not written as an object
+	source     *jsontree.Object // the type's JSON definition; empty if the type is not written as an object
 	name       string           // the full name of a record, enum or fixed
 	aliases    []string         // full names
 	referenced bool             // true if the type is defined in a referenced schema
@@ -46,15 +47,16 @@ type field struct {
 	source  *jsontree.Object
 }
 
-// parser parses one text.
+// parser parses the text of one schema, or of one of its references.
 type parser struct {
 	named      map[string]*node // the named types, including those of references that were parsed earlier
 	strict     bool
 	referenced bool
 }
 
-// Parse parses a schema whose references are listed with dependencies first. Only a strict parse checks names. Defaults
-// and logical types are never checked, because many schemas in use have invalid ones.
+// Parse parses an Avro schema. references must be ordered with dependencies first. If strict is true, it also checks
+// the syntax of names, aliases and sort orders, and the default symbols of enums. Field defaults and logical types are
+// never rejected, because many schemas in use have invalid ones.
 func Parse(text string, references []compat.Reference, strict bool) (s *Schema, err error) {
 	s = &Schema{named: map[string]*node{}}
 	for _, reference := range references {
@@ -104,7 +106,7 @@ func splitName(full string) (namespace, name string) {
 	return full[:max(i, 0)], full[i+1:]
 }
 
-// elementKey returns the attribute with the element type of an array or a map.
+// elementKey returns the name of the attribute that holds the element type of an array or a map.
 func elementKey(kind string) string {
 	if kind == "map" {
 		return "values"
@@ -277,7 +279,7 @@ func (p *parser) parseFields(n *node, namespace string) error {
 func (f field) order() string { return strings.ToLower(f.source.String("order")) }
 
 func (p *parser) aliases(source *jsontree.Object) ([]string, error) {
-	const maxAliases = 100 // each one is expanded with the namespace
+	const maxAliases = 100 // limits memory, because each alias is qualified with the namespace
 	aliases, ok := jsontree.Strings(source.Values["aliases"])
 	tooLong := slices.ContainsFunc(aliases, func(alias string) bool { return len(alias) > maxName })
 	if !ok && p.strict && source.Has("aliases") || len(aliases) > maxAliases || tooLong {
@@ -298,5 +300,5 @@ func (p *parser) checkName(what, name string) error {
 	return nil
 }
 
-// String names a type in messages.
+// String returns the type's kind and name, for error messages.
 func (n *node) String() string { return strings.TrimSpace(n.kind + " " + n.name) }

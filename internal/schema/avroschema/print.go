@@ -7,17 +7,19 @@ import (
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
 
-// printer lays a schema out as Avro's Java library does, because other registries have stored that form.
+// printer formats a schema as Avro's Java library does, so that the text matches what other registries have stored.
 type printer struct {
-	named   map[string]*node
-	define  func(*node) bool // whether a named type is defined at its first use
+	named map[string]*node
+	// Reports whether to print a named type's definition at its first use, instead of just its name.
+	define  func(*node) bool
 	sorted  bool
 	bare    bool           // omit what does not affect decoding
-	valid   *compat.Budget // if set, omit invalid defaults and logical types
+	valid   *compat.Budget // if not nil, invalid defaults and logical types are omitted; this budget limits the validation
 	defined map[string]bool
 }
 
-// Print returns the schema with the types of its references as names. Normalizing sorts aliases and custom attributes.
+// Print returns the schema as JSON text. Types defined in referenced schemas appear by name only. If normalize is true,
+// aliases and custom attributes are sorted.
 func (s *Schema) Print(normalize bool) string {
 	return (&printer{named: s.named, sorted: normalize, define: func(n *node) bool { return !n.referenced }}).print(s.root)
 }

@@ -2,8 +2,8 @@ package compat
 
 import "strings"
 
-// BlankComments replaces the // and /* */ comments of a text with spaces, keeping lines and columns. It also returns
-// how deeply the brackets outside of strings are nested.
+// BlankComments replaces the // and /* */ comments in text with spaces, preserving line and column positions. It also
+// returns the maximum nesting depth of {}, [] and <> outside strings.
 func BlankComments(text string) (out []byte, nesting int) {
 	out = []byte(text)
 	var quote byte

@@ -9,9 +9,11 @@ const (
 	// maxSteps bounds a check to a fraction of a second. Comparing two plain schemas of 1 MiB takes less than half of
 	// these steps.
 	maxSteps = 1_000_000
-	// maxDepth bounds recursion, which named types make deeper than the text is nested.
+	// maxDepth limits the recursion depth of a traversal. References to named types can make it far exceed the nesting
+	// depth of the schema's text.
 	maxDepth = 2000
-	// maxProblems and maxText keep a response readable.
+	// maxProblems and maxText limit the number of reported problems and the length of their texts, to keep a response
+	// readable.
 	maxProblems = 20
 	maxText     = 1000
 )
@@ -25,13 +27,14 @@ type Budget struct {
 	depth int
 }
 
-// Spend reports whether the budget covers that many more steps.
+// Spend deducts steps from the budget, and reports whether the budget covered them.
 func (b *Budget) Spend(steps int) bool {
 	b.Steps = max(b.Steps-steps, -1)
 	return !b.Exhausted()
 }
 
-// Enter spends steps and descends one level. If it returns true, the caller must call Leave.
+// Enter spends steps and increments the recursion depth. It returns false if the step or depth limit is exceeded. If it
+// returns true, the caller must call Leave.
 func (b *Budget) Enter(steps int) bool {
 	if b.depth == maxDepth {
 		b.Steps = -1
@@ -43,7 +46,7 @@ func (b *Budget) Enter(steps int) bool {
 	return true
 }
 
-// Leave ascends one level.
+// Leave decrements the recursion depth after a successful Enter.
 func (b *Budget) Leave() { b.depth-- }
 
 // Exhausted reports whether the traversal was cut short, so that its result is unknown.
@@ -52,7 +55,7 @@ func (b *Budget) Exhausted() bool { return b.Steps < 0 }
 // Report collects the reasons why a reader's schema cannot read the data of a writer's schema.
 type Report struct {
 	Budget
-	Reader, Writer string // "the new schema" and "the old schema", or the reverse
+	Reader, Writer string // names for messages: "the new schema" and "the old schema", or the reverse
 	backward       bool
 	problems       []string
 }
@@ -76,14 +79,16 @@ func (r *Report) OfNew(asReader, asWriter string) string {
 // Full reports whether further problems would be dropped.
 func (r *Report) Full() bool { return len(r.problems) == maxProblems || r.Exhausted() }
 
-// Add records a problem. The text says what is wrong and what would be accepted.
+// Add records a problem at path, unless the report is full. The message should say what is wrong and what would be
+// accepted.
 func (r *Report) Add(path, format string, args ...any) {
 	if !r.Full() {
 		r.problems = append(r.problems, Shorten(path)+": "+Shorten(fmt.Sprintf(format, args...)))
 	}
 }
 
-// Problems returns the findings. A check that exhausted its budget never passes.
+// Problems returns the recorded problems. If the budget ran out before any was found, it reports that as a problem, so
+// an incomplete check never passes.
 func (r *Report) Problems() []string {
 	if r.Exhausted() && len(r.problems) == 0 {
 		return []string{fmt.Sprintf("the schemas are too complex to compare in %d steps and %d levels; "+

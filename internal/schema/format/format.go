@@ -24,13 +24,15 @@ const (
 )
 
 const (
-	// MaxSize bounds a new schema in bytes, both as submitted and as printed. It is stored in one record.
+	// MaxSize limits the size in bytes of a new schema, both as submitted and as printed, because a schema is stored in
+	// one record.
 	MaxSize = 1 << 20
-	// MaxReferences bounds the schemas that a new one refers to, directly or not.
+	// MaxReferences limits the number of schemas that a new schema refers to, directly or indirectly.
 	MaxReferences = 200
-	// maxTotalSize bounds a new schema together with its references, and so the time and memory of parsing.
+	// maxTotalSize limits the total size of a new schema and its references, which bounds the time and memory of parsing.
 	maxTotalSize = 4 << 20
-	// maxStoredSize is the same for a stored schema, which normalization or another registry may have made larger.
+	// maxStoredSize limits the total size of a stored schema and its references. It exceeds maxTotalSize because
+	// normalization or another registry may have made the schema larger.
 	maxStoredSize = 16 << 20
 )
 
@@ -47,8 +49,8 @@ type Schema struct {
 	json     *jsonschema.Schema
 }
 
-// Parse parses a schema that is to be registered. The references include indirect ones, with dependencies first.
-// A Protobuf schema may be a FileDescriptorProto in base64.
+// Parse parses and validates a schema that is about to be registered. references must include indirect references, with
+// dependencies first. A Protobuf schema may be a FileDescriptorProto in base64.
 func Parse(kind, text string, references []Reference) (*Schema, error) {
 	switch {
 	case len(text) > MaxSize:
@@ -66,8 +68,8 @@ func Parse(kind, text string, references []Reference) (*Schema, error) {
 	return s, err
 }
 
-// ParseStored is Parse for a schema that a registry has already accepted. It tolerates errors that do not prevent
-// decoding.
+// ParseStored is like Parse, but for a schema that a registry has already accepted. It allows larger schemas, and
+// tolerates errors that do not prevent decoding.
 func ParseStored(kind, text string, references []Reference) (*Schema, error) {
 	return parse(kind, text, references, false)
 }
@@ -135,14 +137,16 @@ func (s *Schema) print(normalize bool) string {
 // Kind returns Avro, Protobuf or JSON.
 func (s *Schema) Kind() string { return s.kind }
 
-// Text returns the schema in a fixed layout. It is the schema's identity, so the layout must never change.
+// Text returns the schema in a canonical layout. The registry identifies schemas by this text, so the layout must never
+// change.
 func (s *Schema) Text() string { return s.text }
 
-// Normalized is Text with everything sorted whose order has no meaning, and with Protobuf's type names qualified.
+// Normalized is like Text, but sorts the elements whose order is insignificant, and fully qualifies Protobuf type
+// names.
 func (s *Schema) Normalized() string { return s.print(true) }
 
-// Formatted returns a Protobuf schema as a base64 descriptor for "serialized", an Avro schema with its references
-// inlined for "resolved", and Text otherwise.
+// Formatted returns the schema in the given format. "serialized" yields a Protobuf schema as a base64 descriptor, and
+// "resolved" yields an Avro schema with its references inlined. In all other cases the result is Text.
 func (s *Schema) Formatted(format string) (string, error) {
 	switch {
 	case s.kind == Protobuf && strings.EqualFold(format, "serialized"):
@@ -153,7 +157,7 @@ func (s *Schema) Formatted(format string) (string, error) {
 	return s.text, nil
 }
 
-// FieldNames returns the fields of the top-level record, messages or object.
+// FieldNames returns the field names of the top-level Avro record, Protobuf messages or JSON object.
 func (s *Schema) FieldNames() []string {
 	switch s.kind {
 	case Avro:
@@ -178,7 +182,8 @@ func (s *Schema) Protobuf() *protoschema.Schema { return s.protobuf }
 // JSON returns a JSON Schema, and nil for another kind.
 func (s *Schema) JSON() *jsonschema.Schema { return s.json }
 
-// ValidateJSON returns why a value does not match a JSON Schema, and nil for another kind.
+// ValidateJSON returns an error if s is a JSON Schema and value does not match it. For other kinds of schema it returns
+// nil.
 func (s *Schema) ValidateJSON(value []byte) error {
 	if s.json == nil {
 		return nil
@@ -188,10 +193,11 @@ func (s *Schema) ValidateJSON(value []byte) error {
 
 // Rules select what Check requires.
 type Rules struct {
-	Backward bool // the candidate reads the old schema's data
-	Forward  bool // the old schema reads the candidate's data
+	Backward bool // the candidate must be able to read the old schema's data
+	Forward  bool // the old schema must be able to read the candidate's data
 	Lenient  bool // a JSON Schema may gain and lose optional properties
-	// Cost, if not nil, grows by the bytes of the old schema with its references, and by the steps of the check.
+	// Cost, if not nil, accumulates the work done. Check adds the size in bytes of the old schema and its references, and
+	// the number of steps that it took.
 	Cost *int
 }
 

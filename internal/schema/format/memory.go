@@ -7,12 +7,15 @@ import (
 	"github.com/firnlog/firn/internal/schema/protoschema"
 )
 
-// The weights in this file are measured bytes. The fuzz targets for cost compare them with what the parsers allocate.
+// The weights in this file are measured memory costs in bytes. Fuzz tests compare the resulting estimates with what the
+// parsers allocate.
 const (
 	fileMemory, byteMemory = 8 << 10, 8
-	// descriptorByteMemory applies to a FileDescriptorProto in base64, which is printed and then parsed.
+	// descriptorByteMemory is the extra memory per input byte of a base64 FileDescriptorProto, which is printed as text
+	// and then parsed.
 	descriptorByteMemory = 150
-	// nameCopies is how often an element may repeat its namespace, whose length the parsers limit to maxScope.
+	// nameCopies is the number of copies of its namespace that each schema element may hold. maxScope is an upper bound on
+	// the namespace length that the parsers accept.
 	nameCopies, maxScope = 3, 1536
 	// patternMemory and claimMemory are the most memory that a JSON Schema compatibility check uses for compiled
 	// patterns, and for cached results.
@@ -41,7 +44,7 @@ func CheckMemory(kind, text string, references []Reference) int64 {
 			patterns = patternMemory
 		}
 	}
-	return patterns + min(size*size, claimMemory) // each subschema may be compared with each other one
+	return patterns + min(size*size, claimMemory) // in the worst case, every pair of subschemas is compared
 }
 
 func textMemory(kind, text string) int64 {
@@ -85,7 +88,8 @@ func countJSON(text []byte) (counts [256]int64, scope int64) {
 	return counts, min(scope, maxScope)
 }
 
-// stringEnd returns the position of the quote that closes a string, or of the end of its line.
+// stringEnd returns the index of the quote that closes the string at start, or of the end of the line if the string is
+// unclosed. escaped is true if the string contains a backslash.
 func stringEnd(text []byte, start int) (end int, escaped bool) {
 	for end = start + 1; end < len(text) && text[end] != text[start] && text[end] != '\n'; end++ {
 		if text[end] == '\\' {

@@ -7,17 +7,19 @@ import (
 	"github.com/firnlog/firn/internal/schema/compat"
 )
 
-// checker proves that a reader accepts every value of a writer. What it cannot prove is incompatible.
+// checker tries to prove that a reader schema accepts every value that a writer schema allows. It is conservative: if
+// it finds no proof, the schemas count as incompatible.
 type checker struct {
 	validator
 	report   *compat.Report
 	lenient  bool
 	anything *node
 	results  map[claim]*mismatch
-	assumed  []claim // the claims in results that hold, or are still being proved
+	assumed  []claim // the keys of results that are assumed to hold: proved already, or still being proved
 }
 
-// maxClaims bounds the memory of the results that a check remembers. Further claims are proved again when needed.
+// maxClaims limits the number of cached subschema comparisons in checker.results. Beyond it, comparisons are repeated
+// when needed.
 const maxClaims = 50_000
 
 // claim is a statement that a check tries to prove: reader accepts all of writer's values of the given types. If types
@@ -27,9 +29,10 @@ type claim struct {
 	types          typeSet
 }
 
-// Check reports the first reason why a reader may reject a value that a writer accepts. Like other registries it takes
-// the alternatives of oneOf to be disjoint, and lets a property with a default become required. If lenient, optional
-// properties may be added to open objects and removed from closed ones.
+// Check adds to report the first reason why the reader schema may reject a value that the writer schema accepts. Like
+// other registries, it assumes that the alternatives of oneOf are disjoint, and lets a property with a default become
+// required. If lenient is true, the reader may also declare optional properties that the writer leaves unconstrained,
+// and may omit optional properties despite "additionalProperties": false.
 func Check(reader, writer *Schema, lenient bool, report *compat.Report) {
 	c := checker{
 		validator: validator{Budget: &report.Budget}, report: report, lenient: lenient,
@@ -43,8 +46,9 @@ func Check(reader, writer *Schema, lenient bool, report *compat.Report) {
 	}
 }
 
-// prove evaluates a claim once. A recursive schema may rely on the claim while it is being proved, so a failure
-// withdraws everything that was concluded in the meantime.
+// prove returns the cached result of the comparison key, or calls proof to compute it. nil means that the claim holds.
+// So that recursive schemas terminate, the claim is assumed to hold while proof runs. If proof fails, the successes
+// cached in the meantime are discarded, because they may depend on that assumption.
 func (c *checker) prove(key claim, proof func() *mismatch) *mismatch {
 	if !c.Enter(1) {
 		return failure("too complex")
@@ -67,7 +71,8 @@ func (c *checker) prove(key claim, proof func() *mismatch) *mismatch {
 	return m
 }
 
-// unwrap follows $ref and other nodes with a single part. A cycle of them exhausts the budget.
+// unwrap follows $ref and other nodes that only wrap a single subschema. For nil, it returns the schema that accepts
+// anything. A cycle of such nodes exhausts the budget.
 func (c *checker) unwrap(n *node) *node {
 	for n != nil && len(n.parts) == 1 && !n.hasUnevaluated() && c.Spend(1) {
 		n = n.parts[0]
@@ -124,7 +129,8 @@ func (c *checker) acceptsTypes(reader, writer *node, types typeSet) *mismatch {
 	})
 }
 
-// some returns nil if try succeeds for any of the nodes, and otherwise the closest mismatch.
+// some returns nil if try succeeds for any of the nodes. Otherwise it returns the mismatch of the node that came
+// closest to matching.
 func (c *checker) some(nodes []*node, try func(*node) *mismatch) (closest *mismatch) {
 	for _, n := range nodes {
 		m := try(n)
@@ -149,8 +155,8 @@ func (c *checker) acceptsValues(reader, writer *node, types typeSet) *mismatch {
 
 func (c *checker) acceptsAlternatives(reader, writer *node, types typeSet) *mismatch {
 	for i, alternative := range writer.alternatives {
-		// Try the reader's alternative at the same index first. That takes linear time for a list that was only
-		// appended to.
+		// Try the reader's alternative at the same index first, so that the check takes linear time if alternatives were only
+		// appended.
 		if i < len(reader.alternatives) && c.acceptsTypes(reader.alternatives[i], alternative, types) == nil {
 			continue
 		}

@@ -12,7 +12,8 @@ func (c *checker) missingTypes(types typeSet) *mismatch {
 		c.report.OfNew("keep allowing it", "allow only the old types"))
 }
 
-// stricter reports a keyword of the reader that the writer does not guarantee.
+// stricter returns the mismatch for a constraint that the reader imposes but the writer does not guarantee. format and
+// args describe the constraint.
 func (c *checker) stricter(format string, args ...any) *mismatch {
 	return failure("%s is stricter than %s because of "+format+"; %s", slices.Concat(
 		[]any{c.report.Reader, c.report.Writer}, args, []any{c.report.OfNew("remove or relax it", "keep it")})...)

@@ -11,14 +11,15 @@ import (
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
 
-// builder turns the keywords of one schema into a node. It takes the keywords of all drafts in any draft.
+// builder turns the keywords of one schema into a node. It accepts the keywords of every JSON Schema draft, regardless
+// of the draft that the schema declares.
 type builder struct {
 	*parser
 	*rules
 	in      *resource
 	source  *jsontree.Object
 	node    *node
-	summary []byte // the input of the digest
+	summary []byte // the keywords recorded by note, which finish hashes into rules.digest
 }
 
 func (b *builder) finish() {
@@ -115,7 +116,7 @@ func (b *builder) applicator(key string, value any) (err error) {
 	return err
 }
 
-// note adds a keyword to the digest, and its subschemas to the children.
+// note records a keyword for the digest by which schemas are compared, and appends its subschemas to b.children.
 func (b *builder) note(key string, detail any, children ...*node) {
 	b.summary, b.children = fmt.Appendf(b.summary, "%s %#v\n", key, detail), append(b.children, children...)
 }
@@ -139,7 +140,7 @@ func (b *builder) membersKeyword(key string, value any) error {
 	return err
 }
 
-// add adds a schema for a name, in addition to any that it has.
+// add sets the schema for name. If name already has a schema, the two are combined as with allOf.
 func (m *members) add(name string, schema *node) {
 	if m.schemas == nil {
 		m.schemas = map[string]*node{}
@@ -152,7 +153,8 @@ func (m *members) add(name string, schema *node) {
 	m.schemas[name] = schema
 }
 
-// parseMembers parses an object of schemas. In dependencies, an array stands for a schema that requires its names.
+// parseMembers parses a JSON object whose values are schemas. If dependencies is true, a value may also be an array of
+// property names, which is shorthand for {"required": names}.
 func (b *builder) parseMembers(value any, dependencies bool) (parsed members, err error) {
 	object, ok := value.(*jsontree.Object)
 	if !ok {

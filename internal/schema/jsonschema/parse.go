@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
 
-// maxURI bounds a base URI, against which every $ref inside it is resolved.
+// maxURI limits the length of a URI. A long base URI would be copied for every $ref that is resolved against it.
 const maxURI = 1024
 
 type parser struct {
@@ -30,11 +30,11 @@ type resource struct {
 	base    *url.URL
 	parent  *resource
 	anchors map[string]*node
-	modern  bool // draft 2019-09 or later, where keywords beside $ref apply
+	modern  bool // true for draft 2019-09 or later, in which sibling keywords of $ref are not ignored
 	strict  bool
 }
 
-// ref is a $ref whose target becomes the only part of a node.
+// ref is a $ref that awaits resolution. Parse makes its target the only element of node.parts.
 type ref struct {
 	text string
 	from *jsontree.Object
@@ -42,7 +42,7 @@ type ref struct {
 	node *node
 }
 
-// Parse parses a schema. A parse that is not strict ignores invalid keywords and a $ref that does not resolve.
+// Parse parses a JSON Schema. If strict is false, it ignores invalid keywords and unresolvable $refs.
 func Parse(text string, references []compat.Reference, strict bool) (*Schema, error) {
 	p := parser{
 		nodes: map[*jsontree.Object]*node{}, resources: map[string]*resource{}, named: map[string]*resource{},
@@ -57,7 +57,7 @@ func Parse(text string, references []compat.Reference, strict bool) (*Schema, er
 	if err != nil {
 		return nil, err
 	}
-	for i := 0; i < len(p.refs); i++ { // resolving one can add others
+	for i := 0; i < len(p.refs); i++ { // resolving a $ref can append to p.refs
 		r := p.refs[i]
 		target, err := p.resolve(r)
 		if err != nil && r.in.strict {

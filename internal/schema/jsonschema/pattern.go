@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// maxPattern bounds the text of a regular expression that is evaluated.
+	// maxPattern is the maximum length in bytes of a regular expression that can be evaluated.
 	maxPattern = 4096
 	// maxPatternCost limits the cost of parsing and compiling one pattern, to a few megabytes of memory. ^.{1,1000}$
 	// costs about 1,000.
 	maxPatternCost = 16 << 10
-	// compileSteps is the number of budget steps per unit of pattern cost. It lets a check compile at most 10 MB of
-	// programs.
+	// compileSteps is the number of budget steps charged per unit of pattern cost. At this rate, a compatibility check can
+	// build at most 10 MB of compiled patterns.
 	compileSteps = 10
 )
 
 var errCostlyPattern = errors.New("it is too long, or has too many repetitions, Unicode classes or case-insensitive " +
 	"ranges")
 
-// pattern is a regular expression. It is compiled at its first use: a schema may have one that Go does not support,
-// such as a lookahead, and most checks only compare its text.
+// pattern is a regular expression in a schema. It is compiled lazily, because it may use syntax that Go does not
+// support, such as a lookahead, and most checks only compare its text.
 type pattern struct {
 	text   string
 	cached atomic.Pointer[program]
@@ -83,7 +83,8 @@ func (v *validator) compile(p *pattern) (*program, error) {
 	if compiled.size = patterncost.Size(tree); !charge(compiled.size) {
 		return nil, errCostlyPattern
 	}
-	// The empty group prevents a one-pass program, which would copy a class for each of its repetitions.
+	// The empty group keeps package regexp from building a one-pass program, which would copy a character class for each
+	// of its repetitions.
 	if compiled.Regexp, err = regexp.Compile("()" + source); err == nil && v.caches {
 		p.cached.Store(compiled)
 	}

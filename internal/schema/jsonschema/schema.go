@@ -29,7 +29,7 @@ func (s *Schema) PropertyNames() []string {
 	return nil
 }
 
-// Print returns the schema without white space. Normalizing sorts the keys of all objects.
+// Print returns the schema as compact JSON. If normalize is true, the keys of all objects are sorted.
 func (s *Schema) Print(normalize bool) string {
 	if normalize {
 		return jsontree.Print(jsontree.Sorted(s.tree))
@@ -71,26 +71,29 @@ func (t typeSet) String() string {
 	return strings.Join(names, ", ")
 }
 
-// node is a schema or a subschema. It has either parts, alternatives or rules. A nil node accepts every value.
+// node is a schema or a subschema. Exactly one of parts, alternatives and rules is set. A nil node accepts every value.
 type node struct {
-	parts        []*node // must all match: allOf, $ref, and the other keywords beside them
+	parts        []*node // subschemas that must all match, from allOf, $ref and their sibling keywords
 	alternatives []*node // anyOf or oneOf
 	exclusive    bool    // true for oneOf
 	*rules
 
-	tree       any // the subschema's JSON, unless the node stands for a single keyword
+	tree       any // the subschema's JSON; nil for a helper node, such as the one for an anyOf keyword
 	hasDefault bool
-	// unevaluatedProperties and unevaluatedItems apply to what no part has evaluated.
+	// unevaluatedProperties and unevaluatedItems apply to the properties and items that no subschema in parts has
+	// evaluated.
 	unevaluatedProperties, unevaluatedItems *node
 }
 
-// rules are the keywords of a schema that do not combine schemas.
+// rules holds the constraints of a schema other than allOf, anyOf, oneOf, $ref, unevaluatedProperties and
+// unevaluatedItems.
 type rules struct {
 	types typeSet
-	// digest covers the keywords that are not annotations, except the content of the subschemas in children.
+	// digest is a hash of the keywords, for comparing schemas. It excludes annotations, and the content of the subschemas
+	// in children.
 	digest   [sha256.Size]byte
 	children []*node
-	weight   int // the steps that one pass over the keywords costs
+	weight   int // the cost in budget steps of one pass over the keywords; 0 if there are no constraints
 
 	enums      []enum // enum and const
 	limits     []limit
@@ -117,7 +120,7 @@ type enum struct {
 	keys   map[string]bool
 }
 
-// members are subschemas by name.
+// members maps names, such as property names, to subschemas.
 type members struct {
 	names   []string
 	schemas map[string]*node
@@ -128,9 +131,10 @@ type patternProperty struct {
 	schema *node
 }
 
-// limit bounds a number, the size of a value, or the items that match "contains".
+// limit is a minimum or maximum for a number, for the size of a string, array or object, or for the number of items
+// that match "contains".
 type limit struct {
-	text      string  // for messages
+	text      string  // the keyword and its value, for error messages
 	of        typeSet // the types to which the limit applies; 0 for minContains and maxContains
 	sign      int     // 1 for an upper limit, -1 for a lower one
 	exclusive bool
@@ -146,10 +150,10 @@ func (n *node) hasUnevaluated() bool {
 	return n.unevaluatedProperties != nil || n.unevaluatedItems != nil
 }
 
-// isFalse reports whether a node is the schema false.
+// isFalse reports whether n allows no type of value, like the boolean schema false.
 func (n *node) isFalse() bool { return n != nil && n.rules != nil && n.types == 0 }
 
-// isTrue reports whether a node has no keywords but annotations.
+// isTrue reports whether n trivially accepts every value: it is nil, or has no keywords except annotations.
 func (n *node) isTrue() bool { return n == nil || n.rules != nil && n.weight == 0 }
 
 // item returns the schema of an array's element.

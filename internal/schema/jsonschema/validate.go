@@ -15,13 +15,14 @@ import (
 	"github.com/firnlog/firn/internal/schema/jsontree"
 )
 
-// The budget of a validation grows with the value.
+// The step budget of a validation: a base amount, plus an amount per byte of the value.
 const (
 	validationSteps        = 1_000_000
 	validationStepsPerByte = 100
 )
 
-// mismatch is why a value or a schema is not accepted. Most are discarded, so the text is formatted late.
+// mismatch describes why a schema rejects a value, or is incompatible with another schema. Most mismatches are
+// discarded, so the message is formatted lazily.
 type mismatch struct {
 	step   string // the path element that leads to inner
 	inner  *mismatch
@@ -32,7 +33,7 @@ type mismatch struct {
 
 func failure(format string, args ...any) *mismatch { return &mismatch{format: format, args: args} }
 
-// under prepends steps to the path of a mismatch, if there is one.
+// under returns m with steps prepended to its path, or nil if m is nil.
 func (m *mismatch) under(steps ...string) *mismatch {
 	if m != nil {
 		for _, step := range slices.Backward(steps) {
@@ -60,12 +61,14 @@ func (m *mismatch) explain() (path, text string) {
 
 type validator struct {
 	*compat.Budget
-	unsupported error               // set if a pattern could not be evaluated, so the result is unknown
-	programs    map[string]*program // by pattern; each is charged once
-	caches      bool                // keep compiled patterns in the schema, for later validations
+	unsupported error // set if a pattern could not be evaluated, so the result is unknown
+	// Compiled patterns by their text, so that the budget is charged once for compiling each.
+	programs map[string]*program
+	caches   bool // keep compiled patterns in the schema, for later validations
 }
 
-// evaluated has the positions of the properties or items that a schema applied to. It is nil if nobody needs them.
+// evaluated is the set of indexes of the properties or items that a schema has evaluated. It is nil unless an
+// unevaluatedProperties or unevaluatedItems keyword needs it.
 type evaluated map[int]bool
 
 func (e evaluated) mark(i int) {
@@ -74,7 +77,8 @@ func (e evaluated) mark(i int) {
 	}
 }
 
-// Validate returns why a JSON value does not match the schema. The keyword "format" is only an annotation.
+// Validate returns an error if the JSON value in text does not match the schema, or cannot be checked. The keyword
+// "format" is not enforced.
 func (s *Schema) Validate(text []byte) error {
 	value, err := jsontree.Parse(text)
 	if err != nil {
@@ -303,7 +307,8 @@ func (v *validator) validateObject(r *rules, object *jsontree.Object, seen evalu
 	return nil
 }
 
-// schemasOf returns the schemas that a property must match. There is at least one, which may be nil.
+// schemasOf returns the schemas that the named property must match: those from properties and patternProperties, or
+// else the one from additionalProperties, which may be nil.
 func (v *validator) schemasOf(r *rules, name string) (schemas []*node) {
 	v.Spend(len(name) / bytesPerStep)
 	if schema := r.properties.schemas[name]; schema != nil {

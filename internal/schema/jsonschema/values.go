@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// maxDigits bounds the length and the exponent of a number, since arithmetic is exact. Every double fits.
+	// maxDigits limits the length and the exponent of a number, which bounds the cost of arbitrary-precision arithmetic.
+	// Every float64 fits.
 	maxDigits   = 400
 	numberRange = "a number with at most 400 digits and an exponent of at most 400"
-	// bytesPerStep converts the length of a text to steps of a budget.
+	// bytesPerStep is the number of bytes of text that can be processed for one budget step.
 	bytesPerStep = 32
 )
 
-// exact returns the value of a number, or nil if it is no number or out of range.
+// exact converts a json.Number to a rational number. It returns nil if value is not a number or exceeds maxDigits.
 func exact(value any) *big.Rat {
 	text, ok := value.(json.Number)
 	if !ok || len(text) > maxDigits {
@@ -52,7 +53,7 @@ func typeOf(value any) typeSet {
 	return fractionType
 }
 
-// keyOf returns a text that is the same for equal values, such as 1 and 1.0.
+// keyOf returns a canonical map key for a JSON value. Equal values, such as 1 and 1.0, have the same key.
 func keyOf(value any) string { return string(appendKey(nil, value)) }
 
 func appendKey(dst []byte, tree any) []byte {

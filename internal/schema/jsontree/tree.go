@@ -10,10 +10,11 @@ import (
 	"strings"
 )
 
-// MaxDepth bounds nested arrays and objects. It allows 100 optional Avro records inside each other.
+// MaxDepth limits the nesting depth of arrays and objects. It is enough for 100 nested optional Avro records.
 const MaxDepth = 400
 
-// Object is a JSON object. The other values of a tree are nil, bool, string, json.Number and []any.
+// Object is a JSON object that preserves the order of its keys. Each value in a tree is nil, a bool, a string, a
+// json.Number, a []any or an *Object.
 type Object struct {
 	Keys   []string
 	Values map[string]any

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// metaFile declares the options that Confluent's serializers and Kafka Connect use.
+// metaFile is the import path of the file that declares the options used by Confluent's serializers and Kafka Connect.
 const metaFile = "confluent/meta.proto"
 
-// builtIn returns the text of a file that serializers import without a reference, or "". The files of google/protobuf
-// come with the compiler.
+// builtIn returns the text of a well-known file that a schema may import without a schema reference, or "" if path is
+// not such a file. The google/protobuf files are not included, because the compiler provides them.
 func builtIn(path string) string {
 	switch path {
 	case metaFile:

@@ -21,8 +21,8 @@ type messagePair struct {
 
 type fieldsByNumber map[protoreflect.FieldNumber]protoreflect.FieldDescriptor
 
-// Check reports why a reader cannot read all data of a writer. It matches messages by name and fields by number, and
-// follows fields into imported messages.
+// Check adds to report the reasons why data written with the writer schema may be unreadable with the reader schema. It
+// matches messages by name and fields by number, and follows fields into imported messages.
 func Check(reader, writer *Schema, report *compat.Report) {
 	c := checker{Report: report, seen: map[messagePair]bool{}}
 	if r, w := reader.linked.Package(), writer.linked.Package(); r != w {
@@ -67,7 +67,7 @@ func (c *checker) matchMessages(readers, writers protoreflect.MessageDescriptors
 	}
 	for writer := range all(writers) {
 		switch reader := byName[writer.Name()]; {
-		case onlyTakesIndex(writer): // a map is compared through its field
+		case onlyTakesIndex(writer): // skip placeholders and map entries; a map is compared through its field
 		case reader == nil:
 			c.add(writer, "the message is missing from %s; %s (MESSAGE_REMOVED)", c.Reader,
 				c.OfNew("keep it, even if it is unused", "import it from a reference, or use the level BACKWARD"))
@@ -155,7 +155,8 @@ func (c *checker) compareFields(reader, writer protoreflect.FieldDescriptor) {
 		c.add(reader, "field %d changed from %s to %s; use %s, or a new field number (%s)", reader.Number(),
 			c.OfNew(describe(writer), describe(reader)), c.OfNew(describe(reader), describe(writer)),
 			c.OfNew(encoding(writer), encoding(reader)), code)
-	case reader.Kind() == protoreflect.StringKind || reader.Kind() == protoreflect.BytesKind: // never packed
+	case reader.Kind() == protoreflect.StringKind || reader.Kind() == protoreflect.BytesKind:
+		// Never packed, so singular and repeated are compatible.
 	case reader.IsList() != writer.IsList():
 		c.add(reader, "the numeric field %d is repeated in only one of the schemas; "+
 			"keep its label, or use a new field number (FIELD_NUMERIC_LABEL_CHANGED)", reader.Number())

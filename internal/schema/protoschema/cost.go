@@ -17,12 +17,14 @@ const maxSearchSteps = 20_000_000
 // rejected.
 type searches struct {
 	steps int
-	// widest is the largest number of members of a type that an option can have, and seen has those types.
+	// widest is the largest number of fields or enum values in any type that a custom option can contain. seen holds the
+	// message types visited so far.
 	widest int
 	seen   map[protoreflect.FullName]bool
 }
 
-// chargeNames accounts for linking, which looks up each name in each visible file under each prefix of the package.
+// chargeNames adds the estimated cost of linking file, and fails if the total exceeds maxSearchSteps. The linker looks
+// up each name under each prefix of the package, in the file itself and in each of its visible imports.
 func (s *searches) chargeNames(file *fileProto, visible int) error {
 	names := optionValues(file)
 	_ = walk.DescriptorProtos(file, func(_ protoreflect.FullName, element proto.Message) error {
@@ -37,7 +39,8 @@ func (s *searches) chargeNames(file *fileProto, visible int) error {
 	return nil
 }
 
-// chargeOptions accounts for interpreting options, which scans the members of a type for each value.
+// chargeOptions adds the estimated cost of interpreting the file's options, and fails if the total exceeds
+// maxSearchSteps. For each option value, the compiler scans the members of its type.
 func (s *searches) chargeOptions(file linker.Result) error {
 	_ = walk.Descriptors(file, func(element protoreflect.Descriptor) error {
 		if field, ok := element.(protoreflect.FieldDescriptor); ok && field.IsExtension() {
@@ -68,7 +71,7 @@ func (s *searches) reach(field protoreflect.FieldDescriptor) {
 	}
 }
 
-// optionValues returns an upper bound for the values in the uninterpreted options of a file.
+// optionValues returns an upper bound on the number of values in the uninterpreted options of a file.
 func optionValues(file *fileProto) (count int) {
 	filterOptions(file, func(_ proto.Message, option *rawOption) bool {
 		count += len(option.Name)

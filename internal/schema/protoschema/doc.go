@@ -1,4 +1,4 @@
 // Package protoschema parses, prints and compares Protobuf schemas, given as text or as base64 descriptors. Package
-// format uses it, and decoders take its descriptors. An import is a reference or a built-in file, and is never read
-// from a disk.
+// format uses it, and decoders get their message descriptors from it. An import resolves to a schema reference or a
+// built-in file, and is never read from disk.
 package protoschema

@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// arrange moves the messages that maps and groups imply behind the declared ones, so that an index means the same in
-// the text and in the descriptor. It then interprets the option map_entry.
+// arrange moves the messages that the parser generates for maps and groups after the explicitly declared ones, so that
+// a message index selects the same message in the text and in the descriptor. It records the number of declared
+// messages per scope in s.declared, and interprets explicit map_entry options.
 func (s *Schema) arrange(file *fileProto) {
 	s.declared[""] = declaredFirst(file.MessageType, file.Extension)
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {
@@ -82,7 +83,8 @@ func mayBeMap(field *fieldProto) bool {
 	return isRepeated(field) && field.Extendee == nil && shortTypeName(field) == camelCase("_"+field.GetName())+"Entry"
 }
 
-// markMapEntry interprets the option map_entry, if the message has the fields of one.
+// markMapEntry marks message as a map entry if it declares "option map_entry = true" and consists of a valid key field
+// and value field.
 func markMapEntry(message *messageProto) {
 	explicit := slices.ContainsFunc(message.GetOptions().GetUninterpretedOption(), func(option *rawOption) bool {
 		return optionName(option) == "map_entry" && option.GetIdentifierValue() == "true"
@@ -95,7 +97,8 @@ func markMapEntry(message *messageProto) {
 			return
 		}
 	}
-	switch protoreflect.Kind(message.Field[0].GetType()) { // a named type is not resolved yet, and counts as a double
+	// Reject invalid key types. A message or enum type is not resolved yet, and so reads as the default, double.
+	switch protoreflect.Kind(message.Field[0].GetType()) {
 	case protoreflect.DoubleKind, protoreflect.FloatKind, protoreflect.BytesKind:
 		return
 	}

@@ -17,14 +17,14 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// maxImportPaths bounds the files that one import makes visible through "import public", counting each path to a
-// file. The linker follows every path for every name.
+// maxImportPaths limits the number of imports visible in one file, directly or through "import public". A file that is
+// reachable along several paths counts once per path, because the linker follows every path for every name.
 const maxImportPaths = 1000
 
-// compiler links a file and its imports, each once.
+// compiler compiles a file and its imports. Each import is compiled only once.
 type compiler struct {
 	texts      map[string]string      // the text of each reference, by import path
-	files      map[string]linker.File // nil while a file is being compiled
+	files      map[string]linker.File // compiled imports by path; the value is nil while the file is being compiled
 	order      linker.Files
 	symbols    *linker.Symbols
 	searches   searches
@@ -41,7 +41,8 @@ func (c *compiler) compile(path, text string, strict bool) (*Schema, error) {
 	return c.link(path, text, strict, c.symbols)
 }
 
-// descriptorText returns a FileDescriptorProto as text. Its custom options can only be read after linking it once.
+// descriptorText converts a serialized FileDescriptorProto to .proto text. A descriptor with custom options is linked
+// first and then decoded again, because decoding the options requires their extension types.
 func (c *compiler) descriptorText(path string, data []byte) (string, error) {
 	file := new(fileProto)
 	read := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}
@@ -124,7 +125,8 @@ func (c *compiler) link(path, text string, strict bool, symbols *linker.Symbols)
 	return s, nil
 }
 
-// linkMapsLast links a file with its map entries unmarked, since the linker takes quadratic time to validate them.
+// linkMapsLast links a file, avoiding the linker's quadratic-time validation of maps. It clears the map_entry options
+// before linking, and then validates the map fields and restores the options itself.
 func linkMapsLast(file *fileProto, imports linker.Files, symbols *linker.Symbols) (linker.Result, error) {
 	entries := map[string]*messageProto{}
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {
@@ -174,7 +176,8 @@ func importsOf(file *fileProto) []string {
 	return paths
 }
 
-// resolveImports compiles the imports of a file, and removes those that are missing: most only declare options.
+// resolveImports compiles the imports of a file. An import that cannot be found is removed from the file and returned
+// in missing. That is not an error, because most such imports only declare options.
 func (c *compiler) resolveImports(file *fileProto) (imports linker.Files, missing []string, err error) {
 	paths, public := importsOf(file), file.PublicDependency
 	file.Dependency, file.PublicDependency, file.WeakDependency = nil, nil, nil
@@ -225,7 +228,8 @@ func (c *compiler) load(path string) (linker.File, error) {
 	return file, nil
 }
 
-// visibleExtensions returns the spellings under which a file can use extensions as options.
+// visibleExtensions returns the set of names by which the file's options can refer to its own and imported extensions:
+// each full name and its dot-separated suffixes. It fails if the imports would make linking too costly.
 func (c *compiler) visibleExtensions(file *fileProto, imports linker.Files) (map[string]bool, error) {
 	var own []string
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error {

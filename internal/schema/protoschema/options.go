@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// optionLines prints the options of an element as a paragraph of statements.
+// optionLines prints the options of an element as option statements, set off by blank lines.
 func (p *printer) optionLines(owner proto.Message) {
 	p.gap = true
 	for _, option := range p.options(owner) {
@@ -61,7 +61,8 @@ func (p *printer) options(owner proto.Message) []string {
 	})
 }
 
-// pseudoOptions returns the attributes of a field that are written like options.
+// pseudoOptions returns a field's default and json_name attributes, which use option syntax but are not stored as
+// options.
 func pseudoOptions(field *fieldProto) (options []string) {
 	if value := field.GetDefaultValue(); field.DefaultValue != nil {
 		switch field.GetType() {
@@ -78,7 +79,8 @@ func pseudoOptions(field *fieldProto) (options []string) {
 	return options
 }
 
-// eachValue visits the fields of a message by number, and a repeated one once for each element.
+// eachValue calls visit for each populated field of a message, in order of field number. For a list, it calls visit
+// once per element.
 func eachValue(message protoreflect.Message, visit func(protoreflect.FieldDescriptor, protoreflect.Value)) {
 	var fields []protoreflect.FieldDescriptor
 	for field := range message.Range {
@@ -97,7 +99,8 @@ func eachValue(message protoreflect.Message, visit func(protoreflect.FieldDescri
 	}
 }
 
-// literal prints a value in the text format. The output of package prototext is deliberately unstable.
+// literal formats a value in the Protobuf text format. It avoids package prototext, whose output is deliberately
+// unstable.
 func literal(field protoreflect.FieldDescriptor, value protoreflect.Value) string {
 	var parts []string
 	switch v := value.Interface().(type) {

@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// maxDepth bounds nesting in texts and in descriptors. Messages nest at most 31 deep, as in protoc.
+	// maxDepth limits the nesting depth of .proto texts and of descriptors. Message declarations have a separate limit of
+	// 31 levels, as in protoc.
 	maxDepth = 100
 	// maxMembers bounds the declarations in a file, a message or an enum, which the linker searches linearly.
 	maxMembers = 10_000
 	// maxName limits the length of an identifier, and of a message's name together with its enclosing messages. Every
 	// member's full name repeats that name.
 	maxName = 1024
-	// hiddenMapEntry stands for the option map_entry during validation. protoc forbids it, but registries write it.
+	// hiddenMapEntry temporarily replaces the option name map_entry, to hide it from the parser's validation. protoc
+	// forbids setting the option explicitly, but registries write it.
 	hiddenMapEntry = "map-entry"
 )
 
@@ -33,7 +35,8 @@ func parseText(path, text string) (*fileProto, error) {
 	if path == rootFile {
 		path = "schema" // the file name in error messages
 	}
-	plain, nesting := compat.BlankComments(text) // the lexer takes quadratic time for the comments of a line
+	// Remove comments first: the lexer takes time quadratic in the number of comments on a line.
+	plain, nesting := compat.BlankComments(text)
 	if nesting > maxDepth {
 		return nil, fmt.Errorf("the schema is nested more than %d levels deep", maxDepth)
 	}
@@ -65,7 +68,8 @@ func parseText(path, text string) (*fileProto, error) {
 	return file, nil
 }
 
-// prepare enforces the limits on a syntax tree, and hides the option map_entry.
+// prepare enforces maxName and maxMembers on a syntax tree, rejects duplicate optional fields, and renames the option
+// map_entry to hiddenMapEntry. scopeLength is the total length of the names of the enclosing messages.
 func prepare(node ast.Node, scopeLength int) error {
 	length := 0
 	switch node := node.(type) {
@@ -87,7 +91,7 @@ func prepare(node ast.Node, scopeLength int) error {
 		return fmt.Errorf("a name has more than %d bytes", maxName)
 	case !ok:
 		return nil
-	case len(parent.Children()) > maxMembers+4: // besides a keyword, a name and two braces
+	case len(parent.Children()) > maxMembers+4: // the 4 allows for a keyword, a name and two braces
 		return fmt.Errorf("a file, message, enum or list has more than %d members", maxMembers)
 	}
 	for _, child := range parent.Children() {
@@ -98,8 +102,8 @@ func prepare(node ast.Node, scopeLength int) error {
 	return checkOptionalNames(parent.Children())
 }
 
-// checkOptionalNames rejects repeated names of optional fields. The parser would first take cubic time to find a unique
-// name for the oneof of each.
+// checkOptionalNames rejects optional fields with duplicate names early. Otherwise the parser would take cubic time to
+// find a unique name for each field's synthetic oneof.
 func checkOptionalNames(members []ast.Node) error {
 	seen := map[string]bool{}
 	for _, member := range members {

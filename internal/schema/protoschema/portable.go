@@ -10,8 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// placeholderSuffix ends the name of an empty message that takes the index of a map entry or a group. Serializers count
-// those in the message indexes of records, but a .proto file cannot declare them.
+// placeholderSuffix is the name suffix of a placeholder: an empty message that occupies the position of a map entry or
+// group message. Serializers count such generated messages in the message indexes of records, but a .proto file cannot
+// declare them.
 const placeholderSuffix = "_Placeholder"
 
 func isPlaceholder(message *messageProto) bool {
@@ -19,7 +20,8 @@ func isPlaceholder(message *messageProto) bool {
 		len(message.Field)+len(message.NestedType)+len(message.EnumType)+len(message.Extension) == 0
 }
 
-// onlyTakesIndex reports whether a message is a map entry or a placeholder, which no record has as its type.
+// onlyTakesIndex reports whether message is a map entry or a placeholder (see placeholderSuffix). Such a message can
+// occupy a message index, but is never the type of a record.
 func onlyTakesIndex(message protoreflect.MessageDescriptor) bool {
 	return message.IsMapEntry() ||
 		strings.HasSuffix(string(message.Name()), placeholderSuffix) && message.Fields().Len()+message.Messages().Len() == 0
@@ -60,7 +62,8 @@ func keepGroupIndexes(messages []*messageProto, fields []*fieldProto) []*message
 	return moveLast(messages, groupNames(fields), true)
 }
 
-// descriptorBytes decodes a serialized schema. No valid text is also base64, which has no semicolons or braces.
+// descriptorBytes decodes a base64 descriptor, and returns false if text is not base64. Valid .proto text cannot be
+// mistaken for one, because it always contains a semicolon or a brace.
 func descriptorBytes(text string) ([]byte, bool) {
 	if strings.ContainsAny(text, ";{") {
 		return nil, false
@@ -82,8 +85,9 @@ func IsPortable(text string) bool {
 		(!strings.Contains(text, "(confluent.") || strings.Contains(text, metaFile))
 }
 
-// Portable returns a printed schema as protoc accepts it, with the same message indexes: declared map entries become
-// maps, and Confluent's options get their import.
+// Portable rewrites a printed schema so that protoc accepts it, without changing its message indexes. Explicit map
+// entry messages become map fields, and a missing import for Confluent's options is added. normalized says whether
+// printed is in normalized form.
 func Portable(printed string, normalized bool) string {
 	if IsPortable(printed) {
 		return printed
@@ -94,7 +98,8 @@ func Portable(printed string, normalized bool) string {
 	})
 }
 
-// WithoutEntries turns the declared map entries of a printed schema into maps, so that they take no message indexes.
+// WithoutEntries rewrites the explicit map entry messages of a printed schema as map fields. Unlike Portable it leaves
+// no placeholders, so the entries no longer occupy message indexes.
 func WithoutEntries(printed string) string {
 	if IsPortable(printed) {
 		return printed
@@ -131,7 +136,8 @@ func rewrite(printed string, sorted bool, change func(*fileProto)) string {
 	return (&printer{sorted: sorted}).file(file, file)
 }
 
-// implyEntries marks the map entries that parsed messages declare, so that they are printed as maps.
+// implyEntries marks the explicitly declared map entry messages nested in messages, so that the printer writes map
+// fields instead. If keepIndexes is true, it leaves placeholders that preserve the indexes of the other messages.
 func implyEntries(messages []*messageProto, keepIndexes bool) {
 	for _, message := range messages {
 		nested := message.NestedType
@@ -153,7 +159,8 @@ func implyEntries(messages []*messageProto, keepIndexes bool) {
 	}
 }
 
-// Confuses reports whether the indexes of one of a writer's messages select another message in this schema.
+// Confuses reports whether s could decode a record written with writer as the wrong message type, because the same
+// message indexes select differently named messages in the two schemas.
 func (s *Schema) Confuses(writer *Schema) (confuses bool) {
 	_ = walk.Descriptors(writer.linked, func(element protoreflect.Descriptor) error {
 		if message, ok := element.(protoreflect.MessageDescriptor); ok {

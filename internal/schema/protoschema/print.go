@@ -12,10 +12,12 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// printer prints a descriptor, linked or not. It must tolerate an invalid one, whose text the parser then rejects.
+// printer prints a linked or unlinked file descriptor as .proto text. It must tolerate an invalid descriptor, which is
+// only rejected when the printed text is parsed.
 type printer struct {
 	sorted bool
-	// entries prints map entries as messages. A client that registers a descriptor counts them in message indexes.
+	// entries is true to print map entries as explicit messages instead of map fields. A client that registers a
+	// descriptor counts the entries in its message indexes.
 	entries bool
 	unknown map[proto.Message][]*rawOption
 
@@ -25,7 +27,7 @@ type printer struct {
 	gap    bool // whether a blank line precedes the next line
 }
 
-// implied has the messages of a scope that are printed as part of a map or a group, by name.
+// implied holds, by name, the messages of a scope that are printed inline as part of a map or group field.
 type implied map[string]*messageProto
 
 func (p *printer) line(format string, args ...any) {
@@ -50,7 +52,7 @@ func (p *printer) block(head string, body func()) {
 	}
 }
 
-// inOrder returns a list, sorted by a key if the printer normalizes.
+// inOrder returns a copy of list sorted by key if p.sorted is set, and otherwise list itself.
 func inOrder[T any, K cmp.Ordered](p *printer, list []T, key func(T) K) []T {
 	if !p.sorted {
 		return list
@@ -58,7 +60,8 @@ func inOrder[T any, K cmp.Ordered](p *printer, list []T, key func(T) K) []T {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return cmp.Compare(key(a), key(b)) })
 }
 
-// file prints a file with the imports of source.
+// file returns the .proto text of file. It takes the import statements from source, the descriptor as written, because
+// linking can change the imports.
 func (p *printer) file(file, source *fileProto) string {
 	if p.syntax = cmp.Or(file.GetSyntax(), "proto2"); p.syntax == "editions" {
 		p.line("edition = %q;", strings.TrimPrefix(file.GetEdition().String(), "EDITION_"))
@@ -98,7 +101,8 @@ func (p *printer) imports(file *fileProto) {
 	}
 }
 
-// split separates the messages of a scope that get a declaration from those that its fields imply.
+// split divides the messages of a scope into those that are printed as message declarations, and those that are printed
+// inline as part of a map or group field.
 func (p *printer) split(messages []*messageProto, fields []*fieldProto) (declared []*messageProto, inline implied) {
 	groups, entries := groupNames(fields), map[string]bool{}
 	for _, field := range fields {
@@ -109,7 +113,8 @@ func (p *printer) split(messages []*messageProto, fields []*fieldProto) (declare
 	inline = implied{}
 	for _, message := range slices.Backward(messages) {
 		isMap := entries[message.GetName()] && message.GetOptions().GetMapEntry()
-		// In a linked file, an entry before a declared message was declared too, and takes up an index.
+		// In a linked file, generated map entries come last. An entry that precedes a declared message was therefore
+		// explicit, and must be printed as a message to preserve the message indexes.
 		if groups[message.GetName()] || isMap && (!p.sorted || len(declared) == 0) {
 			inline[message.GetName()] = message
 		} else {
@@ -138,7 +143,8 @@ func (p *printer) messageBody(message *messageProto) {
 	p.reservedNames(message.ReservedName)
 	p.optionLines(message)
 	declared, inline := p.split(message.NestedType, slices.Concat(message.Field, message.Extension))
-	// Print nested messages before the fields, so that compilers assign the same message indexes.
+	// With placeholders, print the nested messages before the fields. A compiler then puts the map entries that it
+	// generates last, and the message indexes stay the same.
 	if slices.ContainsFunc(declared, isPlaceholder) {
 		p.types(declared, nil)
 		declared, p.gap = nil, true
@@ -202,7 +208,8 @@ func (p *printer) field(field *fieldProto, inline implied) {
 	tail := fmt.Sprintf("= %d%s", field.GetNumber(), p.optionList(field))
 	switch message := inline[shortTypeName(field)]; {
 	case message != nil && isGroup(field):
-		delete(inline, message.GetName()) // printing it for several fields would take exponential time
+		// Print each group body once. Repeating it for several fields could take exponential time.
+		delete(inline, message.GetName())
 		p.block(label+"group "+message.GetName()+" "+tail, func() { p.messageBody(message) })
 	case message.GetOptions().GetMapEntry() && mayBeMap(field) && !p.entries:
 		p.line("map<%s, %s> %s %s;", typeName(message.Field[0]), typeName(message.Field[1]), field.GetName(), tail)

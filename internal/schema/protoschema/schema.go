@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/compat"
 )
 
-// rootFile is the path of a schema's own file. The registry stores none, and clients use this one.
+// rootFile is the file path given to the schema being parsed, as opposed to its imports. The registry stores no path,
+// and clients use this one.
 const rootFile = "default"
 
 type (
@@ -25,18 +26,19 @@ type (
 
 // Schema is a parsed Protobuf file.
 type Schema struct {
-	source *fileProto // with names and options as written
+	source *fileProto // the unlinked descriptor, with names and options as written
 	linked linker.Result
 	files  linker.Files // the linked file and all files that it imports
-	// unknown has the options that no import declares, by the element of the linked file that had them.
+	// unknown maps each element of the linked file to its options that could not be interpreted, for example because no
+	// import declares them.
 	unknown map[proto.Message][]*rawOption
-	// declared counts the messages that the text declares in a message, or under "" in the file. They precede the types
-	// that maps and groups imply.
+	// declared maps a message's name to the number of nested messages that the text declares explicitly. The key "" is the
+	// top level. These messages precede the ones generated for maps and groups.
 	declared map[protoreflect.FullName]int
 }
 
-// Parse parses the text or the base64 descriptor of a file. Imports and custom options may be unknown as long as all
-// types resolve. Only a strict parse rejects invalid values of options.
+// Parse parses a Protobuf schema, given as .proto text or a base64 descriptor. Missing imports and undeclared custom
+// options are allowed as long as all types resolve. Invalid option values are rejected only if strict is true.
 func Parse(text string, references []compat.Reference, strict bool) (s *Schema, err error) {
 	defer func() { // recover from the compiler's panics, as protocompile.Compiler does
 		if cause := recover(); cause != nil {
@@ -57,11 +59,12 @@ func Parse(text string, references []compat.Reference, strict bool) (s *Schema, 
 // File returns the file's descriptor.
 func (s *Schema) File() protoreflect.FileDescriptor { return s.linked }
 
-// Types resolves the messages and extensions of the file and of all that it imports.
+// Types returns a resolver for the messages and extensions of the file and of its transitive imports.
 func (s *Schema) Types() linker.Resolver { return s.files.AsResolver() }
 
-// Message returns the message that the indexes in a record's header select. Indexes count only the messages that the
-// text declares, and not those that maps and groups imply. No indexes select the first message.
+// Message returns the message type selected by a record's message indexes, which form a path through nested messages.
+// Indexes count only explicitly declared messages, not those generated for maps and groups. An empty list selects the
+// first message.
 func (s *Schema) Message(indexes []int) (protoreflect.MessageDescriptor, error) {
 	if len(indexes) == 0 {
 		indexes = []int{0}
@@ -82,7 +85,7 @@ func (s *Schema) Message(indexes []int) (protoreflect.MessageDescriptor, error) 
 	return message, nil
 }
 
-// Only returns the file's message if it declares exactly one, and otherwise nil.
+// Only returns the file's message if it declares exactly one, counting nested messages, and otherwise nil.
 func (s *Schema) Only() protoreflect.MessageDescriptor {
 	if s.declared[""] != 1 || s.declared[s.linked.Messages().Get(0).FullName()] > 0 {
 		return nil
@@ -90,7 +93,7 @@ func (s *Schema) Only() protoreflect.MessageDescriptor {
 	return s.linked.Messages().Get(0)
 }
 
-// Indexes is the inverse of Message.
+// Indexes returns the message indexes that select message. It is the inverse of Message.
 func (s *Schema) Indexes(message protoreflect.MessageDescriptor) []int {
 	var indexes []int
 	for ok := true; ok; message, ok = message.Parent().(protoreflect.MessageDescriptor) {
@@ -116,8 +119,9 @@ func (s *Schema) Serialized() (string, error) {
 	return base64.StdEncoding.EncodeToString(data), err
 }
 
-// Print returns the file without comments in a fixed layout. Normalizing qualifies type names and sorts imports,
-// options, fields and enum values. Messages keep their order, because records refer to them by index.
+// Print returns the file as .proto text in a fixed layout, without comments. If normalize is true, it qualifies type
+// names and sorts imports, options, fields and enum values. Messages keep their order, because records refer to them by
+// index.
 func (s *Schema) Print(normalize bool) string {
 	if normalize {
 		return (&printer{sorted: true, unknown: s.unknown}).file(s.linked.FileDescriptorProto(), s.source)

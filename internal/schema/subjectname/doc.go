@@ -1,3 +1,3 @@
-// Package subjectname takes apart the names of a schema registry's subjects, such as ":.context:topic-value". The
-// registry and its clients use it. It validates nothing.
+// Package subjectname splits and builds the subject names of a schema registry, such as ":.context:topic-value". The
+// registry and its clients use it. It does not validate names.
 package subjectname

@@ -21,7 +21,7 @@ func Split(subject string) (context, name string) {
 	return subject[:len(subject)-len(name)], name
 }
 
-// Qualify puts a subject into a context, unless it names one itself.
+// Qualify prepends context, a prefix such as ":.eu:", to subject, unless subject already has a context prefix.
 func Qualify(context, subject string) string {
 	if strings.HasPrefix(subject, ":.") {
 		return subject
@@ -29,7 +29,7 @@ func Qualify(context, subject string) string {
 	return context + subject
 }
 
-// Resolve is Qualify in the stored form, which has no prefix for the default context.
+// Resolve is like Qualify, but returns the subject as the registry stores it, without a prefix for the default context.
 func Resolve(context, subject string) string {
 	context, name := Split(Qualify(context, subject))
 	return context + name
@@ -38,12 +38,14 @@ func Resolve(context, subject string) string {
 // ContextName converts a context prefix, such as ":.eu:" or "", to the context's name, such as ".eu" or ".".
 func ContextName(prefix string) string { return cmp.Or(strings.Trim(prefix, ":"), ".") }
 
-// ContextPrefix returns the explicit prefix of a context, whose name may lack the dot.
+// ContextPrefix converts a context name, such as ".eu" or "eu", to the prefix ":.eu:". For the default context it
+// returns ":.:".
 func ContextPrefix(name string) string {
 	return ":." + strings.TrimPrefix(strings.Trim(name, ":"), ".") + ":"
 }
 
-// Topic returns the topic of a subject TOPIC-key, TOPIC-value or TOPIC-RECORD, or "". A record's name has no hyphen.
+// Topic returns the topic of a subject named TOPIC-key, TOPIC-value or TOPIC-RECORD, or "" if the name has no hyphen.
+// It splits at the last hyphen, because a record name cannot contain one.
 func Topic(subject string) string {
 	_, name := Split(subject)
 	return name[:max(strings.LastIndexByte(name, '-'), 0)]

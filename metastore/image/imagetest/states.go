@@ -19,8 +19,8 @@ type State struct {
 	enter func(*image.Image, *image.Topic) *image.Image
 }
 
-// States returns the states of a topic. It includes, as states, the feature levels at and just below those that
-// introduce a rule.
+// States returns all states that a test can put a topic in. They include pseudo-states that set the feature level to
+// one that introduces a rule, or to the level just below.
 func States() []State {
 	link := func(name, kind string, change func(*image.TopicLink)) State {
 		return State{name, kind, func(img *image.Image, topic *image.Topic) *image.Image {
@@ -90,11 +90,13 @@ func In(states ...State) *image.Image {
 	return img.WithTopic(topic)
 }
 
-// Operations are what a test tries, by name.
+// Operations maps names to the operations under test. Each runs against an image from In, and returns its rejection or
+// nil.
 type Operations map[string]func(*image.Image) error
 
-// Report prints the result of each operation for an ordinary topic, and for each state that changes it. A pair of
-// states is left out if its result equals that of the first of the two that changes the result alone.
+// Report returns a text that lists the result of each operation for an ordinary topic, and for each state that changes
+// the result. A pair of states is listed only if its result is unexpected. The expected result is that of the first
+// state alone or, if that state has no effect, that of the second.
 func (all Operations) Report() string {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -19,9 +19,9 @@ const (
 	idShift = 100
 )
 
-// Server is an http.Handler.
+// Server is an in-memory Iceberg REST catalog. It implements http.Handler.
 type Server struct {
-	// Access returns further members of a table's response, such as "config". It may be nil.
+	// Access, if not nil, returns additional JSON members for table responses, such as "config".
 	Access func() map[string]any
 
 	warehouse string

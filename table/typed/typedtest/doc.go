@@ -1,3 +1,2 @@
-// Package typedtest has a schema source in memory, and encodes records for it with the formats' own libraries. Only
-// tests use it.
+// Package typedtest provides an in-memory schema.Source for tests, and helpers that encode records for its schemas.
 package typedtest

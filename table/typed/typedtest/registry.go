@@ -12,15 +12,15 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 )
 
-// Registry is a schema.Source. Ids count from 1, and a GUID starts with the four bytes of its id.
+// Registry is an in-memory schema.Source. Schema ids start at 1, and the first four bytes of a GUID are read as the id.
 type Registry struct {
 	Stored   []schema.Stored
 	Requests atomic.Int64
-	// FailAt is the number of a request that fails, or 0.
+	// FailAt, if not 0, makes the request with that number (counting from 1) fail with schema.ErrUnavailable.
 	FailAt int64
 }
 
-// Add registers the next version of a subject, and returns the prefix of its records.
+// Add registers the next version of a subject, and returns the wire format prefix for its schema id.
 func (r *Registry) Add(subject, kind, text string, references ...schema.Reference) (prefix string) {
 	stored := schema.Stored{Subject: subject, Type: kind, Text: text, References: references}
 	stored.ID, stored.Version = int32(len(r.Stored)+1), len(r.versionsOf(subject))+1
@@ -28,7 +28,7 @@ func (r *Registry) Add(subject, kind, text string, references ...schema.Referenc
 	return Prefix(stored.ID)
 }
 
-// Prefix returns the five bytes that name an id.
+// Prefix returns the five-byte wire format prefix for a schema id: a zero byte and the big-endian id.
 func Prefix(id int32) string { return string(binary.BigEndian.AppendUint32([]byte{0}, uint32(id))) }
 
 // Avro registers a schema and returns its serializer.
@@ -98,7 +98,7 @@ func (r *Registry) Version(_ context.Context, subject string, version int) (sche
 	return r.find(versions, version)
 }
 
-// IDs lists the numbers of all schemas.
+// IDs returns the numeric ids of all schemas.
 func (r *Registry) IDs(context.Context) (ids []schema.ID, _ error) {
 	for _, stored := range r.Stored {
 		ids = append(ids, schema.ID{Number: stored.ID})

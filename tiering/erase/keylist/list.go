@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxEntries bounds a list, which takes about 20 bytes of memory for each entry.
+	// MaxEntries is the maximum number of keys or offsets in a List. Each takes about 20 bytes of memory.
 	MaxEntries = 2_000_000
 	saltBytes  = 16
 )
@@ -29,10 +29,11 @@ type List struct {
 	byOffset bool
 	salt     [saltBytes]byte
 	entries  []entry // sorted and distinct
-	aliases  []entry // sorted and distinct: keys in the form in which a table stores them
+	aliases  []entry // hashes of the keys as an exported table stores them; sorted and distinct
 	starts   []int32 // for each prefix high>>shift, the index of the first entry with that prefix or a higher one
 	shift    int     // chosen so that each prefix has about one entry
-	padded   int     // text keys with quotes or invisible characters at an end; not stored
+	// Number of text keys that start or end with a space, quote, separator or invisible character; not serialized.
+	padded int
 }
 
 // Len returns the number of distinct keys or offsets.
@@ -72,7 +73,8 @@ func (l *List) Find(partition int32, offset int64, key []byte) (int, bool) {
 	return int(l.starts[prefix]) + at, found
 }
 
-// MayMatch reports whether the list can name a record in the offsets [from, to) of a partition.
+// MayMatch reports whether the list may match a record in the offset range [from, to) of a partition. It is always true
+// for a list of keys.
 func (l *List) MayMatch(partition int32, from, to int64) bool {
 	if !l.byOffset {
 		return true
@@ -81,7 +83,8 @@ func (l *List) MayMatch(partition int32, from, to int64) bool {
 	return at < len(l.entries) && compare(l.entries[at], entry{uint64(partition), uint64(to)}) < 0
 }
 
-// HasAlias reports whether a key is one of the aliases that Read was given.
+// HasAlias reports whether key is an alternative form of a listed key, as returned by the Alias function passed to
+// Read.
 func (l *List) HasAlias(key []byte) bool {
 	_, found := slices.BinarySearchFunc(l.aliases, l.hash(key), compare)
 	return found && key != nil

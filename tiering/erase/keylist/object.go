@@ -40,7 +40,7 @@ func (l *List) Encode() []byte {
 	return binary.BigEndian.AppendUint32(data, checksum(data))
 }
 
-// Decode checks and reads what Encode has returned.
+// Decode verifies and decodes the output of Encode.
 func Decode(data []byte) (*List, error) {
 	count, end := (len(data)-encodedBytes(0))/entryBytes, len(data)-crc32.Size
 	switch {

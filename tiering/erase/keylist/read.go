@@ -19,7 +19,7 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 )
 
-// Format says what each line of a file is.
+// Format specifies how the lines of an input file are interpreted.
 type Format string
 
 // The formats.
@@ -37,7 +37,7 @@ const maxLineBytes = 2 << 20
 // caller keeps Salt, so the receipt does not help to guess the keys.
 type Proof struct{ Salt, Digest string }
 
-// Alias returns the other forms in which the topic's table stores some keys.
+// Alias returns the alternative encodings in which the topic's exported table stores the given keys.
 type Alias func(keys [][]byte) ([][]byte, error)
 
 // aliasBatchBytes is the total size of the keys that are passed to an Alias in one call.
@@ -89,7 +89,8 @@ func saltSuffix(format Format) string {
 	return "-" + string(format)
 }
 
-// Reread is Read with the salt of an earlier Proof. The digest is the same only for the same file and format.
+// Reread is like Read, but uses the salt of an earlier Proof. It reproduces that Proof's digest only for the same file
+// and format.
 func Reread(in io.Reader, format Format, alias Alias, salt string) (*List, Proof, error) {
 	if !slices.Contains([]Format{Text, Hex, Base64, Offsets}, format) {
 		return nil, Proof{}, fmt.Errorf("unknown key encoding %q: use text, hex or base64", format)
@@ -154,7 +155,7 @@ func (l *List) add(line []byte, format Format, batch *aliasBatch) error {
 
 func isPadding(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(` "',;`, r) }
 
-// Notes returns warnings about the file that Read has read.
+// Notes returns user-facing warnings about suspicious lines in the file that the list was read from.
 func (l *List) Notes() []string {
 	if l.padded == 0 {
 		return nil

@@ -20,14 +20,14 @@ type container struct {
 	account, endpoint, name string
 	class                   remote.Class
 	scope                   string // the encryption scope of new blobs
-	// The constants of the same names, which tests lower.
+	// These fields default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes, blockBytes int64
 
-	namespace atomic.Int32 // see findNamespace
-	sending   atomic.Int32 // uploads that are sending blocks
+	namespace atomic.Int32 // whether the account's namespace is flat or hierarchical; set by findNamespace
+	sending   atomic.Int32 // number of uploads that are sending blocks
 }
 
-// Connect is the objectstore.Connect of azure://.
+// Connect is the objectstore.Connect function for azure:// URLs.
 func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	parameters := location.Query()
 	c := &container{
@@ -106,17 +106,18 @@ func (c *container) head(key string, read remote.Consumer) remote.Request {
 func (c *container) Delete(ctx context.Context, keys ...string) error {
 	return c.DeleteEach(ctx, keys, func(ctx context.Context, key string) error {
 		err := c.remove(ctx, key, "", nil)
-		if remote.ResponseOf(err).Code == "SnapshotsPresent" { // a snapshot cannot outlive its blob
+		if remote.ResponseOf(err).Code == "SnapshotsPresent" { // Azure deletes a blob only together with its snapshots
 			return c.remove(ctx, key, "", map[string]string{"X-Ms-Delete-Snapshots": "include"})
 		}
 		return err
 	})
 }
 
-// DeleteVersion expects the parameter that selects a version or a snapshot as the ID.
+// DeleteVersion implements objectstore.Versions. version.ID must be a query parameter as returned by ListVersions:
+// "versionid=..." or "snapshot=...".
 func (c *container) DeleteVersion(ctx context.Context, version objectstore.Version) error {
 	if name, id, _ := strings.Cut(version.ID, "="); id == "" || name != "versionid" && name != "snapshot" {
-		// The request would delete the current blob.
+		// Without a version or snapshot id, the request would delete the current blob.
 		return objectstore.LocalFailure(objectstore.OpDelete, c.Label(), version.Key, nil, errors.New("invalid version id"))
 	}
 	err := c.remove(ctx, version.Key, version.ID, nil)

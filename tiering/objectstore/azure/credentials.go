@@ -25,14 +25,17 @@ import (
 )
 
 const (
-	// apiVersion is the first for which Microsoft's libraries start a listing at a key.
+	// apiVersion is the Blob API version to request. It is the first in which Microsoft's SDKs support startFrom, which
+	// starts a listing at a given key.
 	apiVersion = "2026-02-06"
 
 	credentialSources = "AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, " +
 		"a service principal, a workload or managed identity, or az login"
 )
 
-// fetchCredentials skips the variables of another account, so that one process can use several accounts.
+// fetchCredentials looks in the environment for a connection string, an account key or a SAS token, and otherwise
+// requests an Entra ID token. It ignores variables that belong to another storage account, so that one process can use
+// several accounts.
 func (c *container) fetchCredentials(ctx context.Context, client *http.Client) (objectstore.Credentials, error) {
 	found, err := c.fromConnectionString(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"))
 	if err != nil || found != (objectstore.Credentials{}) {
@@ -51,7 +54,8 @@ func (c *container) fetchCredentials(ctx context.Context, client *http.Client) (
 	return fetchToken(ctx, client)
 }
 
-// fromConnectionString returns nothing if the text is empty or belongs to another account.
+// fromConnectionString extracts the credentials from an Azure connection string. It returns zero credentials if text is
+// empty or belongs to another account.
 func (c *container) fromConnectionString(text string) (none objectstore.Credentials, err error) {
 	fields := map[string]string{}
 	for field := range strings.SplitSeq(text, ";") {
@@ -76,8 +80,9 @@ func (c *container) fromConnectionString(text string) (none objectstore.Credenti
 	return none, nil
 }
 
-// fetchToken creates its source each time, because a source would return a rejected token again from its cache.
-// That does not help with a managed identity, whose tokens are cached for the whole process and by Azure itself.
+// fetchToken obtains an Entra ID token. It creates a new credential source on each call, because a reused source would
+// return a rejected token from its cache. That does not help with a managed identity, whose tokens are cached
+// process-wide and by Azure itself.
 func fetchToken(ctx context.Context, client *http.Client) (none objectstore.Credentials, err error) {
 	var source azcore.TokenCredential
 	options := azcore.ClientOptions{Transport: client, Retry: policy.RetryOptions{MaxRetries: -1}}
@@ -93,7 +98,7 @@ func fetchToken(ctx context.Context, client *http.Client) (none objectstore.Cred
 	}
 	token, err := source.GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{"https://storage.azure.com/.default"}})
 	if err != nil {
-		return none, errors.New(strings.Join(strings.Fields(err.Error()), " ")) // it has many lines
+		return none, errors.New(strings.Join(strings.Fields(err.Error()), " ")) // flatten the SDK's multi-line error message
 	}
 	return objectstore.Credentials{Token: token.Token, Expires: token.ExpiresOn}, nil
 }
@@ -104,7 +109,8 @@ func (c *container) authorize(request *http.Request, credentials objectstore.Cre
 	switch {
 	case credentials.Signature != "":
 		signature := strings.TrimPrefix(strings.TrimSpace(credentials.Signature), "?")
-		if !strings.Contains(signature, "api-version=") { // Azure would use the signature's version, not the header's
+		// Without api-version, Azure uses the signature's version instead of the header's.
+		if !strings.Contains(signature, "api-version=") {
 			signature += "&api-version=" + apiVersion
 		}
 		request.URL.RawQuery = strings.TrimPrefix(request.URL.RawQuery+"&"+signature, "&")
@@ -122,8 +128,9 @@ func (c *container) authorize(request *http.Request, credentials objectstore.Cre
 	return nil
 }
 
-// stringToSign follows "Authorize with Shared Key". Azure's order of headers differs from byte order only for names
-// that this package does not send, and no parameter is repeated.
+// stringToSign builds the canonical request string specified in Azure's "Authorize with Shared Key". It sorts headers
+// in byte order, which matches Azure's order for all headers that this package sends, and assumes that no query
+// parameter is repeated.
 func stringToSign(account string, request *http.Request) string {
 	length := ""
 	if request.ContentLength > 0 {

@@ -20,10 +20,11 @@ const (
 
 func parseError(e *remote.ResponseError, header http.Header, body []byte) {
 	var parsed struct{ Code, Message, AuthenticationErrorDetail string }
-	_ = xml.Unmarshal(body, &parsed) // a response to HEAD has only the header
+	_ = xml.Unmarshal(body, &parsed) // a HEAD response has no body; its error code is in the header
 	e.Code, e.Message = cmp.Or(header.Get("X-Ms-Error-Code"), parsed.Code), parsed.Message
 	if parsed.AuthenticationErrorDetail != "" {
-		summary, _, _ := strings.Cut(e.Message, "\n") // the client keeps only the first line
+		// remote.Client keeps only the first line of a message, so put the detail there.
+		summary, _, _ := strings.Cut(e.Message, "\n")
 		e.Message = summary + " " + parsed.AuthenticationErrorDetail
 	}
 	e.Renew = e.Status == http.StatusUnauthorized || e.Code == codeAuthentication

@@ -28,7 +28,7 @@ const maxSortedKeys = 1_000_000
 type blob struct {
 	Name struct {
 		Text    string `xml:",chardata"`
-		Encoded bool   `xml:",attr"` // the name has characters that no key has
+		Encoded bool   `xml:",attr"` // true if the name had to be encoded, and so cannot be a valid key
 	}
 	Snapshot         string
 	VersionID        string `xml:"VersionId"`
@@ -41,7 +41,7 @@ func (b blob) info() objectstore.ObjectInfo {
 	return objectstore.ObjectInfo{Key: b.Name.Text, Size: b.Size}
 }
 
-// pager lists the blobs from the key start on, which is included.
+// pager returns a Pager that lists the blobs under prefix, beginning at the key start (inclusive).
 func (c *container) pager(prefix, start, include, size string) remote.Pager[blob] {
 	return func(ctx context.Context, cursor string) ([]blob, string, error) {
 		query := map[string]string{
@@ -63,8 +63,9 @@ func (c *container) pager(prefix, start, include, size string) remote.Pager[blob
 	}
 }
 
-// findNamespace learns the account's kind of namespace from any blob, because Get Account Information needs more
-// permissions. It returns unknownNamespace only if the prefix has no blobs.
+// findNamespace determines whether the account's namespace is flat or hierarchical, and caches the result. It inspects
+// a listed blob, because Get Account Information needs more permissions. It returns unknownNamespace if the prefix has
+// no blobs or the listing fails.
 func (c *container) findNamespace(ctx context.Context, prefix string) (int32, error) {
 	namespace := c.namespace.Load()
 	if namespace != unknownNamespace {
@@ -99,7 +100,8 @@ func (c *container) List(ctx context.Context, prefix, startAfter string, visit r
 	})
 }
 
-// listSorted reads the whole prefix first, because a hierarchical namespace sorts the slash before all other bytes.
+// listSorted visits the blobs under prefix in byte order. It must read and sort the whole listing first, because a
+// hierarchical namespace orders the slash before all other bytes.
 func (c *container) listSorted(ctx context.Context, prefix string, visit remote.Visitor) error {
 	var objects []objectstore.ObjectInfo
 	err := remote.EachEntry(ctx, c.Client, prefix, c.pager(prefix, "", "", ""), func(b blob) error {
@@ -119,10 +121,11 @@ func (c *container) listSorted(ctx context.Context, prefix string, visit remote.
 	return err
 }
 
-// ListVersions omits soft-deleted blobs and uncommitted blocks, which firn cannot delete. KeptCopies names them.
+// ListVersions implements objectstore.Versions. It lists snapshots and noncurrent versions, but not soft-deleted blobs
+// or uncommitted blocks, which firn cannot delete and KeptCopies reports instead.
 func (c *container) ListVersions(ctx context.Context, prefix string, visit func(objectstore.Version) error) error {
 	namespace, err := c.findNamespace(ctx, objectstore.Below(c.Prefix))
-	if err != nil || namespace == hierarchicalNamespace { // which has no versions
+	if err != nil || namespace == hierarchicalNamespace { // a hierarchical namespace has no blob versions
 		return err
 	}
 	pager := c.pager(prefix, "", "snapshots,versions", remote.PageSize(ctx))

@@ -38,7 +38,8 @@ func (c *container) Probe(ctx context.Context, p objectstore.Probe) error {
 	return nil
 }
 
-// ensureContainer creates a missing container only in an emulator. In Azure, the name is more likely a mistake.
+// ensureContainer checks that the container exists. It creates a missing container only at a non-Azure endpoint, such
+// as an emulator. In Azure itself, a missing container more likely means a mistyped name.
 func (c *container) ensureContainer(ctx context.Context, p objectstore.Probe) error {
 	err := p.Await(ctx, func(ctx context.Context) error {
 		_, _, err := c.pager(objectstore.Below(p.Prefix), "", "", "1")(ctx, "")
@@ -49,11 +50,11 @@ func (c *container) ensureContainer(ctx context.Context, p objectstore.Probe) er
 	}
 	return c.Retry(ctx, remote.Request{
 		Operation: objectstore.OpCreateBucket, Method: http.MethodPut, URL: c.url("", "restype=container"),
-		Accept: http.StatusConflict, // another node was faster
+		Accept: http.StatusConflict, // another node has just created the container
 	})
 }
 
-// probeBlocks writes a blob as large ones are written, and checks its encryption.
+// probeBlocks tests the block upload used for large blobs, and checks that the encryption scope, if any, was applied.
 func (c *container) probeBlocks(ctx context.Context, p objectstore.Probe) error {
 	key, body := objectstore.Below(p.Prefix)+p.PartsKey(), strings.NewReader(objectstore.ProbeContent)
 	u := &upload{container: c, operation: objectstore.OpPut, key: key, body: body, size: body.Size()}

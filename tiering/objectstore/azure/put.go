@@ -25,12 +25,14 @@ import (
 )
 
 const (
-	// maxSinglePutBytes and blockBytes bound what is sent again after a failure. They are the same as for S3.
+	// A blob larger than maxSinglePutBytes is uploaded in blocks of blockBytes, which limits the data that is resent after
+	// a failure. The S3 back end uses the same sizes.
 	maxSinglePutBytes = 64 << 20
 	blockBytes        = 16 << 20
-	// maxBlocks is Azure's limit. Larger blobs get larger blocks.
+	// maxBlocks is Azure's limit on the blocks of a blob. The block size is raised if a blob would need more.
 	maxBlocks = 50_000
-	// Concurrent uploads share sharedBlocksInFlight, and each gets at least minBlocksInFlight.
+	// Concurrent uploads divide sharedBlocksInFlight parallel requests among them, but each upload may send at least
+	// minBlocksInFlight blocks at a time.
 	sharedBlocksInFlight = 16
 	minBlocksInFlight    = 4
 
@@ -53,7 +55,8 @@ var errFinalDot = errors.New("a part of the path ends in a dot, which Azure may 
 
 func hasFinalDot(path string) bool { return strings.Contains(path+"/", "./") }
 
-// checkPut also rejects a key that a listing might return under another name.
+// checkPut is like objectstore.CheckPut, but also rejects a key with a component that ends in a dot. Azure may remove
+// the dot, and would then list the blob under a different name.
 func (c *container) checkPut(operation objectstore.Operation, key string, size int64) error {
 	if err := objectstore.CheckPut(operation, c.Label(), key, size); err != nil || !hasFinalDot(key) {
 		return err
@@ -127,7 +130,8 @@ func (u *upload) inBlocks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Latest also finds committed blocks, so the request can be repeated after a lost response.
+	// A <Latest> element matches committed as well as uncommitted blocks, so the request can be repeated after a lost
+	// response.
 	list := xml.Header + "<BlockList><Latest>" + strings.Join(ids, "</Latest><Latest>") + "</Latest></BlockList>"
 	err = u.Retry(ctx, remote.Request{
 		Operation: u.operation, Key: u.key, Method: http.MethodPut, URL: u.url(u.key, "comp=blocklist"),
@@ -140,7 +144,8 @@ func (u *upload) inBlocks(ctx context.Context) error {
 	return err
 }
 
-// sendBlocks uses random ids, because all writers of a key share its uncommitted blocks.
+// sendBlocks uploads the body as uncommitted blocks, in parallel, and returns their ids in order. The ids have a random
+// prefix, because all writers of a key share its set of uncommitted blocks.
 func (u *upload) sendBlocks(ctx context.Context) (ids []string, err error) {
 	name := fmt.Sprintf("%016x%016x", u.Retrier.Random(), u.Retrier.Random())
 	size := max(u.blockBytes, (u.size+maxBlocks-1)/maxBlocks)
@@ -151,7 +156,8 @@ func (u *upload) sendBlocks(ctx context.Context) (ids []string, err error) {
 		id := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s%07d", name, len(ids)))
 		request, err := u.prepare(ctx, position, min(size, u.size-position), "comp=block&blockid="+url.QueryEscape(id))
 		if err != nil {
-			return nil, cmp.Or(group.Wait(), err) // a failed block cancels prepare
+			// Prefer the error of a failed block: that failure cancels ctx, which makes prepare fail too.
+			return nil, cmp.Or(group.Wait(), err)
 		}
 		ids = append(ids, id)
 		group.Go(func() error { return u.Retry(ctx, request) })

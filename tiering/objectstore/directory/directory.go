@@ -22,8 +22,11 @@ import (
 const scratchFolder = ".tmp"
 
 const (
-	maxOpeners        = 1024    // processes that share a directory; bounds the search for a free lock
-	maxDurableFolders = 1 << 16 // cached as durable, about 100 B each; a full cache is cleared
+	// maxOpeners is the maximum number of Directory values, across all processes, that can have one directory open for
+	// writing. It bounds the search for a free lock file.
+	maxOpeners = 1024
+	// maxDurableFolders is the size above which the Directory.durable cache is cleared. An entry takes about 100 bytes.
+	maxDurableFolders = 1 << 16
 )
 
 // Directory is a bucket in a file system: an object is a file, and its key is the path. Put writes and syncs a
@@ -32,19 +35,19 @@ const (
 type Directory struct {
 	fs      vfs.FS
 	dir     string
-	scratch string    // folder of this opener's unfinished files
-	lock    io.Closer // says that scratch is in use
+	scratch string    // folder for this Directory's temporary files
+	lock    io.Closer // file lock that marks scratch as in use
 
 	mu      sync.Mutex               // guards the fields below
-	serial  int64                    // of the next unfinished file
-	writers map[string]chan struct{} // keys being written, each with a channel that closes at the end
-	users   map[string]int           // paths that running writes need, and prune must keep
-	durable map[string]struct{}      // folders whose entries are known to be synced up to dir
+	serial  int64                    // number of the most recent temporary file
+	writers map[string]chan struct{} // locked keys; each channel is closed on unlock
+	users   map[string]int           // writes in progress per path; prune keeps these paths
+	durable map[string]struct{}      // folders whose whole path from dir is known to be synced
 }
 
 var _ objectstore.Bucket = (*Directory)(nil)
 
-// New opens the bucket in a directory, creates that if it is missing, and removes the files of crashed writers.
+// New opens the bucket in dir. It creates dir if necessary, and removes temporary files left by crashed writers.
 func New(fsys vfs.FS, dir string) (*Directory, error) {
 	d := newDirectory(fsys, dir)
 	if err := d.open(); err != nil {
@@ -183,8 +186,8 @@ func (d *Directory) path(key string) string { return path.Join(d.dir, key) }
 
 func (d *Directory) name() string { return "file://" + strings.TrimSuffix(d.dir, "/") }
 
-// failure converts a file system error to an *Error. A full or failing disk, too many open files and other errors that
-// neither the caller nor the operator has caused count as temporary.
+// failure converts a file system error to an *objectstore.Error. Errors that it does not recognize, such as a full or
+// failing disk or too many open files, count as temporary (ErrUnavailable).
 func (d *Directory) failure(operation objectstore.Operation, key string, cause error) error {
 	if isAbsent(cause) {
 		cause = cmp.Or(d.checkRoot(), cause)

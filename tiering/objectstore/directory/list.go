@@ -15,12 +15,12 @@ import (
 func (d *Directory) List(
 	ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error,
 ) error {
-	folder := "" // the deepest one that holds everything with this prefix
+	folder := "" // the deepest folder that contains all keys with this prefix
 	if slash := strings.LastIndexByte(prefix, '/'); slash >= 0 {
 		folder = prefix[:slash]
 	}
 	if folder != "" && objectstore.CheckKey(folder) != nil {
-		return nil // no key is below it
+		return nil // no valid key can have this prefix
 	}
 	l := lister{d: d, prefix: prefix, startAfter: startAfter, visit: visit}
 	if err := l.list(ctx, folder); err != nil {
@@ -29,7 +29,7 @@ func (d *Directory) List(
 		}
 		return d.failure(objectstore.OpList, prefix, err)
 	}
-	if err := d.checkRoot(); err != nil { // without the root, any listing is empty
+	if err := d.checkRoot(); err != nil { // a missing root must not look like an empty bucket
 		return d.failure(objectstore.OpList, prefix, err)
 	}
 	return nil
@@ -40,7 +40,7 @@ type lister struct {
 	prefix     string
 	startAfter string
 	visit      func(objectstore.ObjectInfo) error
-	visitErr   error // what visit returned, if that is why the listing ended
+	visitErr   error // the error with which visit ended the listing, if any
 }
 
 // entry is a file or directory in a listing.
@@ -49,7 +49,8 @@ type entry struct {
 	info fs.FileInfo
 }
 
-// sortKey orders entries like their keys: all keys below a directory start with its name and a slash.
+// sortKey returns a string that sorts entries in key order. For a directory it ends in a slash, because all keys below
+// a directory start with its name and a slash.
 func (e entry) sortKey() string {
 	if e.info.IsDir() {
 		return e.key + "/"
@@ -88,11 +89,12 @@ func (l *lister) wants(key string) bool {
 	if below < l.startAfter && !strings.HasPrefix(l.startAfter, below) {
 		return false
 	}
-	return objectstore.CheckKey(key) == nil // other files are not firn's
+	return objectstore.CheckKey(key) == nil // a file whose path is not a valid key is not an object
 }
 
-// groupSize counts the first names of a sorted list whose key order depends on which of them are directories: a name,
-// and those that continue it with a byte below the slash.
+// groupSize returns how many leading names of a sorted list must be sorted again once it is known which are
+// directories. These are names[0] and the names that extend it with a byte less than '/': "a.b" sorts after the file
+// "a", but before the keys in the directory "a/".
 func groupSize(names []string) int {
 	n := 1
 	for n < len(names) && strings.HasPrefix(names[n], names[0]) && names[n][len(names[0])] < '/' {

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Connect is the objectstore.Connect of file://.
+// Connect implements objectstore.Connect for file:// URLs.
 func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	if location.RawQuery != "" {
 		return nil, errors.New("the URL does not name a directory: file:///PATH has three slashes and nothing after the path")
@@ -35,7 +35,7 @@ type backend struct {
 var _ objectstore.Replaceable = backend{}
 
 func (b backend) Probe(ctx context.Context, p objectstore.Probe) error {
-	if err := b.checkRoot(); err != nil { // without retries, which would delay the start
+	if err := b.checkRoot(); err != nil { // Report a missing root at once. Retries would delay startup.
 		return b.failure(objectstore.OpList, "", err)
 	}
 	return b.Local.Probe(ctx, p)

@@ -11,19 +11,21 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// opener is claimed while a Directory is opened after its root has returned.
+// opener is the pseudo-key that ensureOpen locks, so that only one goroutine at a time tries to open the Directory.
 const opener = ".open"
 
 // reopenDirectory opens a bucket that has been opened before, and never creates its root. While the root is missing,
 // every operation fails with ErrUnavailable.
 func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 	d := newDirectory(fsys, dir)
-	_ = d.ensureOpen(context.Background()) // each write tries again, so the probe reports a full or missing volume
+	// Ignore the error. Every write calls ensureOpen again, so the store's probe will report a full or missing volume.
+	_ = d.ensureOpen(context.Background())
 	return d, nil
 }
 
-// replacedName is the file that keeps an operator's declaration that the objects are lost, until the node has acted on
-// it. The declaration is an empty scratch directory, which no Directory leaves behind.
+// replacedName is a marker file that records that an operator has declared the objects lost. It exists until the node
+// has acted on the declaration. The operator makes the declaration by creating an empty scratchFolder, a state that a
+// Directory never leaves behind.
 const replacedName = scratchFolder + "/replaced"
 
 func (d *Directory) noteReplaced() error {
@@ -33,8 +35,8 @@ func (d *Directory) noteReplaced() error {
 	return vfs.WriteFileAtomic(d.fs, path.Join(d.dir, replacedName), []byte("The objects were declared lost.\n"))
 }
 
-// checkRoot returns an error if the root is gone, or is as empty as the mount point of a volume that is not mounted.
-// Objects written there would be hidden when the volume returns.
+// checkRoot returns an error if the root directory is missing, or if it is empty and the bucket is writable. An empty
+// root may be the mount point of an unmounted volume, and objects written there would be hidden once it is mounted.
 func (d *Directory) checkRoot() error {
 	scratch := path.Join(d.dir, scratchFolder)
 	if _, err := d.fs.Stat(scratch); !isAbsent(err) {
@@ -49,12 +51,12 @@ func (d *Directory) checkRoot() error {
 	return nil
 }
 
-// isAbsent reports whether a path does not exist, also because a file has replaced one of its directories.
+// isAbsent reports whether err means that a path does not exist, including the case where one of its parents is a file.
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// ensureOpen prepares for writes a Directory that could not be opened at the start.
+// ensureOpen opens the Directory for writing, unless it is already open. It fails while the root is missing or empty.
 func (d *Directory) ensureOpen(ctx context.Context) error {
 	release, err := d.claim(ctx, opener)
 	if err != nil {

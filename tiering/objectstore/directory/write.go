@@ -21,7 +21,8 @@ var (
 	errFolder = errors.New("the key is a prefix of another object, or is below an object")
 )
 
-// conditionalWriter is claimed by every PutIfAbsent, and is the name of the lock that keeps other processes out.
+// conditionalWriter is the pseudo-key that serializes PutIfAbsent calls on a Directory. The lock file that excludes the
+// calls of other processes is named after it.
 const conditionalWriter = ".put-if-absent"
 
 // Put implements Bucket.
@@ -61,7 +62,8 @@ func (d *Directory) PutIfAbsent(ctx context.Context, key string, data []byte) (b
 	return created, nil
 }
 
-// putIfAbsent checks and writes while it holds both the key in this process and the lock between processes.
+// putIfAbsent writes the object unless it exists. To make the check and the write atomic, it holds both the in-process
+// lock of the key and a file lock that excludes putIfAbsent in other processes.
 func (d *Directory) putIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error) {
 	if err := d.ensureOpen(ctx); err != nil {
 		return false, err
@@ -142,7 +144,8 @@ func copyChecked(
 	return nil
 }
 
-// place moves a finished file to its key, durably. Its directories cannot be removed meanwhile.
+// place durably renames the file temp to the path of key, creating parent directories as needed. It keeps prune from
+// removing them in the meantime. If the rename fails, it deletes temp.
 func (d *Directory) place(temp, key string) error {
 	folders := objectstore.Parents(key)
 	d.use(key, folders, 1)
@@ -284,8 +287,9 @@ func (d *Directory) prune(folder string) (remaining string, err error) {
 	return folder, nil
 }
 
-// removeFolder removes a directory that is empty and unused. A missing one counts as removed. It holds the lock
-// throughout, so that no Put starts to use the directory. That is quick, because it touches no data.
+// removeFolder removes a directory if it is empty and no write is using it. A missing directory counts as removed. It
+// holds d.mu throughout, so that no Put can start to use the directory. The lock is held only briefly, because no file
+// data is touched.
 func (d *Directory) removeFolder(folder string) (removed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -295,7 +299,7 @@ func (d *Directory) removeFolder(folder string) (removed bool, err error) {
 	info, err := d.fs.Stat(d.path(folder))
 	if err == nil {
 		if !info.IsDir() {
-			return false, nil // it has become an object
+			return false, nil // an object has replaced the directory
 		}
 		err = d.fs.Remove(d.path(folder))
 	}
@@ -349,7 +353,8 @@ func (d *Directory) releaseKey(key string, done chan struct{}) {
 	close(done)
 }
 
-// use counts a running write, so that prune removes neither its directories nor its key.
+// use adds change (1 or -1) to the number of writes that are using key and each of its folders. prune does not remove a
+// path that is in use.
 func (d *Directory) use(key string, folders []string, change int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -360,7 +365,7 @@ func (d *Directory) use(key string, folders []string, change int) {
 	}
 }
 
-// parentOf is the directory of a key, "" for the bucket itself.
+// parentOf returns the directory of a key, or "" for a top-level key.
 func parentOf(key string) string {
 	if parent := path.Dir(key); parent != "." {
 		return parent

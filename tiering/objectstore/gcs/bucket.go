@@ -24,7 +24,7 @@ type bucket struct {
 	endpoint, name string
 	class          remote.Class
 	kmsKey         string
-	// The constants of the same names, which tests lower.
+	// These default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes, chunkBytes int64
 }
 
@@ -35,7 +35,7 @@ type object struct {
 	TimeDeleted                  string // set if the generation is noncurrent
 }
 
-// Connect is the objectstore.Connect of gs://.
+// Connect implements objectstore.Connect for gs:// URLs.
 func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	parameters := location.Query()
 	b := &bucket{
@@ -68,7 +68,8 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 	return b, nil
 }
 
-// endpointOf returns "" for Google's default. Like Google's libraries, it follows STORAGE_EMULATOR_HOST.
+// endpointOf returns the endpoint given in the URL or else, as Google's libraries do, in STORAGE_EMULATOR_HOST. It
+// returns "" if neither is set, which selects Google's default.
 func endpointOf(location storeurl.URL) string {
 	emulator := strings.TrimSuffix(os.Getenv("STORAGE_EMULATOR_HOST"), "/")
 	if emulator != "" && !strings.Contains(emulator, "://") {
@@ -117,7 +118,7 @@ func (b *bucket) Delete(ctx context.Context, keys ...string) error {
 }
 
 func (b *bucket) DeleteVersion(ctx context.Context, version objectstore.Version) error {
-	if version.ID == "" { // the request would delete the current object
+	if version.ID == "" { // without a generation, the request would delete the current object
 		return objectstore.LocalFailure(objectstore.OpDelete, b.Label(), version.Key, nil, errors.New("invalid generation"))
 	}
 	return b.remove(ctx, version.Key, version.ID)
@@ -134,11 +135,12 @@ func (b *bucket) remove(ctx context.Context, key, generation string) error {
 	return nil
 }
 
-// maxKeyWaits keeps the waits of mutate well below the timeout of an attempt.
+// maxKeyWaits is the number of times that mutate waits for a key's rate limit. The total wait stays well below the
+// timeout of an attempt.
 const maxKeyWaits = 5
 
-// mutate sends a write or a deletion. Google allows about one a second for each key, from all clients together, so a
-// request that exceeds this waits for its turn without counting as a failure.
+// mutate sends a write or delete request. Google allows about one such request per second and key, across all clients.
+// If the request hits that limit, mutate waits about a second and resends it, up to maxKeyWaits times.
 func (b *bucket) mutate(ctx context.Context, request remote.Request) error {
 	for waits := 0; ; waits++ {
 		err := b.Do(ctx, request)

@@ -20,11 +20,13 @@ import (
 const (
 	credentialSources = "GOOGLE_APPLICATION_CREDENTIALS, gcloud auth application-default login, workload identity, or " +
 		"the machine's service account"
-	// scope leaves the permissions to IAM. Impersonation and catalogs accept no narrower one.
+	// scope is the OAuth scope of access tokens. It is broad, and leaves access control to IAM, because service account
+	// impersonation and Iceberg catalogs accept no narrower scope.
 	scope = "https://www.googleapis.com/auth/cloud-platform"
 )
 
-// fetchCredentials returns none for an emulator.
+// fetchCredentials gets an access token. It returns empty credentials if the endpoint is not Google's, as with an
+// emulator.
 func (b *bucket) fetchCredentials(ctx context.Context, client *http.Client) (objectstore.Credentials, error) {
 	if !storeurl.IsGoogle(b.endpoint) {
 		return objectstore.Credentials{}, nil
@@ -40,13 +42,15 @@ func FetchToken(ctx context.Context, client *http.Client) (objectstore.Credentia
 	}
 	token, err := found.TokenSource.Token()
 	if err != nil {
-		return objectstore.Credentials{}, errors.New(strings.Join(strings.Fields(err.Error()), " ")) // it has many lines
+		// Flatten the multi-line message.
+		return objectstore.Credentials{}, errors.New(strings.Join(strings.Fields(err.Error()), " "))
 	}
 	return objectstore.Credentials{Token: token.AccessToken, Expires: token.Expiry}, nil
 }
 
-// findCredentials reads the variable's file itself. The library's error would quote the variable, which users
-// sometimes set to the key instead of its path.
+// findCredentials loads the Application Default Credentials. It reads the file named by GOOGLE_APPLICATION_CREDENTIALS
+// itself, because the library's error would quote the variable, which users sometimes set to the secret key instead of
+// its path.
 func findCredentials(ctx context.Context) (*google.Credentials, error) {
 	name := os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")
 	if name == "" {

@@ -19,7 +19,7 @@ func parseError(e *remote.ResponseError, _ http.Header, body []byte) {
 			Errors  []struct{ Reason string }
 		}
 	}
-	if json.Unmarshal(body, &parsed) != nil { // downloads fail with plain text
+	if json.Unmarshal(body, &parsed) != nil { // the error body of a download is plain text
 		parsed.Error.Message = fmt.Sprintf("%.500s", body)
 	}
 	if len(parsed.Error.Errors) > 0 {
@@ -41,7 +41,8 @@ func parseError(e *remote.ResponseError, _ http.Header, body []byte) {
 	}
 }
 
-// limitsOneKey reports whether a 429 is about one object. Only its message tells it from a limit of the bucket.
+// limitsOneKey reports whether the message of a 429 response refers to the rate limit of a single object. Only the
+// message distinguishes that limit from the bucket's.
 func limitsOneKey(message string) bool {
 	return strings.Contains(message, "object mutation") || strings.Contains(message, "change requests to the object")
 }

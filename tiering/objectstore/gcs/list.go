@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// pager lists the objects from the key start on, which is included.
+// pager returns a Pager over the objects whose keys have prefix and are at or after start. If versions is true, it
+// includes noncurrent generations.
 func (b *bucket) pager(prefix, start string, versions bool) remote.Pager[object] {
 	return func(ctx context.Context, cursor string) ([]object, string, error) {
 		var page struct {
@@ -44,10 +45,11 @@ func (b *bucket) List(ctx context.Context, prefix, startAfter string, visit remo
 	})
 }
 
-// ListVersions omits soft-deleted objects and unfinished uploads, which firn cannot delete. KeptCopies names them.
+// ListVersions visits the noncurrent generations under prefix. It omits soft-deleted objects and unfinished uploads,
+// which firn cannot delete; KeptCopies describes both.
 func (b *bucket) ListVersions(ctx context.Context, prefix string, visit func(objectstore.Version) error) error {
 	return remote.EachEntry(ctx, b.Client, prefix, b.pager(prefix, "", true), func(o object) error {
-		// Some emulators give a current object the zero time.
+		// Some emulators set TimeDeleted to the zero time for a current object.
 		if o.TimeDeleted == "" || strings.HasPrefix(o.TimeDeleted, "0001-") || !remote.Owns(prefix, o.Name) {
 			return nil
 		}
@@ -55,8 +57,9 @@ func (b *bucket) ListVersions(ctx context.Context, prefix string, visit func(obj
 	})
 }
 
-// confirmMissing turns a 404 that does not say what is missing into ErrNotFound, if a listing lacks the object too.
-// Otherwise the response may be about the bucket, or come from a proxy.
+// confirmMissing converts a 404 that does not state what is missing to ErrNotFound, provided that a listing confirms
+// that the object or generation is absent. Such a 404 could also refer to the bucket, or come from a proxy. In all
+// other cases it returns err unchanged.
 func (b *bucket) confirmMissing(ctx context.Context, key, generation string, err error) error {
 	if remote.ResponseOf(err).Status != http.StatusNotFound || !errors.Is(err, objectstore.ErrUnavailable) {
 		return err

@@ -33,7 +33,9 @@ func (b *bucket) Probe(ctx context.Context, p objectstore.Probe) error {
 				"prefix", strings.Join(rule.Condition.MatchesPrefix, ", "))
 		}
 	}
-	if p.Guest { // an export needs neither this permission nor erasure
+	// The remaining warnings do not apply to an export, which needs neither storage.buckets.get nor erasure of deleted
+	// data.
+	if p.Guest {
 		return nil
 	}
 	if err != nil {
@@ -43,7 +45,8 @@ func (b *bucket) Probe(ctx context.Context, p objectstore.Probe) error {
 	return nil
 }
 
-// ensureBucket creates a missing bucket only in an emulator. A real one needs a project and a location.
+// ensureBucket checks that the bucket can be listed. It creates a missing bucket only in an emulator, because creating
+// one at Google requires a project and a location.
 func (b *bucket) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	err := p.Await(ctx, func(ctx context.Context) error {
 		_, _, err := b.pager(objectstore.Below(p.Prefix)+p.Name, "", false)(ctx, "")
@@ -56,11 +59,12 @@ func (b *bucket) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	return b.Retry(ctx, remote.Request{
 		Operation: objectstore.OpCreateBucket, Method: http.MethodPost, URL: b.endpoint + "/storage/v1/b?project=firn",
 		Header: map[string]string{"Content-Type": jsonType}, Body: body, Size: body.Size(),
-		Accept: http.StatusConflict, // another node was faster
+		Accept: http.StatusConflict, // another node created the bucket first
 	})
 }
 
-// probeChunks writes an object as large ones are written, and checks its encryption.
+// probeChunks writes a probe object with a resumable upload, the method used for large objects. If kms_key is set, it
+// checks that the object was encrypted with a KMS key.
 func (b *bucket) probeChunks(ctx context.Context, p objectstore.Probe) error {
 	body := strings.NewReader(objectstore.ProbeContent)
 	u := &upload{bucket: b, key: objectstore.Below(p.Prefix) + p.PartsKey(), body: body, size: body.Size()}
@@ -75,7 +79,7 @@ func (b *bucket) probeChunks(ctx context.Context, p objectstore.Probe) error {
 	return err
 }
 
-// settings are those of a bucket.
+// settings holds the lifecycle rules and the soft delete policy of a bucket.
 type settings struct {
 	Lifecycle        struct{ Rule []lifecycleRule }
 	SoftDeletePolicy struct {
@@ -87,19 +91,19 @@ type lifecycleRule struct {
 	Action    struct{ Type string }
 	Condition struct {
 		MatchesPrefix []string
-		// These limit a rule to noncurrent generations.
+		// These conditions can limit a rule to noncurrent generations.
 		IsLive                  *bool
 		NumNewerVersions        int
 		DaysSinceNoncurrentTime *int
 		NoncurrentTimeBefore    string
-		// These limit it to objects with a Custom-Time, which firn never sets.
+		// These conditions limit a rule to objects with a Custom-Time, which firn never sets.
 		DaysSinceCustomTime *int
 		CustomTimeBefore    string
 	}
 }
 
-// deletesCurrent reports whether the rule may delete current objects below a prefix. A change of class is harmless,
-// because all of Google's classes can be read at once.
+// deletesCurrent reports whether the rule may delete current objects under prefix. A rule that changes the storage
+// class is harmless, because objects of all Google storage classes are immediately readable.
 func (r lifecycleRule) deletesCurrent(prefix string) bool {
 	c := r.Condition
 	overlaps := func(other string) bool { return strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other) }
@@ -116,7 +120,8 @@ func (b *bucket) readSettings(ctx context.Context) (found settings, err error) {
 	return found, err
 }
 
-// softDeleted describes the objects that soft delete keeps, or returns "" if it is disabled.
+// softDeleted describes the objects that the soft delete policy keeps, or returns "" if soft delete is disabled. Its
+// arguments are the results of readSettings.
 func softDeleted(found settings, err error) string {
 	const day = 24 * 60 * 60
 	switch seconds := found.SoftDeletePolicy.RetentionDurationSeconds; {

@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// maxSinglePutBytes and chunkBytes bound what is sent again after a failure. Chunks are sent one at a time, so they
-	// are large. Their size must be a multiple of 256 KiB.
+	// An object larger than maxSinglePutBytes is uploaded in chunks of chunkBytes, which limits the data that is resent
+	// after a failure. Chunks are large because they cannot be sent in parallel. Their size must be a multiple of 256 KiB.
 	maxSinglePutBytes = 64 << 20
 	chunkBytes        = 64 << 20
-	// abortTimeout bounds the cancellation of a failed upload.
+	// abortTimeout is the time limit for canceling a failed upload.
 	abortTimeout = 10 * time.Second
 
 	jsonType   = "application/json; charset=UTF-8"
@@ -40,7 +40,7 @@ type upload struct {
 	options objectstore.PutOptions
 
 	// The state of a resumable upload.
-	session string // its URL
+	session string // URL of the upload session
 	stored  int64  // bytes that Google has confirmed
 	done    bool
 }
@@ -68,7 +68,8 @@ func (b *bucket) PutIfAbsent(ctx context.Context, key string, data []byte) (bool
 	if response.Status != http.StatusPreconditionFailed {
 		return err == nil, err
 	}
-	// Policies reject a write with the same status and reason. After an unknown message, only the object is proof.
+	// Status 412 does not prove that the object exists: a policy rejects a write with the same status and reason. Unless
+	// the message is a known one, check with Stat.
 	if strings.Contains(response.Message, "you specified did not hold") ||
 		strings.EqualFold(response.Message, "Precondition Failed") {
 		return false, nil
@@ -89,7 +90,8 @@ func (u *upload) startURL(kind, ifGeneration string) string {
 	}))
 }
 
-// resource returns the new object's metadata. Google does not create an object that has another checksum.
+// resource returns the new object's metadata as JSON. It includes crc, so that Google rejects the upload if the data
+// does not match.
 func (u *upload) resource(crc uint32) string {
 	fields := map[string]string{
 		"name": u.key, "contentType": objectType,
@@ -98,7 +100,7 @@ func (u *upload) resource(crc uint32) string {
 	if class := u.class.Of(u.options); class != "" {
 		fields["storageClass"] = class
 	}
-	text, _ := json.Marshal(fields) // strings always can be
+	text, _ := json.Marshal(fields) // marshaling strings cannot fail
 	return string(text)
 }
 
@@ -120,11 +122,11 @@ func (u *upload) whole(ctx context.Context, operation objectstore.Operation, ifG
 	})
 }
 
-// framed is a body between two texts.
+// framed is an io.ReaderAt over the concatenation of head, body and tail, which form a multipart request.
 type framed struct {
 	head, tail string
 	body       *io.SectionReader
-	sent       func(bytes int64) // counts only the body; may be nil
+	sent       func(bytes int64) // reports bytes read from body; may be nil
 }
 
 func (f framed) ReadAt(p []byte, position int64) (n int, err error) {
@@ -147,7 +149,7 @@ func (f framed) ReadAt(p []byte, position int64) (n int, err error) {
 	return n + more, err
 }
 
-// inChunks is a resumable upload. The object appears with its last chunk.
+// inChunks writes the object with a resumable upload. The object becomes visible when its last chunk is stored.
 func (u *upload) inChunks(ctx context.Context) error {
 	crc, err := remote.Verify(ctx, u.body, u.size, u.options)
 	if err == nil {
@@ -165,14 +167,15 @@ func (u *upload) inChunks(ctx context.Context) error {
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 		defer cancel()
-		// Google confirms with status 499. If the request fails, the session expires after a week.
+		// Cancel the session and ignore the result: Google reports success with status 499, and a session that is not
+		// canceled expires after a week.
 		_ = u.Do(ctx, remote.Request{Operation: objectstore.OpAbortUploads, Key: u.key, Method: http.MethodDelete,
 			URL: u.session})
 	}
 	return err
 }
 
-// isSessionLost reports whether only a new upload can succeed.
+// isSessionLost reports whether err means that a resumable upload cannot continue and must start over.
 func isSessionLost(err error) bool {
 	r := remote.ResponseOf(err)
 	return r.Status == http.StatusNotFound || r.Status == http.StatusGone ||
@@ -190,13 +193,14 @@ func (u *upload) start(ctx context.Context, crc uint32) error {
 			if err != nil || !location.Query().Has("upload_id") {
 				return fmt.Errorf("the response names no upload session: %w", objectstore.ErrMisbehaves)
 			}
-			u.session = u.uploadURL(location.RawQuery) // a response must not choose the host that gets the token
+			// Use only the query of the returned URL: a response must not choose the host that receives the token.
+			u.session = u.uploadURL(location.RawQuery)
 			return nil
 		},
 	})
 }
 
-// advance sends the next chunk. After a failure, it first asks how much has arrived.
+// advance sends the next chunk, with retries. Each retry first asks the store how many bytes it has received.
 func (u *upload) advance(ctx context.Context) error {
 	before, failed := u.stored, false
 	attempt := objectstore.Attempt{Operation: objectstore.OpPut, Key: u.key, Bytes: min(u.chunkBytes, u.size)}
@@ -217,7 +221,8 @@ func (u *upload) advance(ctx context.Context) error {
 	})
 }
 
-// send sends the next bytes, or none, and records the state in the response. Google may keep only some of them.
+// send sends the next size bytes, and updates u.stored or u.done from the response. Google may keep only some of the
+// bytes. A size of 0 just queries the upload's progress.
 func (u *upload) send(ctx context.Context, size int64) error {
 	span := "*"
 	if size > 0 {

@@ -23,14 +23,15 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Cloud is the part of a mock store that does not depend on its protocol. It is a transport, so no request reaches the
-// network. It serves one request at a time, and tests change its fields only between operations.
+// Cloud is the protocol-independent part of a mock object store. It is an http.RoundTripper, so no request reaches the
+// network. It serves one request at a time. Tests must change its fields only between operations.
 type Cloud struct {
 	Connect objectstore.Connect
 	URL     string
-	// Serve implements the protocol, and the token service.
+	// Serve handles a request to the store's API or to its token service.
 	Serve func(w http.ResponseWriter, r *http.Request, body []byte)
-	// Intercept, if set, sees each request first. It may call serve, and returns false to lose the response.
+	// Intercept, if set, is called for each request instead of Serve. It may call serve to handle the request normally.
+	// Returning false simulates a lost response.
 	Intercept func(w http.ResponseWriter, r *http.Request, serve func()) bool
 
 	Missing, Versioned, Locked, HidesSettings bool
@@ -40,7 +41,7 @@ type Cloud struct {
 	mu       sync.Mutex // guards the fields below, and is held while a request is served
 	objects  map[string][]*Generation
 	serial   int
-	tokens   map[string]time.Time // with their expiry
+	tokens   map[string]time.Time // expiry time of each issued token
 	rejected int                  // requests with an invalid token
 }
 
@@ -92,7 +93,8 @@ func (c *Cloud) HasToken(r *http.Request) bool {
 	return valid
 }
 
-// Find returns a generation, the current one if id is empty, or nil.
+// Find returns the generation of key with the given id, or the current generation if id is empty. It returns nil if
+// there is none.
 func (c *Cloud) Find(key, id string) *Generation {
 	for _, g := range c.objects[key] {
 		if g.ID == id || id == "" && g.Current {
@@ -102,7 +104,7 @@ func (c *Cloud) Find(key, id string) *Generation {
 	return nil
 }
 
-// Add makes a generation the current one.
+// Add stores g, with a new ID, as the current generation of its key.
 func (c *Cloud) Add(g Generation) {
 	if c.serial++; c.objects == nil {
 		c.objects = map[string][]*Generation{}
@@ -112,7 +114,8 @@ func (c *Cloud) Add(g Generation) {
 	c.objects[g.Key] = append(c.objects[g.Key], &g)
 }
 
-// Remove deletes what Find returns. With versioning, a current generation becomes noncurrent instead.
+// Remove deletes the generation that Find(key, id) returns. If id is empty and c.Versioned is set, the generation
+// becomes noncurrent instead.
 func (c *Cloud) Remove(key, id string) {
 	if g := c.Find(key, id); g != nil && id == "" && c.Versioned {
 		g.Current = false
@@ -121,7 +124,8 @@ func (c *Cloud) Remove(key, id string) {
 	}
 }
 
-// Page returns a page of a listing that includes the key start. The first page is always empty, as services allow.
+// Page returns one page of the objects whose keys have prefix and are at or after start, and the cursor of the next
+// page, if any. The first page is always empty, because real services may return empty pages too.
 func (c *Cloud) Page(prefix, start, cursor string, versions bool) (page []*Generation, next string) {
 	if cursor == "" {
 		return nil, "at" + hex.EncodeToString([]byte(start))
@@ -140,7 +144,7 @@ func (c *Cloud) Page(prefix, start, cursor string, versions bool) (page []*Gener
 	return page, ""
 }
 
-// Dependencies returns those of a store in this mock.
+// Dependencies returns the dependencies of a store that sends its requests to c and logs to c.Log.
 func (c *Cloud) Dependencies() objectstore.Dependencies {
 	return objectstore.Dependencies{
 		Logger: slog.New(slog.NewTextHandler(&c.Log, nil)), Registerer: prometheus.NewRegistry(),
@@ -148,7 +152,7 @@ func (c *Cloud) Dependencies() objectstore.Dependencies {
 	}
 }
 
-// Open opens the store until the test ends.
+// Open opens a store on the mock, and closes it when the test ends.
 func (c *Cloud) Open(t *testing.T) *objectstore.Store {
 	t.Helper()
 	store, err := objectstore.Open(t.Context(), c.Connect, c.URL, c.Dependencies())
@@ -160,7 +164,8 @@ func (c *Cloud) Open(t *testing.T) *objectstore.Store {
 	return store
 }
 
-// WantRejected checks that opening the store fails with one line that has a text, and lacks the word "topsecret".
+// WantRejected checks that opening the store fails with a one-line error that contains want, and that neither the error
+// nor the log contains the word "topsecret".
 func (c *Cloud) WantRejected(t *testing.T, want string) {
 	t.Helper()
 	_, err := objectstore.Open(t.Context(), c.Connect, c.URL, c.Dependencies())

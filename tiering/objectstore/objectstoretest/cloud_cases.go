@@ -12,8 +12,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// RunCloud runs the conformance test against a mock, and the cases that emulators lack. The back end must authenticate
-// with the mock's tokens, and upload an object of 1 MiB in several parts.
+// RunCloud runs the conformance test against a mock, followed by cases that emulators cannot produce, such as lost
+// responses and expiring tokens. The back end must authenticate with the mock's tokens, and must be configured to
+// upload a 1 MiB object in several parts.
 func RunCloud(t *testing.T, newCloud func() *Cloud) {
 	newBucket := func(t *testing.T) objectstore.Bucket { return newCloud().Open(t) }
 	Run(t, newBucket)

@@ -1,4 +1,5 @@
 // Package objectstoretest supports tests and benchmarks that use an object store. Run is the conformance test of an
-// objectstore.Bucket, and RunCloud adds failures on a mock. Faulty injects faults and latency into any bucket, and
-// Markers counts what listings would cost in a versioned one. The product never imports it.
+// objectstore.Bucket, and RunCloud also tests failure handling against a mock service. Faulty injects faults and
+// latency into any bucket, and Markers counts the delete markers that listings would scan in a versioned bucket.
+// Production code never imports this package.
 package objectstoretest

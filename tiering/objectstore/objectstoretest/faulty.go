@@ -12,16 +12,16 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Call is one operation that passes a Faulty bucket.
+// Call describes one operation on a Faulty bucket.
 type Call struct {
-	Number    int // of the call, from 1
+	Number    int // sequence number, starting at 1
 	Operation objectstore.Operation
 	Key       string // the prefix of a list; the first key of a delete
-	Offset    int64  // of a get
-	Bytes     int64  // put or asked for
+	Offset    int64  // first byte that a get reads
+	Bytes     int64  // bytes to put or get
 }
 
-// String prints the call as test scripts show it.
+// String formats the call as it appears in test scripts.
 func (c Call) String() string {
 	text := fmt.Sprintf("%s %s", c.Operation, c.Key)
 	switch c.Operation {
@@ -33,7 +33,7 @@ func (c Call) String() string {
 	return text
 }
 
-// Fault is what happens to a call. The zero value lets it pass.
+// Fault is a failure or delay to inject into a call. The zero value injects nothing.
 type Fault struct {
 	kind  faultKind
 	bytes int
@@ -55,25 +55,27 @@ const (
 	faultDistant
 )
 
-// Refuse returns ErrUnavailable without performing the call.
+// Refuse returns a fault that fails a call with ErrUnavailable without performing it.
 func Refuse() Fault { return Fault{kind: faultRefuse} }
 
-// LoseAnswer performs the call and then returns ErrUnavailable, as if the response were lost.
+// LoseAnswer returns a fault that performs a call and then fails it with ErrUnavailable, as if the response were lost.
+// A get fails without being performed.
 func LoseAnswer() Fault { return Fault{kind: faultLoseAnswer} }
 
-// CutAfter ends a get with ErrUnavailable after a number of bytes. It rejects other calls.
+// CutAfter returns a fault that fails a get with ErrUnavailable after the given number of bytes, unless the get is
+// complete by then. For other operations it acts like Refuse.
 func CutAfter(bytes int) Fault { return Fault{kind: faultCut, bytes: bytes} }
 
-// Stall blocks the call until its context ends.
+// Stall returns a fault that blocks a call until its context is done.
 func Stall() Fault { return Fault{kind: faultStall} }
 
-// Delay performs the call after a while.
+// Delay returns a fault that delays a call by the given duration.
 func Delay(by time.Duration) Fault { return Fault{kind: faultDelay, delay: by} }
 
-// Over performs the call after its bytes have crossed a link.
+// Over returns a fault that delays a call until its bytes have crossed the simulated link.
 func Over(link *Link) Fault { return Fault{kind: faultSlow, link: link} }
 
-// At performs the call after the time that a model of a distant store needs for it.
+// At returns a fault that delays a call by the time it would take in the modeled store.
 func At(model *Distant) Fault { return Fault{kind: faultDistant, model: model} }
 
 // String names the fault.
@@ -97,13 +99,13 @@ func (f Fault) String() string {
 	return "passed"
 }
 
-// Predicate selects calls and prints itself, so that a failing test says which faults it ran under.
+// Predicate selects calls. It carries a description, so that a failing test can report which faults were injected.
 type Predicate struct {
 	text  string
 	match func(Call) bool
 }
 
-// String prints the predicate.
+// String describes the predicate.
 func (p Predicate) String() string { return p.text }
 
 // On selects the calls of an operation.
@@ -114,7 +116,7 @@ func On(operation objectstore.Operation) Predicate {
 // Always selects every call.
 func Always() Predicate { return Predicate{text: "always", match: func(Call) bool { return true }} }
 
-// KeyContains selects calls by a part of the key.
+// KeyContains selects the calls whose key contains part.
 func KeyContains(part string) Predicate {
 	return Predicate{text: fmt.Sprintf("key contains %q", part), match: func(c Call) bool {
 		return strings.Contains(c.Key, part)
@@ -137,9 +139,9 @@ func And(predicates ...Predicate) Predicate {
 	}}
 }
 
-// Times selects the calls first to last, counted from 1, of those that the predicate selects.
+// Times counts the calls that predicate selects, starting at 1, and selects numbers first through last.
 func Times(first, last int, predicate Predicate) Predicate {
-	seen := 0 // Faulty calls match under its lock
+	seen := 0 // guarded by Faulty.mu, which is held while match runs
 	return Predicate{text: fmt.Sprintf("%s, times %d to %d", predicate.text, first, last), match: func(c Call) bool {
 		if !predicate.match(c) {
 			return false
@@ -155,7 +157,7 @@ type Rule struct {
 	Then Fault
 }
 
-// String prints the rule.
+// String describes the rule.
 func (r Rule) String() string { return r.When.String() + ": " + r.Then.String() }
 
 // Faulty is a bucket that injects faults. The first matching rule applies.
@@ -163,7 +165,7 @@ type Faulty struct {
 	bucket objectstore.Bucket
 	trace  func(Call, Fault) // may be nil
 
-	mu     sync.Mutex // guards the fields below, and what Times counts
+	mu     sync.Mutex // guards the fields below and the counters of Times predicates
 	rules  []Rule
 	number int
 }
@@ -200,7 +202,7 @@ func (f *Faulty) decide(call *Call) Fault {
 	return fault
 }
 
-// run performs a call under its fault.
+// run calls perform, or fails or delays it, according to the first rule that matches call.
 func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error {
 	switch fault := f.decide(&call); fault.kind {
 	case faultNone:
@@ -220,7 +222,7 @@ func (f *Faulty) run(ctx context.Context, call Call, perform func() error) error
 	}
 }
 
-// wait returns when the call may continue, which is never for a stall.
+// wait blocks for as long as the fault delays the call, or until ctx is done. A stall ends only with ctx.
 func (f Fault) wait(ctx context.Context, call Call) error {
 	if f.kind == faultSlow {
 		return f.link.carry(ctx, call.Bytes)
@@ -294,7 +296,7 @@ func (f *Faulty) Stat(ctx context.Context, key string) (info objectstore.ObjectI
 	return info, err
 }
 
-// List implements Bucket. With a lost response, it visits all objects and then fails.
+// List implements Bucket. Under the LoseAnswer fault, it visits all objects and then fails.
 func (f *Faulty) List(ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error) error {
 	return f.run(ctx, Call{Operation: objectstore.OpList, Key: prefix}, func() error {
 		return f.bucket.List(ctx, prefix, startAfter, visit)

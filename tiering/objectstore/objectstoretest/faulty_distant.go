@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// Distant is a model of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms, 200 ms for one request
-// in a hundred, and 1 s for one in a thousand. Each request has DistantBytesPerSecond, without a limit on their sum.
+// Distant models the latency and throughput of Amazon S3, for tests and benchmarks. The first byte takes 20 to 40 ms,
+// but 200 ms for one request in a hundred and 1 s for one in a thousand. Each request transfers DistantBytesPerSecond,
+// however many run concurrently.
 type Distant struct {
 	mu       sync.Mutex // guards the fields below
 	rng      *rand.Rand
@@ -20,9 +21,9 @@ type Distant struct {
 }
 
 const (
-	// DistantBytesPerSecond is the rate of one request to a Distant store.
+	// DistantBytesPerSecond is the transfer rate of a single request to a Distant store.
 	DistantBytesPerSecond = 80_000_000
-	// DistantRoundTrip is its median time to the first byte.
+	// DistantRoundTrip is the median time to first byte of a Distant store.
 	DistantRoundTrip = 30 * time.Millisecond
 )
 
@@ -33,10 +34,10 @@ type DistantUsage struct {
 	MostInFlight int
 }
 
-// NewDistant returns a model for the fault At.
+// NewDistant returns a model to pass to At. The seed determines its random latencies.
 func NewDistant(seed uint64) *Distant { return &Distant{rng: rand.New(rand.NewPCG(seed, 0))} }
 
-// FirstByte draws the latency of a request.
+// FirstByte returns a random time to first byte for one request.
 func (d *Distant) FirstByte() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -49,7 +50,7 @@ func (d *Distant) FirstByte() time.Duration {
 	return 20*time.Millisecond + time.Duration(d.rng.Int64N(int64(20*time.Millisecond)))
 }
 
-// TakeUsage returns the usage since its last call.
+// TakeUsage returns the usage counters and resets them.
 func (d *Distant) TakeUsage() DistantUsage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,7 +59,7 @@ func (d *Distant) TakeUsage() DistantUsage {
 	return usage
 }
 
-// serve waits for as long as a request takes.
+// serve counts a request of the given size and sleeps for its modeled duration.
 func (d *Distant) serve(ctx context.Context, bytes int64) error {
 	d.mu.Lock()
 	d.inFlight++

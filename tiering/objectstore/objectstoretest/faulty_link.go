@@ -15,13 +15,13 @@ type Link struct {
 	transfers      atomic.Int64
 }
 
-// NewLink returns a link for the fault Over.
+// NewLink returns a link with the given bandwidth, to pass to Over.
 func NewLink(bytesPerSecond int64) *Link { return &Link{bytesPerSecond: bytesPerSecond} }
 
-// linkStep is how often a transfer reports progress and gets its share anew.
+// linkStep is the interval at which a simulated transfer reports progress and recomputes its share of a Link.
 const linkStep = 250 * time.Millisecond
 
-// carry waits until some bytes have crossed the link.
+// carry sleeps for as long as the given number of bytes take to cross the link.
 func (l *Link) carry(ctx context.Context, bytes int64) error {
 	l.transfers.Add(1)
 	defer l.transfers.Add(-1)

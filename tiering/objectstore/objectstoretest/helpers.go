@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// PutText writes an object.
+// PutText stores text under key, and fails the test on error.
 func PutText(t *testing.T, bucket objectstore.Bucket, key, text string) {
 	t.Helper()
 	err := bucket.Put(t.Context(), key, strings.NewReader(text), int64(len(text)), objectstore.PutOptions{})
@@ -17,7 +17,8 @@ func PutText(t *testing.T, bucket objectstore.Bucket, key, text string) {
 	}
 }
 
-// WantNoMixedFolders checks the one rule about pairs of keys.
+// WantNoMixedFolders checks that the bucket rejects a key that would make one path both an object and a folder, such as
+// "a" or "a/b/c" when "a/b" exists.
 func WantNoMixedFolders(t *testing.T, bucket objectstore.Bucket) {
 	t.Helper()
 	PutText(t, bucket, "a/b", "x")
@@ -30,7 +31,7 @@ func WantNoMixedFolders(t *testing.T, bucket objectstore.Bucket) {
 	}
 }
 
-// Keys lists the whole bucket.
+// Keys returns all keys in the bucket.
 func Keys(t *testing.T, bucket objectstore.Bucket) []string {
 	t.Helper()
 	keys := []string{}
@@ -44,7 +45,7 @@ func Keys(t *testing.T, bucket objectstore.Bucket) []string {
 	return keys
 }
 
-// ReadText reads an object; absence is "".
+// ReadText returns the contents of an object, or "" if it does not exist.
 func ReadText(t *testing.T, bucket objectstore.Bucket, key string) string {
 	t.Helper()
 	info, err := bucket.Stat(t.Context(), key)

@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// listOrder uses keys whose order as names in folders is not their order as keys: '-' and '.' sort before '/', digits
-// after it.
+// listOrder checks that listings are sorted by whole key. Its keys would come out in a different order if they were
+// sorted folder by folder, because '-' and '.' sort before '/', and digits after it.
 func listOrder(t *testing.T, bucket objectstore.Bucket) {
 	segments := []string{
 		"seg/00000000000000000000-00000000000000000010-0000000001-aa.seg",
@@ -30,7 +30,7 @@ func listOrder(t *testing.T, bucket objectstore.Bucket) {
 	wantList(t, bucket, "", "", sorted...)
 	for i, startAfter := range sorted {
 		wantList(t, bucket, "", startAfter, sorted[i+1:]...)
-		wantList(t, bucket, "", startAfter+"!", sorted[i+1:]...) // no such key: the next one follows
+		wantList(t, bucket, "", startAfter+"!", sorted[i+1:]...) // startAfter need not be an existing key
 	}
 	wantList(t, bucket, "a/c/", "", "a/c/d")
 	wantList(t, bucket, "", "zzz")
@@ -61,7 +61,7 @@ func listPrefix(t *testing.T, bucket objectstore.Bucket) {
 }
 
 func listPaging(t *testing.T, bucket objectstore.Bucket) {
-	const count = 1100 // S3 gives at most 1000 keys a page and deletes at most 1000 a request
+	const count = 1100 // S3 lists or deletes at most 1000 keys per request
 	keys := make([]string, count)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("p/%03d/%d", i/100, i)

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Markers wraps a bucket, and counts the delete markers that its listings would pass over if it were versioned.
+// Markers wraps a bucket, and counts the delete markers that its listings would have to scan if it were versioned.
 type Markers struct {
 	objectstore.Bucket
 
@@ -17,7 +17,7 @@ type Markers struct {
 	passed  int
 }
 
-// TakePassed returns the count since its last call.
+// TakePassed returns the number of delete markers that listings would have scanned, and resets the count.
 func (m *Markers) TakePassed() (passed int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -24,7 +24,7 @@ type NewBucket func(t *testing.T) objectstore.Bucket
 // writersInFlight is the concurrency with which the tests create many objects.
 const writersInFlight = 16
 
-// Run checks everything the interface promises, with small objects.
+// Run tests that a bucket meets the contract of objectstore.Bucket, using small objects.
 func Run(t *testing.T, newBucket NewBucket) {
 	cases := []struct {
 		name string
@@ -54,7 +54,8 @@ func Run(t *testing.T, newBucket NewBucket) {
 	}
 }
 
-// RunLarge checks an object of the given size: the way to make a store use its multipart path.
+// RunLarge tests writes and reads of an object of the given size, which should be large enough to make the store use a
+// multipart upload.
 func RunLarge(t *testing.T, newBucket NewBucket, size int64) {
 	t.Run(fmt.Sprintf("an object of %d bytes reads back as it was put", size), func(t *testing.T) {
 		bucket, data := newBucket(t), randomBytes(1, size)
@@ -199,7 +200,9 @@ func characters(t *testing.T, bucket objectstore.Bucket) {
 	var keys []string
 	for c := byte('!'); c <= '~'; c++ {
 		if c == '/' || c == '.' || c == '\\' {
-			continue // a slash separates, a dot must not come first; a backslash is a separator on some machines
+			// A slash separates components, a component must not start with a dot, and a backslash is a separator on some
+			// systems.
+			continue
 		}
 		keys = append(keys, fmt.Sprintf("c/%ckey%c.%d", c, c, c))
 	}
@@ -356,14 +359,15 @@ func listVisit(t *testing.T, bucket objectstore.Bucket) {
 	wantList(t, bucket, "", "")
 }
 
-// RunOnServer adds to Run what is too slow for a mock: an object above the real size limit, and a long purge.
+// RunOnServer calls Run, and adds the cases that are too slow for a mock: an object above the production threshold for
+// multipart uploads, and a purge of hundreds of versions.
 func RunOnServer(t *testing.T, newBucket NewBucket) {
 	Run(t, newBucket)
-	RunLarge(t, newBucket, 65<<20+17) // just above what is put with one request
+	RunLarge(t, newBucket, 65<<20+17) // just above the limit for a single-request upload
 	t.Run("a purge leaves only the current objects", func(t *testing.T) {
 		bucket := newBucket(t)
 		var deleted []string
-		for i := range 520 { // with their delete markers, more than a page
+		for i := range 520 { // these versions and their delete markers exceed one listing page
 			deleted = append(deleted, fmt.Sprintf("t/%d/a=b +%d", i%12, i))
 			PutText(t, bucket, deleted[i], "deleted")
 		}
@@ -374,7 +378,7 @@ func RunOnServer(t *testing.T, newBucket NewBucket) {
 		}
 		want := 2*len(deleted) + 1
 		if name := fmt.Sprint(bucket); strings.HasPrefix(name, "azure:") || strings.HasPrefix(name, "gs:") {
-			want -= len(deleted) // they have no delete markers
+			want -= len(deleted) // Azure and Google have no delete markers
 		}
 		purged, err := objectstore.Purge(t.Context(), bucket, "t/", nil)
 		t.Logf("purged %d versions", purged)

@@ -19,10 +19,11 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/s3"
 )
 
-// kinds has a row for each scheme of package storeurl.
+// kinds maps each URL scheme of package storeurl to its back end.
 var kinds = map[string]struct {
-	connect    objectstore.Connect
-	properties func(context.Context, storeurl.URL) (map[string]string, error) // nil if engines need none
+	connect objectstore.Connect
+	// nil if query engines need no Iceberg properties.
+	properties func(context.Context, storeurl.URL) (map[string]string, error)
 }{
 	storeurl.S3:     {s3.Connect, s3.Properties},
 	storeurl.Minio:  {s3.Connect, s3.Properties},

@@ -11,14 +11,15 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// socketConn is a connection that still gives access to its socket after it was wrapped.
+// socketConn pairs a wrapped net.Conn with its underlying socket, which the wrapper would otherwise hide.
 type socketConn struct {
 	net.Conn
 	socket syscall.RawConn
 }
 
-// followUpload reports the bytes that the store acknowledges as progress of a request, until stop is called. The
-// kernel buffers megabytes of a body, so on a slow link minutes can pass between two reads of it, and after the last.
+// followUpload reports TCP acknowledgments from the store as progress of a PUT or POST request, until stop is called.
+// Reads of the request body are not enough to show progress: the kernel buffers megabytes, so on a slow link minutes
+// can pass between two reads, or after the last one.
 func followUpload(request *http.Request) (followed *http.Request, stop func()) {
 	if request.Method != http.MethodPut && request.Method != http.MethodPost {
 		return request, func() {}

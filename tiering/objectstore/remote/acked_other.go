@@ -4,5 +4,5 @@ package remote
 
 import "syscall"
 
-// ackedBytes is unknown on this system, where only the reads of a request's body show its progress.
+// ackedBytes returns 0, meaning unknown. On this platform, only reads of the request body show an upload's progress.
 func ackedBytes(syscall.RawConn) uint64 { return 0 }

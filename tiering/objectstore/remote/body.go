@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// errStalled ends a transfer in which no byte has moved.
+// errStalled is the cause with which Progress cancels a transfer that has been idle for too long.
 var errStalled = errors.New("the transfer has stalled")
 
 // Progress cancels a context when a transfer is idle for too long.
@@ -23,7 +23,8 @@ type Progress struct {
 	cancel context.CancelCauseFunc
 }
 
-// WatchProgress returns a context that ends when a transfer makes no progress for the idle time.
+// WatchProgress returns a context that is canceled when a transfer makes no progress for idle plus
+// objectstore.ExtraTimeout(ctx), and the Progress that watches it.
 func WatchProgress(ctx context.Context, idle time.Duration) (context.Context, *Progress) {
 	idle += objectstore.ExtraTimeout(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -43,17 +44,17 @@ func (p *Progress) Touch() {
 	p.paused.Store(false)
 }
 
-// pause stops watching until the next Touch.
+// pause suspends the idle timeout until the next Touch.
 func (p *Progress) pause() { p.paused.Store(true) }
 
-// Stop ends the context.
+// Stop stops the idle timer and cancels the context that WatchProgress returned.
 func (p *Progress) Stop() {
 	p.timer.Stop()
 	p.cancel(nil)
 }
 
-// BodyReader is a request body that reads a range of an object in place. An HTTP transport may keep reading after it
-// has returned a response, so call End before releasing the underlying memory or file.
+// BodyReader is a request body that reads a range of an io.ReaderAt without buffering it. An HTTP transport may keep
+// reading after it has returned a response, so call End before releasing the underlying memory or file.
 type BodyReader struct {
 	watch *Progress
 	sent  func(bytes int64) // called after each read; may be nil
@@ -61,7 +62,7 @@ type BodyReader struct {
 	mu      sync.Mutex // guards the fields below; held while reading, so that End waits for a read under way
 	section *io.SectionReader
 	closed  bool
-	err     error // of the section
+	err     error // last error from reading section, other than io.EOF
 }
 
 var _ io.ReadSeeker = (*BodyReader)(nil)
@@ -130,7 +131,7 @@ func (e *BodyError) Error() string { return "reading the body: " + e.Err.Error()
 // Unwrap implements errors.Unwrap.
 func (e *BodyError) Unwrap() error { return e.Err }
 
-// isBodyError reports whether the caller's bytes, not the store, failed. A caller's cancellation is neither.
+// isBodyError reports whether err is a failure to read the caller's body. A canceled or expired context does not count.
 func isBodyError(err error) bool {
 	var body *BodyError
 	return errors.As(err, &body) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded)

@@ -21,7 +21,7 @@ func CheckBody(
 	return body, crc, err
 }
 
-// Verify reads a body, and returns its CRC32C unless the options declare another one.
+// Verify reads body and returns its CRC32C. It fails with ErrChecksum if options declares a different checksum.
 func Verify(ctx context.Context, body io.ReaderAt, size int64, options objectstore.PutOptions) (uint32, error) {
 	crc, err := checksum(ctx, body, 0, size)
 	if err != nil {
@@ -33,9 +33,9 @@ func Verify(ctx context.Context, body io.ReaderAt, size int64, options objectsto
 	return crc, nil
 }
 
-// checkedBody withholds the last bytes of a body that has the wrong checksum. The request then stays incomplete, so
-// that even a store that ignores checksums does not create the object. It is read in order, by one goroutine at a time,
-// and may be read again from the start.
+// checkedBody computes the checksum of a body as it is read, and withholds the last bytes on a mismatch. The request
+// then stays incomplete, so even a store that ignores checksums does not create the object. It must be read
+// sequentially, by one goroutine at a time, but may be read again from the start.
 type checkedBody struct {
 	body      io.ReaderAt
 	size      int64

@@ -17,23 +17,23 @@ import (
 )
 
 const (
-	// idleTimeout ends a transfer in which no byte moves.
+	// idleTimeout is the time without progress after which a transfer is canceled.
 	idleTimeout = 15 * time.Second
-	// maxDocumentBytes bounds a response that is not an object. A page of the longest keys has a few MB.
+	// maxDocumentBytes limits the size of a JSON or XML response. A listing page full of the longest keys takes a few MB.
 	maxDocumentBytes = 16 << 20
 	// maxErrorBytes bounds the body of an error response, which normally has a few hundred bytes.
 	maxErrorBytes = 64 << 10
 )
 
-// Service is the part of a REST protocol that is common to all its requests.
+// Service holds the protocol-specific hooks that a Client applies to its requests.
 type Service struct {
 	// Fetch gets credentials. It sends its requests with the given client.
 	Fetch func(context.Context, *http.Client) (objectstore.Credentials, error)
 	// Authorize adds the credentials to a complete request.
 	Authorize func(*http.Request, objectstore.Credentials) error
-	// ParseError refines an error whose Status and Kind are derived from the HTTP status.
+	// ParseError fills in e from an error response. On entry, e.Status is set and e.Kind is the default for that status.
 	ParseError func(e *ResponseError, header http.Header, body []byte)
-	// RequestKind names a request for the metrics.
+	// RequestKind returns the metric label of a request, such as "put_object".
 	RequestKind func(*http.Request) string
 	// StoredEncoding names the header with an object's stored encoding, if the service decompresses objects.
 	StoredEncoding string
@@ -50,7 +50,8 @@ type Client struct {
 	credentials *CredentialCache
 }
 
-// NewClient sends no request. Setup.Credentials takes precedence over Service.Fetch.
+// NewClient returns a client for the bucket at location, without sending a request. If setup.Credentials is set, it is
+// used instead of service.Fetch.
 func NewClient(setup objectstore.Setup, location storeurl.URL, endpoint string, service Service) *Client {
 	label := location.Scheme + "://" + location.Host
 	c := &Client{
@@ -74,7 +75,8 @@ func NewClient(setup objectstore.Setup, location storeurl.URL, endpoint string, 
 // Label returns the bucket's name in errors and metrics.
 func (c *Client) Label() string { return c.label }
 
-// Traits implements objectstore.Backend, for a store whose probe requires conditional writes.
+// Traits implements objectstore.Backend. It always sets CreatesAtomically, so the back end's probe must reject a store
+// without conditional writes.
 func (c *Client) Traits() objectstore.Traits {
 	return objectstore.Traits{Label: c.label, Place: c.place, CreatesAtomically: true}
 }
@@ -96,7 +98,7 @@ type Request struct {
 	Method, URL    string
 	Header         map[string]string // empty values are not sent
 	Body           io.ReaderAt
-	Position, Size int64 // of the range of Body that is sent
+	Position, Size int64 // the range of Body to send
 	Sent           func(bytes int64)
 	// Accept is a status that counts as success, besides 2xx.
 	Accept int
@@ -108,8 +110,8 @@ type Request struct {
 type ResponseError struct {
 	Status        int
 	Code, Message string
-	Kind          error // see objectstore.Error
-	Renew         bool  // new credentials may help
+	Kind          error // the value for objectstore.Error.Kind
+	Renew         bool  // true if a retry with fresh credentials may succeed
 }
 
 // Error implements error.
@@ -140,7 +142,8 @@ func (c *Client) Do(ctx context.Context, r Request) error {
 	return c.Failure(ctx, r.Operation, r.Key, body.Explain(ctx, c.exchange(ctx, r, body)))
 }
 
-// Retry is Do with timeouts and retries, for one of the several requests of an operation.
+// Retry is like Do, but adds timeouts and retries. It lets an operation that consists of several requests retry each
+// one separately.
 func (c *Client) Retry(ctx context.Context, r Request) error {
 	attempt := objectstore.Attempt{Operation: r.Operation, Key: r.Key, Bytes: r.Size}
 	return c.Retrier.Do(ctx, attempt, func(ctx context.Context) error { return c.Do(ctx, r) })
@@ -179,12 +182,13 @@ func (c *Client) exchange(ctx context.Context, r Request, body io.Reader) error 
 		err = r.Read(ctx, response)
 	}
 	if err == nil {
-		_, _ = io.CopyN(io.Discard, response.Body, maxErrorBytes) // so that the connection can be reused
+		_, _ = io.CopyN(io.Discard, response.Body, maxErrorBytes) // drain the body, so that the connection can be reused
 	}
 	return err
 }
 
-// PeekError returns as much of an error's body as arrives, and leaves it readable.
+// PeekError returns up to maxErrorBytes of an error response's body, ignoring read errors. It replaces response.Body so
+// that the same bytes can be read again.
 func PeekError(response *http.Response) []byte {
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes))
 	response.Body = struct {
@@ -199,7 +203,8 @@ func kindOfStatus(status int, operation objectstore.Operation) error {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return objectstore.ErrDenied
 	case status == http.StatusNotFound && operation != objectstore.OpList && operation != objectstore.OpCreateBucket:
-		// A proxy may have lost its route. A listing is not retried, so that a wrong endpoint fails the probe.
+		// A 404 may come from a proxy that has temporarily lost its route, so it is retried. Listings are exempt, so that a
+		// wrong endpoint fails the probe.
 		return objectstore.ErrUnavailable
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests,
 		status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
@@ -208,7 +213,8 @@ func kindOfStatus(status int, operation objectstore.Operation) error {
 	return nil
 }
 
-// Failure converts an error, unless it is nil, to an *objectstore.Error. It drops credentials that the store rejects.
+// Failure converts a non-nil error to an *objectstore.Error. If the response calls for fresh credentials, it also tells
+// the credential cache to forget the current ones.
 func (c *Client) Failure(ctx context.Context, operation objectstore.Operation, key string, err error) error {
 	if err == nil || errors.As(err, new(*objectstore.Error)) {
 		return err
@@ -226,14 +232,16 @@ func (c *Client) Failure(ctx context.Context, operation objectstore.Operation, k
 	default:
 		result.Status, result.Kind = KindWithoutResponse(err)
 		result.NeedsOperator = result.Status == StatusCredentials
-		if errors.Is(err, io.ErrUnexpectedEOF) { // callers would take it for the end of the object
+		// Hide io.ErrUnexpectedEOF, which callers would mistake for the end of the object.
+		if errors.Is(err, io.ErrUnexpectedEOF) {
 			result.Err = errors.New(err.Error())
 		}
 	}
 	return result
 }
 
-// WithKind returns a failure with another kind. The retries of its operation start again.
+// WithKind returns a copy of the *objectstore.Error in err with the given Kind. It resets Attempts, so that an
+// enclosing retry loop may retry the whole operation. Any other error is returned unchanged.
 func WithKind(err, kind error) error {
 	failure, ok := errors.AsType[*objectstore.Error](err)
 	if !ok {
@@ -244,7 +252,8 @@ func WithKind(err, kind error) error {
 	return &changed
 }
 
-// Decode returns a Consumer that parses a document, such as with json.Unmarshal.
+// Decode returns a Consumer that parses the response body with a function such as json.Unmarshal, and stores the result
+// in into.
 func Decode(unmarshal func([]byte, any) error, into any) Consumer {
 	return func(_ context.Context, response *http.Response) error {
 		body, err := io.ReadAll(io.LimitReader(response.Body, maxDocumentBytes))

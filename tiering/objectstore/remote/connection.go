@@ -9,11 +9,12 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Connection carries the requests of one store through its limiter, counts them, and tracks the store's clock.
+// Connection sends the requests to one store through the store's limiter, counts them, and tracks the clock skew
+// between this machine and the store.
 type Connection struct {
 	// Limited is the transport for requests to the store.
 	Limited http.RoundTripper
-	// Direct is the transport below it, for requests for credentials.
+	// Direct is the transport underneath Limited. Requests for credentials use it to bypass the limiter.
 	Direct http.RoundTripper
 
 	setup objectstore.Setup
@@ -22,7 +23,8 @@ type Connection struct {
 	skew  atomic.Int64 // how far the store's clock is ahead, in nanoseconds; precise to a second or two
 }
 
-// NewConnection sends no request. kind names a request as price lists do.
+// NewConnection returns a Connection without sending a request. label identifies the bucket in metrics, and kind
+// returns a request's metric label, which follows the request types in providers' price lists.
 func NewConnection(setup objectstore.Setup, label string, kind func(*http.Request) string) *Connection {
 	c := &Connection{Direct: setup.Transport, setup: setup, label: label, kind: kind}
 	if c.Direct == nil {
@@ -39,7 +41,7 @@ func (c *Connection) Close() {
 	}
 }
 
-// Renewed records an attempt to get credentials.
+// Renewed records the result of an attempt to get credentials in the metrics.
 func (c *Connection) Renewed(expires time.Time, err error) {
 	c.setup.Metrics.Renewed(c.label, expires, err)
 }
@@ -66,7 +68,8 @@ func (c counted) RoundTrip(request *http.Request) (*http.Response, error) {
 // maxQuietSkew is the clock skew above which firn warns. Stores reject signatures at 15 minutes.
 const maxQuietSkew = 5 * time.Minute
 
-// NoteSkew adds a large clock skew to err if the store may have rejected the request for it, and otherwise logs it.
+// NoteSkew reports a clock skew above maxQuietSkew. If rejected is true, meaning that the skew may have caused err, it
+// returns err with the skew added. Otherwise it logs a warning. With a smaller skew, it just returns err.
 func (c *Connection) NoteSkew(err error, rejected bool, place string) error {
 	switch skew := time.Duration(c.skew.Load()); {
 	case skew.Abs() <= maxQuietSkew:

@@ -21,16 +21,19 @@ func (e *credentialError) Error() string { return "get credentials: " + e.err.Er
 func (e *credentialError) Unwrap() error { return e.err }
 
 const (
-	// renewBefore is how long before their expiry credentials are renewed, but at most a fifth of their lifetime.
+	// renewBefore is how long before their expiry credentials are renewed. A fifth of their lifetime is used instead if
+	// that is shorter.
 	renewBefore = 5 * time.Minute
-	// renewAgain is the wait after a failed renewal, while the old credentials are valid.
+	// renewAgain is the delay before a failed renewal is retried, if the old credentials were still valid.
 	renewAgain = 10 * time.Second
-	// RereadInterval is how long keys from a file are used before it is read again.
+	// RereadInterval is how long credentials from a file are cached before the file is read again, unless they have an
+	// expiry time.
 	RereadInterval = 10 * time.Second
-	// CredentialsRequestTimeout bounds one request for credentials. It is several times what another region needs.
+	// CredentialsRequestTimeout is the time limit of one request for credentials. It is several times the latency of a
+	// request to another region.
 	CredentialsRequestTimeout = 3 * time.Second
-	// CredentialsTimeout bounds a fetch, including its retries. It is shorter than the idle timeout of a transfer, so that
-	// waiting for credentials is not reported as a stalled store.
+	// CredentialsTimeout is the time limit for fetching credentials, including retries. It is shorter than the idle
+	// timeout of a transfer, so that waiting for credentials is not reported as a stalled store.
 	CredentialsTimeout = 10 * time.Second
 )
 
@@ -40,13 +43,14 @@ type CredentialCache struct {
 	fetch    FetchCredentials
 	observe  func(expires time.Time, err error) // called after each fetch
 	fetching chan struct{}                      // a lock, held across a fetch
-	// lifetime is the context of fetches. All requests share their result, so no request may cancel one.
+	// lifetime is the context of every fetch, and is canceled by Close. All requests share the result of a fetch, so no
+	// single request may cancel it.
 	lifetime context.Context
 	stop     context.CancelFunc
 
 	mu      sync.Mutex // guards the fields below
 	current objectstore.Credentials
-	renewAt time.Time // zero while there is nothing to use
+	renewAt time.Time // when to fetch again; zero if current must not be used
 	forever bool      // current does not expire
 }
 
@@ -100,7 +104,7 @@ func (c *CredentialCache) Get(ctx context.Context) (objectstore.Credentials, err
 	}
 	var renewed objectstore.Credentials
 	done := make(chan error, 1)
-	go func() { // Close waits for it
+	go func() { // Close waits for this goroutine
 		var err error
 		renewed, err = c.renew()
 		<-c.fetching
@@ -114,7 +118,8 @@ func (c *CredentialCache) Get(ctx context.Context) (objectstore.Credentials, err
 	}
 }
 
-// renew fetches new credentials. It needs fetching.
+// renew fetches and caches new credentials. If the fetch fails, it returns the old ones as long as they are usable. The
+// caller must hold c.fetching.
 func (c *CredentialCache) renew() (objectstore.Credentials, error) {
 	fetchCtx, cancel := context.WithTimeout(c.lifetime, CredentialsTimeout)
 	defer cancel()
@@ -139,7 +144,8 @@ func (c *CredentialCache) renew() (objectstore.Credentials, error) {
 	return found, nil
 }
 
-// Forget makes the next request fetch credentials, and reports whether that may help. It does not for static keys.
+// Forget makes the next request fetch credentials again. It reports whether a retry may help, which is not the case if
+// the cached credentials have no expiry time.
 func (c *CredentialCache) Forget() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

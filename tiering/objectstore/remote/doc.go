@@ -1,4 +1,4 @@
-// Package remote has what the back ends of HTTP object stores share: the transport, request bodies that report their
-// Progress, the renewal of credentials, and the classification of failures. Client combines them for a back end that
-// uses no library. The package knows no service's protocol.
+// Package remote contains the code shared by the back ends of HTTP object stores: the transport, request bodies that
+// report their progress, credential renewal, and error classification. Client combines these for a back end that uses
+// no vendor SDK. The package implements no service's protocol.
 package remote

@@ -47,7 +47,8 @@ func StatusText(status int, code string) string {
 // StatusName returns an HTTP status in the form of an error code, such as BadGateway.
 func StatusName(status int) string { return strings.ReplaceAll(http.StatusText(status), " ", "") }
 
-// Classify sets the status and kind of a failure whose cause is in this process, and reports whether it is one.
+// Classify reports whether err was detected on the client side: a checksum mismatch, an invalid key, a stall, a done
+// context or an unreadable body. If so, it fills in result accordingly.
 func Classify(ctx context.Context, result *objectstore.Error, err error) bool {
 	switch {
 	case errors.Is(err, objectstore.ErrChecksum):

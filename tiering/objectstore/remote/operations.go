@@ -49,7 +49,9 @@ func (c *Client) GetRange(ctx context.Context, url, key string, offset int64, ds
 		},
 	}
 	if err = c.Do(ctx, request); err == nil && decompressed {
-		header["Accept-Encoding"] = "gzip" // not by default, because a proxy could then compress any object
+		// The service decompressed the object, so ask again for the stored bytes. This header is not sent by default, because
+		// it would allow a proxy to compress any object.
+		header["Accept-Encoding"] = "gzip"
 		err = c.Do(ctx, request)
 	}
 	if err == nil && n < len(dst) {
@@ -58,7 +60,8 @@ func (c *Client) GetRange(ctx context.Context, url, key string, offset int64, ds
 	return n, err
 }
 
-// rangeLength returns how many of the requested bytes the object has.
+// rangeLength returns how many bytes of the requested range [offset, end) exist in the object, according to the
+// response. It fails if the store ignored the range.
 func rangeLength(response *http.Response, offset, end int64) (int64, error) {
 	if response.StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return 0, nil
@@ -93,18 +96,20 @@ func (c *Client) DeleteEach(ctx context.Context, keys []string, remove func(cont
 	return nil
 }
 
-// keysPerPage is the size of a page of a listing, as in S3.
+// keysPerPage is the default page size of a listing, the same as in S3.
 const keysPerPage = 1000
 
-// PageSize returns the number of keys to request, as a parameter.
+// PageSize returns the number of keys to request per listing page, formatted for use in a URL query.
 func PageSize(ctx context.Context) string {
 	return strconv.Itoa(cmp.Or(objectstore.PageSize(ctx), keysPerPage))
 }
 
-// Pager sends one request for the page at a cursor. The first cursor and the one after the last page are empty.
+// Pager fetches one page of a listing with a single request. An empty cursor selects the first page, and next is empty
+// on the last page.
 type Pager[T any] func(ctx context.Context, cursor string) (entries []T, next string, err error)
 
-// EachEntry visits the entries of all pages, with retries. A page may be empty. An error of visit is returned as it is.
+// EachEntry calls visit for each entry of a listing, retrying pages that fail. An empty page does not end the listing.
+// An error from visit is returned unchanged.
 func EachEntry[T any](ctx context.Context, c *Client, prefix string, pager Pager[T], visit func(T) error) error {
 	for cursor := ""; ; {
 		var entries []T
@@ -130,10 +135,11 @@ func Owns(prefix, key string) bool {
 	return strings.HasPrefix(key, prefix) && objectstore.CheckKey(key) == nil
 }
 
-// Visitor is the last argument of Bucket.List.
+// Visitor is the callback that Bucket.List calls for each object.
 type Visitor = func(objectstore.ObjectInfo) error
 
-// ListInOrder implements Bucket.List. It filters what list visits, and fails if that is out of order.
+// ListInOrder implements Bucket.List on top of a back end's raw listing, list. It skips empty objects, keys up to
+// startAfter and keys that Owns rejects, and fails if the remaining keys are not in ascending order.
 func (c *Client) ListInOrder(
 	ctx context.Context, prefix, startAfter string, visit Visitor, list func(Visitor) error,
 ) error {
@@ -154,13 +160,14 @@ func (c *Client) ListInOrder(
 	}))
 }
 
-// Warn logs a setting that weakens a guarantee.
+// Warn logs a warning with the bucket's name attached.
 func (c *Client) Warn(message string, args ...any) {
 	c.Logger.With("bucket", c.label).Warn(message, args...)
 }
 
-// WarnOfCopies logs what an erasure would leave: soft-deleted objects, unless that text is empty, and versions that
-// cannot be deleted.
+// WarnOfCopies warns about deleted data that the store may keep. It logs softDeleted, a description of the soft-deleted
+// objects, unless it is empty. It then purges the old versions of the probe's objects, and warns if that fails or shows
+// that versioning is enabled.
 func (c *Client) WarnOfCopies(ctx context.Context, p objectstore.Probe, softDeleted string) {
 	if softDeleted != "" {
 		c.Warn("object store may keep copies that an erasure cannot delete", "copies", softDeleted)
@@ -179,7 +186,8 @@ type Class struct {
 	minimum time.Duration
 }
 
-// ParseClass reads the class in a URL. minimumDays has the allowed ones, with the days for which each is billed.
+// ParseClass returns the storage class named in a URL's parameters. minimumDays maps each allowed class to its minimum
+// billed storage duration in days.
 func ParseClass(parameters url.Values, minimumDays map[string]int) (Class, error) {
 	if !parameters.Has(objectstore.ClassParameter) {
 		return Class{}, nil
@@ -193,7 +201,8 @@ func ParseClass(parameters url.Values, minimumDays map[string]int) (Class, error
 		objectstore.ClassParameter, strings.Join(slices.Sorted(maps.Keys(minimumDays)), ", "))
 }
 
-// Of returns the class of a new object, or "" for the default.
+// Of returns the storage class for a new object, or "" for the store's default. c applies only to segments whose
+// expected lifetime reaches its minimum billed duration.
 func (c Class) Of(options objectstore.PutOptions) string {
 	if !options.Segment || options.Lifetime < c.minimum {
 		return ""

@@ -13,10 +13,14 @@ import (
 )
 
 const (
-	dialTimeout    = 5 * time.Second  // a slower host counts as unreachable; a retry resolves it again
-	idleConnection = 90 * time.Second // below the idle timeouts of stores and load balancers
-	writeBuffer    = 256 << 10        // of each connection: fewer system calls, and less CPU, per byte
-	readBuffer     = 32 << 10         // large reads bypass it
+	// dialTimeout is the time after which a host counts as unreachable. A retry resolves the host name again.
+	dialTimeout = 5 * time.Second
+	// idleConnection is how long an idle connection is kept. It is below the idle timeouts of stores and load balancers.
+	idleConnection = 90 * time.Second
+	// writeBuffer is the write buffer size per connection. A large buffer saves system calls and CPU.
+	writeBuffer = 256 << 10
+	// readBuffer is the read buffer size per connection. It can be small, because large reads bypass it.
+	readBuffer = 32 << 10
 )
 
 func newTransport(budget *heavy.Budget) *http.Transport {
@@ -46,7 +50,8 @@ func newTransport(budget *heavy.Budget) *http.Transport {
 	}
 }
 
-// exceptLinkLocal bypasses a proxy for metadata services. The proxy would reach its own, and could read the tokens.
+// exceptLinkLocal wraps a proxy function so that requests to link-local addresses, such as instance metadata services,
+// bypass the proxy. A proxy would reach the metadata service of its own machine, and could read the tokens.
 func exceptLinkLocal(proxy func(*http.Request) (*url.URL, error)) func(*http.Request) (*url.URL, error) {
 	return func(request *http.Request) (*url.URL, error) {
 		if net.ParseIP(request.URL.Hostname()).IsLinkLocalUnicast() {

@@ -14,8 +14,8 @@ import (
 var errRestoreObject = errors.New("the object is in an archive storage class: restore it (aws s3api restore-object), " +
 	"copy it to a class with instant access, and remove the lifecycle rule that archived it")
 
-// minimumTime returns the time for which an object in a class is billed at least. instant is false unless the class is
-// one of Amazon's or Google's whose objects can be read at once.
+// minimumTime returns the minimum billed storage duration of a storage class. instant is true if the class is a known
+// Amazon or Google class whose objects are immediately readable.
 func minimumTime(class string) (minimum time.Duration, instant bool) {
 	const day = 24 * time.Hour
 	switch class {
@@ -35,7 +35,8 @@ func mayArchive(class string) bool {
 	return class != "" && !instant
 }
 
-// parseClass accepts classes that it does not know, because self-hosted stores define their own. The probe tests them.
+// parseClass returns the storage class named in a URL's parameters. It rejects archive classes but accepts unknown
+// ones, because self-hosted stores define their own. The probe checks that the class works.
 func parseClass(parameters url.Values) (string, error) {
 	class := parameters.Get(objectstore.ClassParameter)
 	switch {

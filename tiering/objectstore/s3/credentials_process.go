@@ -14,7 +14,8 @@ import (
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// processWaitDelay ends the wait for the output of a credential process whose children outlive it.
+// processWaitDelay limits the wait for the output of a credential process that has ended, in case its children keep the
+// pipe open.
 const processWaitDelay = time.Second
 
 // profileProvider reads the AWS profile as MinIO's library does, but runs its credential_process itself: the library
@@ -46,7 +47,8 @@ func (p *profileProvider) RetrieveWithCredContext(cc *miniocredentials.CredConte
 		SessionToken: found.SessionToken, Expiration: found.Expiration}, nil
 }
 
-// credentialProcess returns the command of the AWS profile, unless the profile has keys or SSO, which take precedence.
+// credentialProcess returns the credential_process command of the AWS profile, split into arguments. It returns nil if
+// the profile cannot be loaded, or has static keys or SSO settings, which take precedence.
 func credentialProcess(ctx context.Context) []string {
 	profile, err := config.LoadSharedConfigProfile(ctx, cmp.Or(os.Getenv("AWS_PROFILE"), "default"),
 		func(options *config.LoadSharedConfigOptions) {

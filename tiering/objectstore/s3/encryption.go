@@ -15,9 +15,9 @@ import (
 
 // The values of the URL parameter sse.
 const (
-	sseS3  = "s3"  // with keys of its own
-	sseKMS = "kms" // with a key of a key management service
-	sseC   = "c"   // with a key that comes with each request
+	sseS3  = "s3"  // SSE-S3: the store manages the keys
+	sseKMS = "kms" // SSE-KMS: a key management service holds the key
+	sseC   = "c"   // SSE-C: the client sends the key with each request
 )
 
 // The headers that request encryption, and their values. Responses confirm it with sseHeader or
@@ -37,14 +37,14 @@ const (
 // sseHeaders are the encryption headers of one request.
 type sseHeaders map[string]string
 
-// encryption is how a store is asked to encrypt objects. The zero value leaves that to the settings of the bucket.
+// encryption is the server-side encryption to request for objects. The zero value uses the bucket's default.
 type encryption struct {
 	mode              string
-	kmsKey, bucketKey string        // of sseKMS, as their headers have them; empty: the store chooses
-	keys              *customerKeys // of sseC
+	kmsKey, bucketKey string        // SSE-KMS header values; if empty, the store chooses
+	keys              *customerKeys // set only for SSE-C
 }
 
-// parseEncryption reads the parameters of a URL. The keys of SSE-C are not among them: see loadKeys.
+// parseEncryption parses the sse parameters of a URL. SSE-C keys are not part of the URL; loadKeys reads them.
 func parseEncryption(parameters url.Values) (encryption, error) {
 	e := encryption{
 		mode: parameters.Get("sse"), kmsKey: parameters.Get("sse_kms_key"), bucketKey: parameters.Get("sse_bucket_key"),
@@ -62,7 +62,8 @@ func parseEncryption(parameters url.Values) (encryption, error) {
 	return e, err
 }
 
-// loadKeys reads the keys of SSE-C, after the endpoint that receives them is known.
+// loadKeys reads the key file if the mode is SSE-C. It rejects an http:// endpoint, because the key is sent with each
+// request.
 func (e *encryption) loadKeys(endpoint string) (err error) {
 	if e.mode != sseC {
 		return nil
@@ -87,7 +88,8 @@ func (e encryption) ofNewObject() sseHeaders {
 	return e.ofUpload()
 }
 
-// ofUpload returns the headers of an upload's later requests. Stores reject those of SSE-S3 and SSE-KMS there.
+// ofUpload returns the encryption headers for the requests that follow the start of a multipart upload. Only SSE-C
+// needs any; stores reject SSE-S3 and SSE-KMS headers on these requests.
 func (e encryption) ofUpload() sseHeaders {
 	if e.keys != nil {
 		return e.keys.current()
@@ -95,7 +97,8 @@ func (e encryption) ofUpload() sseHeaders {
 	return nil
 }
 
-// modeOf returns the encryption mode that the two headers of a response confirm, or "".
+// modeOf returns the encryption mode indicated by the values of a response's sseHeader and customerAlgorithmHeader, or
+// "" if there is none.
 func modeOf(algorithm, customerAlgorithm string) string {
 	switch {
 	case customerAlgorithm != "":
@@ -108,8 +111,8 @@ func modeOf(algorithm, customerAlgorithm string) string {
 	return ""
 }
 
-// withKey sends a read, which needs encryption headers only with SSE-C. The store does not reveal which key an object
-// has, so the keys are tried in turn, starting with the last one that worked.
+// withKey calls request with the encryption headers for a read, which are nil except with SSE-C. The store does not
+// reveal which key encrypts an object, so withKey tries each key in turn, starting with the last one that worked.
 func (s *S3) withKey(request func(sseHeaders) error) error {
 	keys := s.config.encryption.keys
 	if keys == nil {
@@ -134,13 +137,14 @@ func (s *S3) withKey(request func(sseHeaders) error) error {
 	return rejection
 }
 
-// mayBeWrongKey reports whether another key may help. Stores differ in the code, and a response to HEAD has none.
+// mayBeWrongKey reports whether an error response may have been caused by the wrong SSE-C key. It relies mainly on the
+// HTTP status, because stores use different error codes and a response to HEAD has none.
 func mayBeWrongKey(said storeAnswer) bool {
 	return (said.status == http.StatusBadRequest || said.status == http.StatusForbidden) &&
 		!isExpired(said.code) && kindOfCode(said.code) != objectstore.ErrUnavailable
 }
 
-// explainEncryption adds advice to a rejected read that encryption may have caused.
+// explainEncryption adds advice to the error of a read that may have been rejected for a missing or wrong SSE-C key.
 func (s *S3) explainEncryption(result *objectstore.Error, said storeAnswer) {
 	if result.Operation != objectstore.OpGet && result.Operation != objectstore.OpStat || !mayBeWrongKey(said) ||
 		result.Err == nil {

@@ -13,25 +13,28 @@ import (
 )
 
 const (
-	// keyFileVariable names the file with the keys of SSE-C. The store's URL does not: brokers hand it to readers, and
-	// must not choose which of a reader's files is sent to a host.
+	// keyFileVariable is the environment variable that names the file of SSE-C keys. The path is not part of the store's
+	// URL, because brokers pass that URL to readers, and a broker must not choose which of a reader's files is sent to a
+	// host.
 	keyFileVariable = "FIRN_SSE_C_KEY_FILE"
-	// customerKeyBytes is the size of a key of AES-256.
+	// customerKeyBytes is the size of an AES-256 key.
 	customerKeyBytes = 32
-	// maxCustomerKeys bounds the requests that one read may take.
+	// maxCustomerKeys limits the number of keys in the key file, because a read may need one request per key.
 	maxCustomerKeys = 8
-	// maxKeyFileBytes leaves room for comments.
+	// maxKeyFileBytes limits the size of the key file. It is large enough to allow for comments.
 	maxKeyFileBytes = 16 << 10
 )
 
-// customerKeys are the keys of SSE-C.
+// customerKeys holds the customer-provided encryption keys (SSE-C) from the key file.
 type customerKeys struct {
-	// choices start with the key of new objects. The last choice is no key, for objects written without SSE-C.
+	// choices holds the request headers for each key. The first key encrypts new objects. The last entry is nil, for
+	// objects written without SSE-C.
 	choices []sseHeaders
-	fitted  atomic.Int32 // the choice that the last read succeeded with
+	fitted  atomic.Int32 // index in choices of the last key that worked for a read
 }
 
-// loadCustomerKeys reads the file. Its errors show neither the content nor the name, which may be a key by mistake.
+// loadCustomerKeys reads the file named by keyFileVariable. Its errors include neither the file's content nor its name,
+// because the variable may have been set to a key by mistake.
 func loadCustomerKeys() (*customerKeys, error) {
 	name := os.Getenv(keyFileVariable)
 	if name == "" {
@@ -86,7 +89,7 @@ func parseCustomerKeys(text string) (*customerKeys, error) {
 	return &customerKeys{choices: append(choices, nil)}, nil
 }
 
-// current is the key of new objects.
+// current returns the headers for the key that encrypts new objects.
 func (k *customerKeys) current() sseHeaders { return k.choices[0] }
 
 // hide removes the keys from a message, because a store or a proxy may quote a rejected request.

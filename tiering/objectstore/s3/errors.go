@@ -22,11 +22,11 @@ const (
 	codeSkewed        = "RequestTimeTooSkewed"
 )
 
-// kindOfCode returns the kind of an error code, or nil if the HTTP status decides.
+// kindOfCode returns the error kind for an S3 error code, or nil if the code alone does not determine it.
 func kindOfCode(code string) error {
 	switch code {
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AccountProblem", "AllAccessDisabled",
-		"XAdminUserNotFound": // versitygw's answer, with status 404, to an access key that it does not know
+		"XAdminUserNotFound": // versitygw returns this, with status 404, for an unknown access key
 		return objectstore.ErrDenied
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired", codeSkewed,
 		"SlowDown", "SlowDownRead", "SlowDownWrite", "InternalError", "ServiceUnavailable", "RequestTimeout", "Throttling",
@@ -36,7 +36,8 @@ func kindOfCode(code string) error {
 		"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch", "XAmzContentSHA256Mismatch":
 		return objectstore.ErrUnavailable
 	case "KMS.NotFoundException", "KMS.DisabledException",
-		"kms:KeyNotFound": // MinIO's has status 404, but it is not the object that is missing
+		// MinIO returns this with status 404, although the missing thing is the KMS key and not the object.
+		"kms:KeyNotFound":
 		return objectstore.ErrDenied
 	case "KMS.ThrottlingException":
 		return objectstore.ErrUnavailable
@@ -56,7 +57,7 @@ var errUploadGone = errors.New("the multipart upload no longer exists")
 var errPlainNotFound = errors.New("the response has no S3 error code: check the endpoint and any proxy in front of " +
 	"the store")
 
-// isExpired reports whether fresh credentials may help.
+// isExpired reports whether an S3 error code may mean that the credentials have expired, so that fresh ones may help.
 func isExpired(code string) bool {
 	switch code {
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired", "InvalidAccessKeyId",
@@ -76,7 +77,7 @@ func (s *S3) failure(ctx context.Context, operation objectstore.Operation, key s
 	result := &objectstore.Error{Operation: operation, Bucket: s.name(), Key: key, Err: err}
 	said := s.answer(err)
 	if message := strings.TrimSpace(s.config.encryption.keys.hide(said.message)); message != "" {
-		result.Err = errors.New(message) // the SDK's own error says the same several times over
+		result.Err = errors.New(message) // use only the store's message: the SDK's error text is repetitive
 	}
 	switch {
 	case remote.Classify(ctx, result, err):
@@ -115,7 +116,8 @@ func kindOf(operation objectstore.Operation, status int, code string) error {
 		return objectstore.ErrNotFound
 	case status == http.StatusNotFound && code == "" && operation != objectstore.OpCreateBucket &&
 		operation != objectstore.OpList:
-		// A proxy that has lost its route. For a listing it is not retried, so that a wrong endpoint fails the probe.
+		// A 404 without an S3 error code may come from a proxy that has temporarily lost its route, so it is retried.
+		// Listings are exempt, so that a wrong endpoint fails the probe.
 		return objectstore.ErrUnavailable
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
 		return objectstore.ErrDenied
@@ -127,7 +129,8 @@ func kindOf(operation objectstore.Operation, status int, code string) error {
 	return nil
 }
 
-// isAlreadyGone reports whether the store itself says that the target of a deletion does not exist.
+// isAlreadyGone reports whether err has an S3 error code that means that the object, version or upload to delete does
+// not exist. A plain 404 does not count.
 func (s *S3) isAlreadyGone(err error) bool {
 	code := s.answer(err).code
 	return code == codeNoSuchKey || code == codeNoSuchVersion || code == codeNoSuchUpload
@@ -135,7 +138,8 @@ func (s *S3) isAlreadyGone(err error) bool {
 
 var expectedRegion = regexp.MustCompile(`expecting ['"]([a-z0-9-]+)['"]`)
 
-// explainRegion adds which region the store expects, where it says so.
+// explainRegion makes result a permanent regionError if the store rejected the request and named a region other than
+// the configured one.
 func (s *S3) explainRegion(result *objectstore.Error, said storeAnswer) {
 	region := said.region
 	if match := expectedRegion.FindStringSubmatch(said.message); region == "" && match != nil {
@@ -149,7 +153,7 @@ func (s *S3) explainRegion(result *objectstore.Error, said storeAnswer) {
 	}
 }
 
-// regionError says that the bucket is in another region.
+// regionError indicates that the bucket is not in the configured region.
 type regionError struct{ given, expected string }
 
 // Error implements error.

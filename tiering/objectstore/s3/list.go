@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// List implements Bucket. It leaves out objects whose keys firn would not use.
+// List implements Bucket. It skips objects that firn cannot have written: empty ones, and those with invalid keys.
 func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error) error {
 	if objectstore.CheckPrintable(prefix) != nil || objectstore.CheckPrintable(startAfter) != nil {
 		return s.failure(ctx, objectstore.OpList, prefix, objectstore.ErrInvalidKey)
@@ -23,8 +23,8 @@ func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(obj
 		if err != nil {
 			return err
 		}
-		// SeaweedFS can list beyond the prefix, and with versioning it repeats the key that a page starts after. Callers
-		// delete what they list, so this does not depend on recognizing it.
+		// SeaweedFS can return keys outside the prefix, and with versioning it repeats the key after which a page starts.
+		// Callers may delete what they list, so filter for every store instead of relying on detecting SeaweedFS.
 		objects := slices.DeleteFunc(page.objects, func(o objectstore.ObjectInfo) bool {
 			return !strings.HasPrefix(o.Key, prefix) || o.Key == startAfter || o.Key == cursor && o.Key <= previous
 		})
@@ -59,8 +59,9 @@ func sortedAfter(objects []objectstore.ObjectInfo, after string) []objectstore.O
 	return slices.DeleteFunc(objects, func(o objectstore.ObjectInfo) bool { return o.Key <= after })
 }
 
-// directoryStart returns where a store that lists one directory after another must start, to miss no key above
-// startAfter. Such a store lists a/x before a-b, and skips it after both a and a-b.
+// directoryStart returns the start-after key to send to a store that lists directory by directory, such as SeaweedFS,
+// so that no key greater than startAfter is missed. Such a store lists a/x before a-b, and omits a/x when asked to
+// start after a or a-b.
 func directoryStart(prefix, startAfter string) string {
 	rest, inside := strings.CutPrefix(startAfter, prefix)
 	if !inside && startAfter > prefix {

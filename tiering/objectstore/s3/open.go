@@ -18,7 +18,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// Connect is the objectstore.Connect of s3:// and minio://.
+// Connect implements objectstore.Connect for s3:// and minio:// URLs.
 func Connect(ctx context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	cfg, err := parseURL(location)
 	if err != nil {
@@ -70,8 +70,9 @@ func Properties(ctx context.Context, location storeurl.URL) (map[string]string, 
 	}, err
 }
 
-// connect creates the URL's library and its credentials, and resolves the region. Requests for credentials use
-// transport, which bypasses the limiter.
+// connect creates the SDK client for cfg.Scheme and its credential cache, and resolves cfg.Region. transport is the
+// transport underneath the limiter. MinIO's SDK fetches credentials over it; for Amazon's SDK, connect installs any
+// custom root certificates in it.
 func connect(ctx context.Context, cfg *Config, transport http.RoundTripper, observe func(time.Time, error)) (
 	sdk, *remote.CredentialCache, error,
 ) {
@@ -151,7 +152,8 @@ func parseURL(location storeurl.URL) (Config, error) {
 	return cfg, err
 }
 
-// settle takes from the environment what the URL does not set.
+// settle completes c with the region and endpoint settings from the AWS environment and profile. Values from the URL
+// take precedence.
 func (c *Config) settle(found surroundings) error {
 	c.Region = found.region
 	if c.Endpoint != "" {
@@ -170,7 +172,8 @@ func (c *Config) settle(found surroundings) error {
 	return nil
 }
 
-// switchOf reads a parameter with two values.
+// switchOf parses a boolean URL parameter whose values are spelled yes and no. If the parameter is missing or empty, it
+// returns otherwise.
 func switchOf(parameters url.Values, name, yes, no string, otherwise bool) (bool, error) {
 	switch value := parameters.Get(name); value {
 	case "":

@@ -12,14 +12,15 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// statusNoBucket is the status of a probe that found no bucket and may not make one.
+// statusNoBucket is the Status of an *objectstore.Error when the bucket does not exist.
 const statusNoBucket = "404 " + codeNoSuchBucket
 
 // defaultRegion is used for a self-hosted store if no region is set. It is also the only region that a request to
 // create a bucket must not name.
 const defaultRegion = "us-east-1"
 
-// Probe implements Backend. It finds out what the store does not support, and how to work without it.
+// Probe implements Backend. It tests the store's operations, and turns off checksums and conditional writes if the
+// store does not support them.
 func (s *S3) Probe(ctx context.Context, p objectstore.Probe) error {
 	if err := s.ensureBucket(ctx, p); err != nil {
 		return err
@@ -53,7 +54,8 @@ func (s *S3) Probe(ctx context.Context, p objectstore.Probe) error {
 	return nil
 }
 
-// probeParts tests a multipart upload. A store that rejects it can still hold small objects.
+// probeParts tests a multipart upload. A rejection is logged instead of returned, because the store can still hold
+// small objects.
 func (s *S3) probeParts(ctx context.Context, key string, content string) error {
 	err := s.withoutChecksumsIfNeeded(ctx, func() error {
 		return s.putMultipart(ctx, key, strings.NewReader(content), int64(len(content)), objectstore.PutOptions{})
@@ -72,7 +74,8 @@ func isRejection(ctx context.Context, err error) bool {
 	return errors.As(err, &failure) && failure.Kind == nil && ctx.Err() == nil
 }
 
-// withoutChecksumsIfNeeded repeats a rejected write without checksums, and disables them if that works.
+// withoutChecksumsIfNeeded calls put and, if the store rejects the write, repeats it without checksums. If that
+// succeeds, checksums stay disabled.
 func (s *S3) withoutChecksumsIfNeeded(ctx context.Context, put func() error) error {
 	err := put()
 	if !isRejection(ctx, err) || !s.checksums.Load() {
@@ -89,8 +92,9 @@ func (s *S3) withoutChecksumsIfNeeded(ctx context.Context, put func() error) err
 	return nil
 }
 
-// ensureBucket checks the bucket with a listing, whose errors have a body. It creates a missing bucket, except in
-// Amazon S3, where names are global and a bucket needs its own settings.
+// ensureBucket checks that the bucket exists. It uses a listing because, unlike HEAD, a listing returns an error body.
+// It creates a missing bucket only at a custom endpoint: in Amazon S3, names are global and a bucket needs its own
+// settings.
 func (s *S3) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	err := p.Await(ctx, func(ctx context.Context) error {
 		if _, err := s.sdk.listObjects(ctx, objectstore.Below(p.Prefix), "", ""); err != nil {
@@ -104,7 +108,8 @@ func (s *S3) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	}
 	err = s.retrier.Do(ctx, objectstore.Attempt{Operation: objectstore.OpCreateBucket}, func(ctx context.Context) error {
 		err := s.sdk.createBucket(ctx, s.config.Region)
-		if err != nil && s.answer(err).code != "BucketAlreadyOwnedByYou" { // else another node was faster
+		// This code means that another node created it first.
+		if err != nil && s.answer(err).code != "BucketAlreadyOwnedByYou" {
 			return s.failure(ctx, objectstore.OpCreateBucket, "", err)
 		}
 		return nil
@@ -129,7 +134,8 @@ func (s *S3) Explain(err error, rights string) error {
 	return fmt.Errorf("%w%s", err, s.advice(err, rights))
 }
 
-// advice is what an operator can do about an error.
+// advice returns text to append to err that tells the operator what to do, or "". rights describes the required
+// permissions.
 func (s *S3) advice(err error, rights string) string {
 	var region *regionError
 	var failure *objectstore.Error
@@ -165,7 +171,7 @@ func (s *S3) advice(err error, rights string) string {
 	return ""
 }
 
-// credentialSources is where credentials are looked for.
+// credentialSources lists the places where credentials are looked up, for use in error messages.
 func (s *S3) credentialSources() string {
 	if s.config.Scheme == storeurl.Minio {
 		return "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, MINIO_ACCESS_KEY and MINIO_SECRET_KEY, the AWS variables, the " +

@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// product is the software behind an endpoint. It is used only for behaviour that no request can test.
+// product identifies the server software behind an endpoint. It is used only for behavior that cannot be probed with a
+// request.
 type product int32
 
 const (
@@ -18,7 +19,7 @@ const (
 	seaweedFS
 )
 
-// productOf recognizes a store by the headers of a response, so that it may have any host name.
+// productOf identifies the server software from the headers of a response, which works with any host name.
 func productOf(header http.Header) product {
 	switch server := header.Get("Server"); {
 	case server == "AmazonS3":
@@ -51,7 +52,7 @@ func (p product) keptCopies() string {
 	return ""
 }
 
-// requestKind names a request as price lists do.
+// requestKind returns the metric label of a request. The labels follow the request types in providers' price lists.
 func requestKind(request *http.Request) string {
 	query := request.URL.Query()
 	switch {
@@ -73,7 +74,7 @@ func requestKind(request *http.Request) string {
 	return strings.ToLower(request.Method) + "_object"
 }
 
-// recognizer is a transport that remembers the product that a response has named last.
+// recognizer is an http.RoundTripper that records the server software most recently identified from response headers.
 type recognizer struct {
 	next   http.RoundTripper
 	server atomic.Int32

@@ -19,15 +19,17 @@ const (
 	// maxSinglePutBytes is the largest object that is written with one request. It covers most small segments, and bounds
 	// what is sent again after a failure.
 	maxSinglePutBytes = 64 << 20
-	// partBytes is the part size of larger objects. Servers accept it as one chunk, and larger parts are no faster.
+	// partBytes is the part size of multipart uploads. Servers accept a part of this size as one chunk, and larger parts
+	// are no faster.
 	partBytes = 16 << 20
-	// sharedPartsInFlight is divided by the number of multipart uploads when one starts, and it gets at least
-	// minPartsInFlight. A single upload then fills the link to a distant store, and ten stay below MaxRequests.
+	// A multipart upload may send sharedPartsInFlight/n parts at a time, but at least minPartsInFlight, where n is the
+	// number of uploads running when it starts. A single upload can then saturate the link to a distant store, and ten
+	// stay below MaxRequests.
 	sharedPartsInFlight = 16
 	minPartsInFlight    = 4
-	// maxParts is S3's own bound; larger objects get larger parts.
+	// maxParts is S3's limit on the parts of an upload. The part size is raised if an object would need more.
 	maxParts = 10_000
-	// abortTimeout bounds the abort of an upload. If it fails, the upload is aborted later as stale.
+	// abortTimeout is the time limit for aborting a failed upload. If the abort fails, AbortStaleUploads cleans up later.
 	abortTimeout = 10 * time.Second
 )
 
@@ -53,7 +55,7 @@ func (s *S3) Put(ctx context.Context, key string, body io.ReaderAt, size int64, 
 type upload struct {
 	s    *S3
 	key  string
-	name string // random; distinguishes the object from others with its key
+	name string // random tag; identifies the object that this upload creates
 	id   string
 	body io.ReaderAt
 	size int64
@@ -102,7 +104,8 @@ func (u *upload) create(ctx context.Context, class string) error {
 	})
 }
 
-// sendParts reads the body once in order for the checksums, while earlier parts are being sent.
+// sendParts uploads the parts in parallel, and returns them with the CRC32C of the whole body. It computes the
+// checksums in one sequential pass, while earlier parts are being sent.
 func (u *upload) sendParts(ctx context.Context) ([]uploadedPart, uint32, error) {
 	size := max(u.s.partBytes, (u.size+maxParts-1)/maxParts)
 	parts := make([]uploadedPart, (u.size+size-1)/size)
@@ -119,7 +122,7 @@ func (u *upload) sendParts(ctx context.Context) ([]uploadedPart, uint32, error) 
 			return nil
 		})
 		if err != nil {
-			// If a part failed, its error comes first and is the cause.
+			// Prefer the error of a failed part: that failure cancels groupCtx, which makes this read fail too.
 			if partErr := group.Wait(); partErr != nil {
 				return nil, 0, partErr
 			}
@@ -152,7 +155,7 @@ func (u *upload) sendPart(ctx context.Context, number int, position, length int6
 }
 
 func (u *upload) complete(ctx context.Context, parts []uploadedPart) error {
-	// The store may have to copy the parts together, at the rate at which they could be sent.
+	// Allow as much time as for sending the whole object, because the store may have to copy the parts to join them.
 	what := objectstore.Attempt{Operation: objectstore.OpPut, Key: u.key, Bytes: u.size}
 	return u.s.retrier.Do(ctx, what, func(ctx context.Context) error {
 		if err := u.s.sdk.completeUpload(ctx, u.key, u.id, parts); err != nil {
@@ -162,8 +165,8 @@ func (u *upload) complete(ctx context.Context, parts []uploadedPart) error {
 	})
 }
 
-// arrived reports whether the upload was completed although the response was lost. The store then no longer knows the
-// upload, just as after an abort, but it has the object.
+// arrived reports whether the object under u.key was created by this upload. It distinguishes a completed upload whose
+// response was lost from an aborted one: a retry gets NoSuchUpload in both cases.
 func (u *upload) arrived(ctx context.Context) bool {
 	head, err := u.s.ownHead(ctx, u.key)
 	return err == nil && head.upload == u.name && head.size == u.size
@@ -198,9 +201,9 @@ func (s *S3) abortUpload(ctx context.Context, key, id string) error {
 	return nil
 }
 
-// AbortStaleUploads aborts the multipart uploads below a prefix that started before a time, and counts them. It skips
-// those for whose key, without the prefix, inUse returns true; inUse may be nil. MinIO lists uploads only by whole
-// keys, so none is found there. It aborts them itself after a day.
+// AbortStaleUploads aborts the multipart uploads under folder that began before the given time, and returns their
+// number. If inUse is not nil, it is called with each key relative to folder, and returning true keeps the upload.
+// Nothing is found on MinIO, which lists uploads only by exact key and aborts them itself after a day.
 func (s *S3) AbortStaleUploads(ctx context.Context, folder string, before time.Time, inUse func(key string) bool) (
 	aborted int, err error,
 ) {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxDocumentBytes bounds an XML response. A page of 1,000 versions with the longest keys has about 4 MB.
+	// maxDocumentBytes limits the size of an XML response. A page of 1,000 versions with the longest keys takes about 4
+	// MB.
 	maxDocumentBytes = 16 << 20
 	// maxErrorBytes bounds the body of an error response. An S3 error has a few hundred bytes.
 	maxErrorBytes = 64 << 10
@@ -28,14 +29,15 @@ const (
 	regionHeader = "X-Amz-Bucket-Region"
 )
 
-// bucketEndpoint is the URL of a bucket, and the scope of the signatures that it accepts.
+// bucketEndpoint is the URL of a bucket, with the service and region names for signing requests to it.
 type bucketEndpoint struct {
 	url             url.URL
 	service, region string
 }
 
-// request sends one request without a body, and decodes the response into result unless that is nil. It is for bucket
-// settings and versions, where the libraries lack requests or cannot read the formats of Google Cloud Storage.
+// request sends a signed request without a body, bypassing the SDK, and decodes the XML response into result, which may
+// be nil. It is used for bucket settings and object versions, for which the SDKs lack calls or cannot parse Google
+// Cloud Storage's formats.
 func (s *S3) request(ctx context.Context, method, key string, query url.Values, result any) error {
 	request, err := s.signedRequest(ctx, method, key, query)
 	if err != nil {
@@ -84,13 +86,13 @@ func (s *S3) signedRequest(ctx context.Context, method, key string, query url.Va
 		request, emptySHA256, to.service, to.region, time.Now())
 }
 
-// responseError is an error response to request.
+// responseError is an error response to a request that S3.request sent.
 type responseError struct{ storeAnswer }
 
 // Error implements error.
 func (e *responseError) Error() string { return remote.StatusText(e.status, e.code) }
 
-// answer finds the store's response in an error of request or of the library.
+// answer extracts the store's response from an error returned by S3.request or by the SDK.
 func (s *S3) answer(err error) storeAnswer {
 	if response, ok := errors.AsType[*responseError](err); ok {
 		return response.storeAnswer
@@ -119,7 +121,8 @@ func peekError(response *http.Response) (storeAnswer, error) {
 	return said, nil
 }
 
-// regionInHeader shows Amazon's library a region that only the body of an error names, as with Garage.
+// regionInHeader is an http.RoundTripper that copies the expected region from the body of a 400 response to
+// regionHeader, where awsSDK.answer looks for it. Some stores, such as Garage, name the region only in the body.
 type regionInHeader struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

@@ -23,34 +23,35 @@ import (
 
 // Config is the address of a bucket and the options of its requests.
 type Config struct {
-	Scheme    string // of the URL: s3 or minio
+	Scheme    string // URL scheme: s3 or minio
 	Bucket    string
-	Endpoint  string // https://HOST[:PORT]; empty: Amazon's for the region
+	Endpoint  string // http(s)://HOST[:PORT]; empty selects Amazon's regional endpoint
 	Region    string
-	PathStyle bool // the bucket's name in the path, not in front of the host's
-	Styled    bool // the URL sets path_style
-	FIPS      bool // Amazon's endpoints with certified cryptography
-	DualStack bool // Amazon's endpoints that speak IPv6 too
+	PathStyle bool // put the bucket name in the URL path, not in the host name
+	Styled    bool // true if the URL sets path_style explicitly
+	FIPS      bool // use Amazon's FIPS-certified endpoints
+	DualStack bool // use Amazon's dual-stack (IPv4 and IPv6) endpoints
 	Checksums bool // send the CRC32C of uploads, which a few stores reject
-	// StorageClass is that of segment objects; empty is the default of the store.
+	// StorageClass is the storage class of segment objects. Empty selects the store's default.
 	StorageClass string
-	// IdleTimeout ends a transfer on which no byte moves for so long. Default 15 s.
+	// IdleTimeout is the time without progress after which a transfer is canceled. The default is 15 s.
 	IdleTimeout time.Duration
 	// Transport carries the requests.
 	Transport http.RoundTripper
-	// Heavy paces the requests. It may be nil.
+	// Heavy is the background work budget that paces requests. It may be nil.
 	Heavy *heavy.Budget
 
 	encryption encryption
 
-	credentials func(context.Context) (objectstore.Credentials, error) // nil: those of the environment
+	// credentials, if not nil, replaces the credentials from the environment. It applies only to s3:// URLs.
+	credentials func(context.Context) (objectstore.Credentials, error)
 }
 
-// S3 is a bucket in a store that speaks Amazon's protocol. It leaves retries to Retrying, except for the parts of an
-// upload and the pages of a listing, so that one failure does not repeat the whole operation.
+// S3 is a bucket in an S3-compatible store. It leaves retries to objectstore.Retrying, except that it retries each
+// request of a multipart upload, listing or deletion itself, so that one failure does not repeat the whole operation.
 //
-// If the store rejects If-None-Match, or the probe finds that it ignores it, PutIfAbsent checks for the key, writes,
-// and reads the object back. That is not safe against simultaneous writers.
+// If the store rejects If-None-Match, or the probe finds that the header is ignored, PutIfAbsent checks for the key,
+// writes the object, and reads it back. This fallback is not safe against concurrent writers.
 type S3 struct {
 	sdk           sdk
 	credentials   *remote.CredentialCache
@@ -61,19 +62,19 @@ type S3 struct {
 	connection    *remote.Connection
 	traffic       *recognizer
 	prefix, place string
-	checksums     atomic.Bool  // declare them
-	conditional   atomic.Bool  // If-None-Match works
-	oneByOne      atomic.Bool  // the store rejects multi-object deletes
+	checksums     atomic.Bool  // true if uploads include a CRC32C
+	conditional   atomic.Bool  // true if If-None-Match is believed to work
+	oneByOne      atomic.Bool  // true if the store rejects multi-object deletes
 	sending       atomic.Int32 // multipart uploads that are sending their parts
 
-	// The constants of the same names, which tests lower.
+	// These default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes int64
 	partBytes         int64
 }
 
 var _ objectstore.Backend = (*S3)(nil)
 
-// newS3 returns a bucket that sends its requests with a library. It does no I/O.
+// newS3 returns a bucket that sends its requests through the given SDK. It does no I/O.
 func newS3(library sdk, credentials *remote.CredentialCache, config Config, setup objectstore.Setup) *S3 {
 	s := &S3{sdk: library, credentials: credentials, config: config, retrier: setup.Retrier, logger: setup.Logger,
 		setup: setup, traffic: &recognizer{},
@@ -125,7 +126,7 @@ func (s *S3) get(ctx context.Context, watch *remote.Progress, key string, offset
 		return err
 	})
 	if s.statusOf(err) == http.StatusRequestedRangeNotSatisfiable {
-		return 0, &endOfObject{size: offset} // or less
+		return 0, &endOfObject{size: offset} // an upper bound: the object may be shorter
 	}
 	if err != nil {
 		return 0, err
@@ -153,8 +154,8 @@ func (s *S3) get(ctx context.Context, watch *remote.Progress, key string, offset
 	return n, err
 }
 
-// errCut describes a body that ended before its announced length. It does not wrap io.ErrUnexpectedEOF, which would
-// mean that the object ends here.
+// errCut returns the error for a response body that ended before its announced length. It does not wrap
+// io.ErrUnexpectedEOF, which callers would take to mean that the object ends there.
 func errCut(got, announced int64) error {
 	return fmt.Errorf("the body was truncated after %d of %d bytes", got, announced)
 }
@@ -170,7 +171,8 @@ func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, erro
 		return err
 	})
 	if err != nil && s.answer(err).isPlainNotFound() {
-		// A response to HEAD has no body, so only a GET tells a missing object from a missing bucket or route.
+		// A response to HEAD has no error body. Use a GET to distinguish a missing object from a missing bucket or a proxy's
+		// 404.
 		if _, getErr := s.Get(ctx, key, 0, make([]byte, 1)); getErr != nil {
 			return objectstore.ObjectInfo{}, getErr
 		}
@@ -186,7 +188,7 @@ func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, erro
 	return objectstore.ObjectInfo{Key: key, Size: head.size}, nil
 }
 
-// maxKeysPerDelete is S3's own bound.
+// maxKeysPerDelete is S3's limit on the keys in one multi-object delete.
 const maxKeysPerDelete = 1000
 
 // Delete implements Bucket.
@@ -214,7 +216,8 @@ func (s *S3) Delete(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// deleteOneByOne deletes keys singly after a rejected batch. If that works, later deletions do the same.
+// deleteOneByOne deletes keys individually after the store has rejected a multi-object delete. If that works, it turns
+// off multi-object deletes. Otherwise it returns rejection.
 func (s *S3) deleteOneByOne(ctx context.Context, keys []string, rejection error) error {
 	if s.deleteBatch(ctx, keys[:1]) != nil || s.deleteEach(ctx, keys[1:]) != nil {
 		return rejection // the first error is the relevant one
@@ -288,7 +291,8 @@ func (s *S3) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, er
 	return true, nil
 }
 
-// putIfUnseen is PutIfAbsent without conditional writes. See S3.
+// putIfUnseen emulates PutIfAbsent for a store without conditional writes: it checks for the key, writes the object and
+// reads it back. It is not safe against concurrent writers.
 func (s *S3) putIfUnseen(ctx context.Context, key string, data []byte) (bool, error) {
 	if _, err := s.Stat(ctx, key); err == nil || !errors.Is(err, objectstore.ErrNotFound) {
 		return false, err
@@ -299,7 +303,7 @@ func (s *S3) putIfUnseen(ctx context.Context, key string, data []byte) (bool, er
 	return objectstore.Holds(ctx, s, key, data)
 }
 
-// putOnly has the options of one PUT request.
+// putOnly holds the options of a single PUT request.
 type putOnly struct {
 	ifAbsent bool
 	class    string
@@ -312,7 +316,7 @@ func (s *S3) putBytes(ctx context.Context, key string, data []byte, only putOnly
 		only)
 }
 
-// putObject is one PUT request, of a body with that CRC32C.
+// putObject writes an object with a single PUT request. crc is the CRC32C of body.
 func (s *S3) putObject(ctx context.Context, key string, body io.ReaderAt, size int64, crc uint32, only putOnly) error {
 	ctx, watch := remote.WatchProgress(ctx, s.config.IdleTimeout)
 	defer watch.Stop()

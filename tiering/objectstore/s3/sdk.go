@@ -10,15 +10,16 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// sdk sends each S3 request once, with exactly the given headers. Its two libraries differ in their sources of
-// credentials and in the stores that they suit. It has a method for each request, so that all logic that does not
-// depend on the library stays in S3.
+// sdk abstracts over Amazon's and MinIO's client libraries, which differ in their credential sources and in the stores
+// that they work with. It sends each request once, with exactly the given headers. There is one method per S3 request,
+// so that all library-independent logic stays in type S3.
 type sdk interface {
 	putObject(ctx context.Context, key string, body *remote.BodyReader, put payload) error
-	// getObject asks for the bytes first to last, both included.
+	// getObject requests the bytes from first to last, inclusive.
 	getObject(ctx context.Context, key string, first, last int64, sse sseHeaders) (objectBody, error)
 	headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error)
-	// listObjects returns one page. cursor comes from the previous page; the first page starts after a key.
+	// listObjects returns one page of a listing. cursor comes from the previous page. If it is empty, the page starts with
+	// the first key greater than after.
 	listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error)
 	deleteObject(ctx context.Context, key string) error
 	// deleteObjects returns the keys that could not be deleted.
@@ -34,7 +35,7 @@ type sdk interface {
 
 	createBucket(ctx context.Context, region string) error
 	versioning(ctx context.Context) (status string, err error)
-	// endpoint returns where the library sends requests for the bucket. It sends none.
+	// endpoint returns the address to which the library sends requests for the bucket, without contacting the store.
 	endpoint(ctx context.Context) (bucketEndpoint, error)
 
 	// answer extracts the store's response from an error of the methods above.
@@ -44,44 +45,45 @@ type sdk interface {
 // storeAnswer is an error response. The zero value means that there was no response.
 type storeAnswer struct {
 	status  int    // the HTTP status; 0 if the library hides it
-	code    string // of the protocol, empty without one
+	code    string // the S3 error code, if any
 	message string
-	region  string // of the bucket, where the store names it
+	region  string // the bucket's region, if the response names it
 }
 
 func (a storeAnswer) given() bool { return a.status != 0 || a.code != "" }
 
-// isPlainNotFound reports a 404 without a code, which says nothing about the object: any HTTP server may have sent it.
+// isPlainNotFound reports whether the response is a 404 without an S3 error code. Any HTTP server may have sent it, so
+// it does not prove that an object is missing.
 func (a storeAnswer) isPlainNotFound() bool { return a.status == http.StatusNotFound && a.code == "" }
 
 // payload describes the body of a put.
 type payload struct {
 	size int64
-	// checksum is the CRC32C to declare, as headers have it. Without one the signature covers the payload instead, by a
-	// hash that costs ten times as much.
+	// checksum is the base64-encoded CRC32C to send. If it is empty, the signature covers the payload instead, using a
+	// SHA-256 hash that costs ten times as much CPU.
 	checksum string
-	ifAbsent bool   // If-None-Match
+	ifAbsent bool   // send If-None-Match: *
 	class    string // the storage class; empty is the default
 }
 
-// objectBody is the body of a response with an object or a range.
+// objectBody is the body of a GET response: a whole object or a range of it.
 type objectBody struct {
 	io.ReadCloser
-	size   int64 // announced
-	ranged bool  // the store says that this is a range
+	size   int64 // length announced by the response
+	ranged bool  // true if the response has a Content-Range header
 }
 
 // objectHead is the metadata of an object.
 type objectHead struct {
 	size      int64
-	upload    string // the name of its multipart upload, if the store keeps it
-	encrypted string // a value of the parameter sse, or empty
+	upload    string // the uploadName metadata, if the store keeps it
+	encrypted string // sseS3, sseKMS, sseC or empty
 }
 
-// uploadName is the metadata that holds an upload's name.
+// uploadName is the user metadata key for the random name of the multipart upload that created an object.
 const uploadName = "Firn-Upload"
 
-// objectPage is a page of a listing. If there are more, cursor selects the next.
+// objectPage is one page of a listing. If more is true, cursor selects the next page.
 type objectPage struct {
 	objects []objectstore.ObjectInfo
 	more    bool
@@ -93,10 +95,10 @@ type undeleted struct {
 	key, code, message string
 }
 
-// uploadedPart is a part of a multipart upload, in the order of their numbers from 1 on.
+// uploadedPart describes a finished part of a multipart upload. In a slice, index i holds part number i+1.
 type uploadedPart struct{ etag, checksum string }
 
-// pendingUpload is a multipart upload that has been begun.
+// pendingUpload is a multipart upload that has been neither completed nor aborted.
 type pendingUpload struct {
 	key, id string
 	began   time.Time // zero if the store does not say

@@ -27,7 +27,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// awsSDK makes requests with Amazon's own library: s3:// URLs.
+// awsSDK implements sdk with Amazon's library, for s3:// URLs.
 type awsSDK struct {
 	client     *s3.Client
 	bucket     string
@@ -39,7 +39,7 @@ var _ sdk = (*awsSDK)(nil)
 // contentType is the Content-Type of all objects.
 const contentType = "application/octet-stream"
 
-// newAWS does no I/O.
+// newAWS returns an awsSDK for the bucket in cfg. It does no I/O.
 func newAWS(cfg Config, credentials *remote.CredentialCache) *awsSDK {
 	client := s3.New(s3.Options{
 		Region:       cfg.Region,
@@ -50,8 +50,8 @@ func newAWS(cfg Config, credentials *remote.CredentialCache) *awsSDK {
 		}),
 		HTTPClient: &http.Client{Transport: regionInHeader{cfg.Transport}, CheckRedirect: noRedirect},
 		Retryer:    aws.NopRetryer{},
-		// firn sends its own checksums. The SDK would send trailers, which stores reject over plain HTTP, and some always.
-		// Readers verify the checksums inside the objects.
+		// Turn off the SDK's automatic checksums. It would send them as trailers, which stores reject over plain HTTP, and
+		// some also over HTTPS. firn sends its own checksums, and readers verify the checksums inside the objects.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	}, func(options *s3.Options) {
@@ -69,7 +69,8 @@ func newAWS(cfg Config, credentials *remote.CredentialCache) *awsSDK {
 	return &awsSDK{client: client, bucket: cfg.Bucket, encryption: cfg.encryption}
 }
 
-// noRedirect makes a redirect an error, because it means that the region is wrong.
+// noRedirect stops an http.Client from following redirects. A redirect means that the region is wrong, so it must
+// surface as an error.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // credentialClient returns the client for credential requests. It needs its own timeout: the library continues a
@@ -78,10 +79,10 @@ func credentialClient() *awshttp.BuildableClient {
 	return awshttp.NewBuildableClient().WithTimeout(remote.CredentialsRequestTimeout)
 }
 
-// surroundings are the AWS settings in the environment and the profile.
+// surroundings holds the AWS settings from the environment and the profile.
 type surroundings struct {
-	region, endpoint string // empty: none is named
-	fips, dualStack  bool   // which of Amazon's endpoints
+	region, endpoint string // empty if not configured
+	fips, dualStack  bool   // use Amazon's FIPS or dual-stack endpoints
 	roots            *x509.CertPool
 	fetch            remote.FetchCredentials
 }
@@ -99,7 +100,7 @@ func loadAWS(ctx context.Context, region string, client *awshttp.BuildableClient
 	if err != nil {
 		return surroundings{}, fmt.Errorf("read the AWS configuration: %w", err)
 	}
-	// The library resolves the precedence of the settings for this service.
+	// Build an S3 client just to have the library resolve which endpoint settings apply to S3.
 	service := s3.NewFromConfig(loaded).Options()
 	found := surroundings{region: loaded.Region, endpoint: aws.ToString(service.BaseEndpoint),
 		fips:      service.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled,
@@ -111,8 +112,8 @@ func loadAWS(ctx context.Context, region string, client *awshttp.BuildableClient
 	return found, nil
 }
 
-// awsCredentials fetches from a provider. The library reads the keys of a profile only once, so a provider that depends
-// on them is created again for each fetch.
+// awsCredentials returns a function that fetches credentials from provider. The library reads a profile's keys only
+// once, so a provider that uses them is recreated for each fetch, to pick up changes to the file.
 func awsCredentials(
 	provider aws.CredentialsProvider, options []func(*config.LoadOptions) error,
 ) remote.FetchCredentials {
@@ -120,9 +121,10 @@ func awsCredentials(
 		return func(ctx context.Context) (objectstore.Credentials, error) { return retrieve(ctx, provider) }
 	}
 	return func(ctx context.Context) (objectstore.Credentials, error) {
-		// Without keys, as in a pipe or a file that is being replaced, the library would switch to the machine's role.
+		// Keep the previous provider if the reloaded profile has no keys, as when the file is a pipe or is being replaced.
+		// The library would fall back to the machine's role.
 		if loaded, err := config.LoadDefaultConfig(ctx, options...); err == nil && usesProfileKeys(loaded.Credentials) {
-			provider = loaded.Credentials // the cache runs one fetch at a time
+			provider = loaded.Credentials // no lock needed: the cache runs one fetch at a time
 		}
 		found, err := retrieve(ctx, provider)
 		found.FromFile = true
@@ -135,10 +137,10 @@ func usesProfileKeys(provider aws.CredentialsProvider) bool {
 	return ok && slices.Contains(chain.ProviderSources(), aws.CredentialSourceProfile)
 }
 
-// retrieve gets new credentials.
+// retrieve gets fresh credentials from provider, bypassing the SDK's own cache.
 func retrieve(ctx context.Context, provider aws.CredentialsProvider) (objectstore.Credentials, error) {
 	if cache, ok := provider.(*aws.CredentialsCache); ok {
-		cache.Invalidate() // it would keep credentials that the store has rejected
+		cache.Invalidate() // the SDK's cache may hold credentials that the store has rejected
 	}
 	found, err := provider.Retrieve(ctx)
 	if err != nil {
@@ -151,7 +153,7 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider) (objectstor
 	return fetched, nil
 }
 
-// unsigned leaves the payload out of the signature where a checksum covers it.
+// unsigned returns an option that leaves the payload out of the signature if a checksum already covers it.
 func unsigned(body payload) func(*s3.Options) {
 	if body.checksum == "" {
 		return func(*s3.Options) {}
@@ -168,7 +170,7 @@ func awsSSE(headers sseHeaders) func(*s3.Options) {
 	}
 }
 
-// orNil omits an empty field.
+// orNil returns a pointer to text, or nil if it is empty, which makes the SDK omit the field.
 func orNil(text string) *string {
 	if text == "" {
 		return nil
@@ -212,8 +214,8 @@ func (a *awsSDK) headObject(ctx context.Context, key string, sse sseHeaders) (ob
 	return head, nil
 }
 
-// decodeKey decodes a key of a listing. Listings request URL encoding, because the keys of other programs may have
-// characters that XML cannot hold. Some stores ignore that request.
+// decodeKey decodes a key in a listing if the response is URL-encoded. Listings ask for URL encoding, because keys
+// written by other programs may contain characters that XML cannot represent, but some stores ignore the option.
 func decodeKey(key *string, encoding types.EncodingType) (string, error) {
 	if encoding != types.EncodingTypeUrl {
 		return aws.ToString(key), nil
@@ -393,7 +395,7 @@ func (a *awsSDK) answer(err error) storeAnswer {
 		}
 	}
 	if found.code == strconv.Itoa(found.status) || found.code == remote.StatusName(found.status) {
-		found.code = "" // the SDK's ways to say that there was none
+		found.code = "" // the SDK substitutes the HTTP status for a missing error code
 	}
 	return found
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/heavy"
 )
 
-// inSteps makes Amazon's library yield between the stages of a request, which takes a millisecond to build.
+// inSteps returns an option that makes Amazon's library call budget.Yield between the stages of building a request,
+// which would otherwise occupy the CPU for a millisecond.
 func inSteps(budget *heavy.Budget) func(*middleware.Stack) error {
 	return func(stack *middleware.Stack) error {
 		if !budget.Shared() {

@@ -24,7 +24,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// minioSDK makes requests with MinIO's library: minio:// URLs.
+// minioSDK implements sdk with MinIO's library, for minio:// URLs.
 type minioSDK struct {
 	client     *minio.Core
 	bucket     string
@@ -34,7 +34,7 @@ type minioSDK struct {
 
 var _ sdk = (*minioSDK)(nil)
 
-// newMinio does no I/O. The endpoint must be valid.
+// newMinio returns a minioSDK for the bucket in cfg. It does no I/O. The endpoint must be valid.
 func newMinio(cfg Config, credentials *remote.CredentialCache) (*minioSDK, error) {
 	if err := s3utils.CheckValidBucketNameStrict(cfg.Bucket); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", cfg.Bucket, err)
@@ -61,7 +61,7 @@ func newMinio(cfg Config, credentials *remote.CredentialCache) (*minioSDK, error
 // minioProvider supplies the cached credentials to MinIO's library, which calls one method at a time.
 type minioProvider struct {
 	credentials *remote.CredentialCache
-	given       objectstore.Credentials // the library signs with these until IsExpired
+	given       objectstore.Credentials // last returned; in use until IsExpired returns true
 }
 
 func (p *minioProvider) RetrieveWithCredContext(cc *miniocredentials.CredContext) (miniocredentials.Value, error) {
@@ -83,14 +83,16 @@ func (p *minioProvider) Retrieve() (miniocredentials.Value, error) {
 	return p.RetrieveWithCredContext(nil)
 }
 
-// IsExpired implements miniocredentials.Provider. The library blocks all requests while it retrieves credentials, so it
-// gets the cached ones while they are valid. renewing renews them before they expire.
+// IsExpired implements miniocredentials.Provider. The library blocks all requests while it retrieves credentials, so
+// credentials that are merely due for renewal do not count as expired, unless they come from a file. The renewing
+// transport renews them instead.
 func (p *minioProvider) IsExpired() bool {
 	current, fresh, usable := p.credentials.Look()
 	return !usable || current != p.given || current.FromFile && !fresh // reading a file is quick
 }
 
-// renewing makes the first request renew credentials that are due. Other requests do not wait.
+// renewing is an http.RoundTripper that renews credentials when their renewal is due. Only the first request waits for
+// the renewal; concurrent requests keep using the old credentials while they are valid.
 type renewing struct {
 	next        http.RoundTripper
 	credentials *remote.CredentialCache
@@ -98,7 +100,8 @@ type renewing struct {
 
 // RoundTrip implements http.RoundTripper.
 func (r renewing) RoundTrip(request *http.Request) (*http.Response, error) {
-	// This request is already signed. A later one retries a failed renewal, and reports it after the expiry.
+	// Ignore the result, because this request is already signed. A later request retries a failed renewal, and reports the
+	// failure once the credentials have expired.
 	_, _ = r.credentials.Get(request.Context())
 	return r.next.RoundTrip(request)
 }
@@ -106,14 +109,16 @@ func (r renewing) RoundTrip(request *http.Request) (*http.Response, error) {
 var errNoCredentials = errors.New(
 	"no credentials found in the environment, in the MinIO or AWS configuration files, or from a role")
 
-// placeholderKey is the access key in the file that mc creates on its first run.
+// placeholderKey is the dummy access key in the config file that MinIO's mc client creates on its first run.
 const placeholderKey = "YOUR-ACCESS-KEY-HERE"
 
-// minioCredentials tries the sources of MinIO's tools: environment, files and role. Like Amazon's tools, it honours
-// AWS_EC2_METADATA_DISABLED.
+// minioCredentials returns a function that looks for credentials where MinIO's tools do: in the environment, in config
+// files, and from the machine's role. Like Amazon's tools, it honors AWS_EC2_METADATA_DISABLED.
 func minioCredentials(transport http.RoundTripper) remote.FetchCredentials {
 	client := &http.Client{Transport: transport, Timeout: remote.CredentialsRequestTimeout}
-	var file miniocredentials.Provider // that has had keys; the cache runs one fetch at a time
+	// file is the file-based provider that has supplied keys before, if any. It needs no lock, because the cache runs one
+	// fetch at a time.
+	var file miniocredentials.Provider
 	return func(ctx context.Context) (objectstore.Credentials, error) {
 		providers := []miniocredentials.Provider{
 			&miniocredentials.EnvMinio{}, &miniocredentials.EnvAWS{},
@@ -124,7 +129,8 @@ func minioCredentials(transport http.RoundTripper) remote.FetchCredentials {
 		if elsewhere != "" || !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 			providers = append(providers, &miniocredentials.IAM{Client: client})
 		}
-		if file != nil { // a file that is being replaced must not switch to the machine's role
+		// Keep to the same file, so that a fetch while it is being replaced does not fall back to the machine's role.
+		if file != nil {
 			providers = []miniocredentials.Provider{file}
 		}
 		var failures error
@@ -138,10 +144,10 @@ func minioCredentials(transport http.RoundTripper) remote.FetchCredentials {
 					Expires: found.Expiration, FromFile: file != nil}, nil
 			}
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				failures = err // the last error is the role's, which may be temporary
+				failures = err // Keep the last error. It normally comes from the role provider, and may be temporary.
 			}
 			if failures != nil && ctx.Err() != nil {
-				break // the others would only report the timeout
+				break // the remaining providers would only report the timeout
 			}
 		}
 		if failures != nil {
@@ -161,7 +167,8 @@ func readsFile(ctx context.Context, provider miniocredentials.Provider) bool {
 	return false
 }
 
-// hashed returns the payload's hash for the signature. A payload with a checksum is not signed.
+// hashed returns the hex SHA-256 of body for the request signature, and rewinds body. It returns "" if the payload has
+// a checksum, and so need not be signed.
 func hashed(body *remote.BodyReader, put payload) (string, error) {
 	if put.checksum != "" {
 		return "", nil
@@ -174,7 +181,8 @@ func hashed(body *remote.BodyReader, put payload) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// minioSSE are headers as the library takes them. Its own types have none for a bucket key.
+// minioSSE adapts sseHeaders to the library's encrypt.ServerSide interface. The library's own implementations cannot
+// set the bucket key header.
 type minioSSE sseHeaders
 
 // Type implements encrypt.ServerSide.
@@ -257,7 +265,7 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 			break
 		}
 	}
-	return page, ctx.Err() // the library does not report it
+	return page, ctx.Err() // the library's iterator does not report cancellation
 }
 
 func (m *minioSDK) deleteObject(ctx context.Context, key string) error {
@@ -281,7 +289,7 @@ func (m *minioSDK) deleteObjects(ctx context.Context, keys []string) ([]undelete
 			continue
 		}
 		found := m.answer(result.Err)
-		if found.status != 0 || found.code == "" { // of the whole request
+		if found.status != 0 || found.code == "" { // the whole request failed, not just this key
 			return nil, result.Err
 		}
 		failed = append(failed, undeleted{key: result.ObjectName, code: found.code, message: found.message})
@@ -368,7 +376,7 @@ func (m *minioSDK) answer(err error) storeAnswer {
 	found := storeAnswer{status: response.StatusCode, code: response.Code, message: response.Message,
 		region: response.Region}
 	if strings.HasPrefix(found.code, strconv.Itoa(found.status)) {
-		found.code = "" // the library puts the status there if there is none
+		found.code = "" // the library substitutes the HTTP status for a missing error code
 	}
 	if found.message == "" {
 		found.message = http.StatusText(found.status)

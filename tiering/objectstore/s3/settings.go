@@ -11,9 +11,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// ruleScope says which objects a rule of a bucket applies to.
+// ruleScope is the part of a lifecycle, replication or Intelligent-Tiering rule that selects the objects it applies to.
 type ruleScope struct {
-	Status string // Google's rules have none
+	Status string // empty in Google's rules
 	Prefix string
 	Filter struct {
 		Prefix string
@@ -33,10 +33,11 @@ func (r ruleScope) prefixes() []string {
 	return []string{cmp.Or(r.Filter.Prefix, r.Filter.And.Prefix, r.Prefix)}
 }
 
-// covers reports whether the rule applies to a prefix now.
+// covers reports whether the rule is enabled and can match firn's objects under folder.
 func (r ruleScope) covers(folder string) bool { return r.Status != "Disabled" && r.selects(folder) }
 
-// selects reports whether the rule's filter can match firn's objects in a prefix. They have no tags.
+// selects reports whether the rule's filter can match firn's objects under folder. A tag filter never does, because
+// firn sets no tags.
 func (r ruleScope) selects(folder string) bool {
 	return r.Filter.Tag.Key == "" && len(r.Filter.And.Tag) == 0 &&
 		slices.ContainsFunc(r.prefixes(), func(prefix string) bool {
@@ -77,7 +78,8 @@ func (s *S3) lifecycleRules(ctx context.Context, folder string) ([]lifecycleRule
 	return slices.DeleteFunc(found.Rule, func(r lifecycleRule) bool { return !r.covers(folder) }), err
 }
 
-// archiveTiers returns the ids of the Intelligent-Tiering configurations for a prefix. They exist only to archive.
+// archiveTiers returns the ids of the enabled Intelligent-Tiering configurations that apply to folder. The only purpose
+// of such a configuration is to move objects to archive tiers.
 func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err error) {
 	for query := (url.Values{"intelligent-tiering": {""}}); ; {
 		var page struct {
@@ -93,7 +95,8 @@ func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err
 				ids = append(ids, configuration.ID)
 			}
 		}
-		// A store that does not know the request may list its objects instead.
+		// Stop at a page without configurations: a store that does not support this request may answer with an object
+		// listing.
 		if err != nil || page.Next == "" || len(page.Configurations) == 0 {
 			return ids, err
 		}
@@ -101,7 +104,8 @@ func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err
 	}
 }
 
-// replicas returns the buckets to which the store replicates a prefix. That of a disabled rule keeps its copies.
+// replicas returns the destination buckets of the replication rules that apply to folder. It includes disabled rules,
+// because their destinations keep the copies already made.
 func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err error) {
 	var found struct {
 		Rule []struct {
@@ -118,7 +122,8 @@ func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err
 	return buckets, err
 }
 
-// isUnread reports whether an error leaves a setting unknown. Others say that the bucket or the store lacks it.
+// isUnread reports whether err means that a bucket setting could not be read, as opposed to being unset or unsupported
+// by the store.
 func (s *S3) isUnread(err error) bool {
 	said := s.answer(err)
 	return err != nil && (said.status < http.StatusBadRequest || isExpired(said.code) || said.code == codeBadRegion ||

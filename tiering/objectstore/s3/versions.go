@@ -14,7 +14,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// versioningEnabled is the status of a bucket that keeps versions now. One that never has kept any has no status.
+// versioningEnabled is the versioning status of a bucket that currently keeps versions. The status is empty if
+// versioning has never been enabled.
 const versioningEnabled = "Enabled"
 
 // ListVersions implements Versions.
@@ -49,8 +50,8 @@ func (s *S3) ListVersions(ctx context.Context, prefix string, visit func(objects
 	return visitErr
 }
 
-// versionPage is a page of versions in Amazon's or Google's format. Google has a header that selects Amazon's, but is
-// reported to reject it in a request with Amazon's signature.
+// versionPage is one page of a version listing, in Amazon's or Google's format. Google offers a header that selects
+// Amazon's format, but reportedly rejects it in requests with an AWS signature.
 type versionPage struct {
 	XMLName                          xml.Name
 	EncodingType                     string
@@ -63,7 +64,7 @@ type versionPage struct {
 		ID              string `xml:"VersionId"`
 		IsLatest        *bool
 	}
-	Contents []struct{} // of a store that lists objects instead
+	Contents []struct{} // non-empty if the store listed objects instead of versions
 }
 
 func (p *versionPage) decode(key string) (string, error) {
@@ -73,7 +74,8 @@ func (p *versionPage) decode(key string) (string, error) {
 	return url.QueryUnescape(key)
 }
 
-// each visits the entries, and reports whether visit wants more. A delete marker is never current.
+// each calls visit for each version and delete marker on the page, and reports whether the listing should continue. For
+// a delete marker, current is always false.
 func (p *versionPage) each(visit func(version objectstore.Version, current bool) bool) (bool, error) {
 	if len(p.Contents) > 0 {
 		return false, &responseError{storeAnswer{status: http.StatusNotImplemented, message: "it does not list versions"}}
@@ -95,7 +97,7 @@ func (p *versionPage) each(visit func(version objectstore.Version, current bool)
 	return true, nil
 }
 
-// listVersions reads all pages, until visit returns false.
+// listVersions calls visit for each version and delete marker under prefix, until visit returns false.
 func (s *S3) listVersions(
 	ctx context.Context, prefix string, visit func(version objectstore.Version, current bool) bool,
 ) error {
@@ -125,7 +127,7 @@ func (s *S3) listVersions(
 
 // DeleteVersion implements Versions.
 func (s *S3) DeleteVersion(ctx context.Context, version objectstore.Version) error {
-	if version.ID == "" { // the request would delete the current object
+	if version.ID == "" { // without an id, the request would delete the current object
 		return s.misbehaves(objectstore.OpDelete, version.Key, "it lists a version without an id")
 	}
 	if version.Kind == objectstore.UnfinishedUpload {
@@ -139,7 +141,7 @@ func (s *S3) DeleteVersion(ctx context.Context, version objectstore.Version) err
 	if err == nil || s.isAlreadyGone(err) {
 		return nil
 	}
-	// Stores have no common code for a lock.
+	// Detect an object lock by the message, because stores have no common error code for it.
 	said := s.answer(err)
 	text := strings.ToLower(said.message)
 	if strings.Contains(text, "object lock") || strings.Contains(text, "worm protected") {
@@ -150,7 +152,7 @@ func (s *S3) DeleteVersion(ctx context.Context, version objectstore.Version) err
 	return needs("s3:DeleteObjectVersion", s.failure(ctx, objectstore.OpDelete, version.Key, err))
 }
 
-// needs names the permission that a denied request requires.
+// needs adds the name of the required permission to err if its kind is ErrDenied.
 func needs(permission string, err error) error {
 	var failure *objectstore.Error
 	if errors.As(err, &failure) && failure.Kind == objectstore.ErrDenied {

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// warnOfLimits logs what weakens a guarantee in this bucket.
+// warnOfLimits logs a warning for each store limitation or bucket setting that weakens one of firn's guarantees.
 func (s *S3) warnOfLimits(ctx context.Context, p objectstore.Probe) {
 	ctx, cancel := context.WithTimeout(ctx, s.setup.Policy.AttemptTimeout)
 	defer cancel()
@@ -24,7 +24,7 @@ func (s *S3) warnOfLimits(ctx context.Context, p objectstore.Probe) {
 	}
 	check("s3:GetLifecycleConfiguration", s.warnOfLifecycle(ctx, p.Prefix))
 	tiers, err := s.archiveTiers(ctx, p.Prefix)
-	if s.traffic.product() == amazonS3 { // the policies of other stores lack this action
+	if s.traffic.product() == amazonS3 { // only Amazon S3 has this permission
 		check("s3:GetIntelligentTieringConfiguration", err)
 	}
 	for _, id := range tiers {
@@ -37,7 +37,9 @@ func (s *S3) warnOfLimits(ctx context.Context, p objectstore.Probe) {
 		s.warn("bucket versioning is enabled: objects that firn deletes are still billed and slow down listings, " +
 			"unless a lifecycle rule removes noncurrent versions and expired delete markers")
 	}
-	if p.Guest { // an export needs neither these permissions nor erasure
+	// The remaining warnings do not apply to an export, which needs neither permission to read bucket settings nor erasure
+	// of deleted data.
+	if p.Guest {
 		return
 	}
 	copies, err := s.keptCopies(ctx)
@@ -90,7 +92,8 @@ func (s *S3) KeptCopies(ctx context.Context) []string {
 	return copies
 }
 
-// keptCopies returns the known copies, also with an error.
+// keptCopies describes the places where deleted data may survive: replication destinations and the store's own internal
+// copies. If the replication rules cannot be read, it returns a partial result along with the error.
 func (s *S3) keptCopies(ctx context.Context) (copies []string, err error) {
 	replicas, err := s.replicas(ctx, s.prefix)
 	for _, bucket := range replicas {

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// quota allows each thread the same number of active tasks, and some threads one more.
+// quota balances active tasks. Every thread may take q.each tasks, and q.extra threads may still take one more.
 type quota struct{ each, extra int }
 
-// give makes a task active on a thread, and reports whether the thread had room. One without room never regains it.
+// give makes task p active on thread t if the quota allows it, and reports whether it did. A thread that has reached
+// its quota stays full for the rest of the assignment.
 func (q *quota) give(p *placement, t *thread) bool {
 	switch {
 	case t.load < q.each:
@@ -22,7 +23,8 @@ func (q *quota) give(p *placement, t *thread) bool {
 	return true
 }
 
-// giveInProcess is like give, for the first thread of a process that has room. Its threads share a state directory.
+// giveInProcess makes task p active on the first thread of a process that is below its quota, and reports whether there
+// was one. Any thread will do, because the threads of a process share a state directory.
 func (q *quota) giveInProcess(p *placement, in *process) bool {
 	for ; in.full < len(in.threads); in.full++ {
 		if q.give(p, in.threads[in.full]) {
@@ -35,7 +37,7 @@ func (q *quota) giveInProcess(p *placement, in *process) bool {
 func assignActive(tasks []*placement, threads []*thread) {
 	q := quota{each: len(tasks) / len(threads), extra: len(tasks) % len(threads)}
 
-	// In this order, a thread with too many tasks keeps some of each subtopology.
+	// Sort by partition, so that a thread that must give up tasks keeps some of each subtopology.
 	byPartition := slices.Clone(tasks)
 	slices.SortStableFunc(byPartition, func(a, b *placement) int { return cmp.Compare(a.Partition, b.Partition) })
 	for _, p := range byPartition {

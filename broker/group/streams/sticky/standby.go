@@ -9,7 +9,7 @@ import (
 // process is an instance of the application.
 type process struct {
 	threads []*thread
-	full    int // number of leading threads that have no room for active tasks
+	full    int // threads[:full] have reached their quota of active tasks
 
 	lightest *thread // the thread with the fewest tasks
 	load     int     // the total load of its threads
@@ -30,7 +30,7 @@ func (p *process) lighterThan(other *process) bool {
 		cmp.Compare(p.lightest.ID, other.lightest.ID)) < 0
 }
 
-// byLoad is a heap of processes, with the least loaded thread at the top.
+// byLoad is a min-heap of processes, ordered by the load of each one's least loaded thread.
 type byLoad []*process
 
 func (h *byLoad) Len() int           { return len(*h) }
@@ -53,15 +53,15 @@ func (h *byLoad) Pop() any {
 	return last
 }
 
-// charge changes the load of a thread.
+// charge adds by to the load of a thread, and restores the heap order.
 func (h *byLoad) charge(t *thread, by int) {
 	t.load += by
 	t.process.measure()
 	heap.Fix(h, t.process.position)
 }
 
-// lightestWithout returns the least loaded process that does not have task p, in the heap's subtree at position, or
-// nil.
+// lightestWithout searches the subtree of the heap at position for the least loaded process that does not hold task p.
+// It returns nil if there is none.
 func (h *byLoad) lightestWithout(p *placement, position int) *process {
 	if position >= len(*h) {
 		return nil
@@ -81,7 +81,7 @@ func (p *placement) isIn(in *process) bool {
 	return p.active.process == in || slices.ContainsFunc(p.standbys, func(t *thread) bool { return t.process == in })
 }
 
-// assignStandbys gives each stateful task a number of standbys, which must be below the number of processes.
+// assignStandbys assigns count standbys to each stateful task. count must be less than the number of processes.
 func assignStandbys(tasks []*placement, processes []*process, count int) {
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(p *placement) bool { return !p.stateful })
 	for _, p := range tasks {
@@ -104,7 +104,7 @@ func assignStandbys(tasks []*placement, processes []*process, count int) {
 			loads.charge(t, 1)
 		}
 	}
-	for moved := true; moved; { // each move makes the loads more even, so this ends
+	for moved := true; moved; { // each move makes the loads more even, so the loop terminates
 		moved = false
 		for _, p := range tasks {
 			moved = loads.relieve(p) || moved

@@ -23,7 +23,7 @@ func Compare(a, b Task) int {
 type Subtopology struct {
 	ID       string
 	Tasks    int32
-	Stateful bool // it has changelogs, so its tasks get standbys
+	Stateful bool // true if the subtopology has changelog topics; only then do its tasks get standbys
 }
 
 // Assignment is the tasks of one member.
@@ -34,18 +34,19 @@ type Member struct {
 	ID       string
 	Process  string
 	Previous Assignment
-	Offsets  map[Task]int64 // how much state of a task the member's process has on disk
+	Offsets  map[Task]int64 // the changelog offset of each task whose state the member's process has on disk
 }
 
-// thread is a member during an assignment.
+// thread is the assignor's working state for one member.
 type thread struct {
 	*Member
 	process *process
-	rank    int // its position in the process
+	rank    int // its index in process.threads
 	load    int // the number of its active and standby tasks
 }
 
-// placement is a task during an assignment.
+// placement is the assignor's working state for one task: the threads that it is assigned to, and those that held it
+// before.
 type placement struct {
 	Task
 	stateful bool
@@ -57,7 +58,8 @@ type placement struct {
 	reporters  []*thread // the threads that report offsets for the task
 }
 
-// holders returns the threads with state of the task, the most promising first.
+// holders returns the threads that have local state for the task, in order of preference: its previous standbys, its
+// previous active thread, and the threads that report offsets for it.
 func (p *placement) holders() []*thread {
 	var all []*thread
 	if p.wasActive != nil {
@@ -66,8 +68,9 @@ func (p *placement) holders() []*thread {
 	return slices.Concat(p.wasStandby, all, p.reporters)
 }
 
-// Assign returns the assignment of each member. The numbers of active tasks differ by at most one. Each stateful task
-// gets the given number of standbys, as far as there are processes that do not have the task yet.
+// Assign returns the assignments by member id, omitting members that get no task. The members' active task counts
+// differ by at most one. Each stateful task gets the given number of standbys, or fewer if there are too few processes:
+// a process holds at most one copy of a task.
 func Assign(subtopologies []Subtopology, members []Member, standbys int) map[string]Assignment {
 	result := make(map[string]Assignment, len(members))
 	if len(members) == 0 {

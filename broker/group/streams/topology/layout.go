@@ -11,20 +11,21 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
-// The status codes with which a heartbeat reports that the topics do not fit the topology.
+// The heartbeat status codes for a topology whose topics are missing or wrongly partitioned.
 const (
 	MissingSourceTopics    int8 = 1
 	IncorrectlyPartitioned int8 = 2
 	MissingInternalTopics  int8 = 3
 )
 
-// Layout is a topology applied to the topics that exist.
+// Layout holds the tasks and partition counts derived from a topology and the existing topics, or the reason why the
+// topology cannot run.
 type Layout struct {
 	// Status is 0 if the topology can run. Otherwise Detail says why it cannot.
 	Status int8
 	Detail string
-	// Tasks has the number of tasks of each subtopology, and Partitions the partition count of each topic. Both are
-	// nil unless the topology can run.
+	// Tasks maps each subtopology id to its number of tasks, and Partitions maps each topic to its partition count. Both
+	// are nil unless the topology can run.
 	Tasks      map[string]int32
 	Partitions map[string]int32
 	// Missing lists the internal topics to create, with their partition counts.
@@ -122,7 +123,8 @@ func (t *Topology) copartition(s records.Subtopology, g records.CopartitionGroup
 	return nil
 }
 
-// checkInternal returns nil if all internal topics exist with the right partition counts.
+// checkInternal returns nil if all internal topics exist with the partition counts in counts. Otherwise it returns a
+// Layout whose status describes the problem.
 func (t *Topology) checkInternal(counts map[string]int32, existing func(topic string) int32) *Layout {
 	var missing []kmsg.TopicInfo
 	names := map[string]bool{}

@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// MaxBytes bounds an encoded topology to half of a record batch.
+	// MaxBytes limits an encoded topology to half of the default maximum size of a record batch.
 	MaxBytes = 512 << 10
-	// MaxTasks limits the tasks of a topology, so that an assignment fits into half of a record batch.
+	// MaxTasks limits the tasks of a topology, so that an assignment takes at most half of the default maximum size of a
+	// record batch.
 	MaxTasks = 30_000
-	// MaxSubtopologies bounds the passes in which partition counts are derived.
+	// MaxSubtopologies limits the subtopologies of a topology, because findOrder takes time quadratic in their number.
 	MaxSubtopologies = 2_000
 	// MaxIDBytes bounds the id of a subtopology, which is part of every task id. Kafka Streams uses numbers.
 	MaxIDBytes = 255
@@ -29,9 +30,10 @@ type Topology struct {
 	encoded       []byte
 	subtopologies []records.Subtopology // ordered by id
 	readers       map[string][]int      // for each input topic, the subtopologies that read it
-	fixed         map[string]int32      // the repartition topics whose partition count the application sets
-	order         []int                 // subtopology indexes, in the order in which partition counts are derived
-	topics        []string
+	// The partition counts that the application has set explicitly, by repartition topic.
+	fixed  map[string]int32
+	order  []int // subtopology indexes, in the order in which partition counts are derived
+	topics []string
 }
 
 func invalid(format string, args ...any) error {
@@ -53,7 +55,8 @@ func New(sent *kmsg.StreamsGroupHeartbeatRequestTopology) (*Topology, error) {
 			len(sent.Subtopologies), MaxSubtopologies)
 	}
 	value := records.StreamsTopologyValue{Subtopologies: slices.Clone(sent.Subtopologies)}
-	slices.SortFunc(value.Subtopologies, func(a, b records.Subtopology) int { // the ids are normally numbers
+	// Compare lengths first, so that the usual decimal ids sort numerically.
+	slices.SortFunc(value.Subtopologies, func(a, b records.Subtopology) int {
 		return cmp.Or(cmp.Compare(len(a.SubtopologyID), len(b.SubtopologyID)), cmp.Compare(a.SubtopologyID, b.SubtopologyID))
 	})
 	encoded := value.Append(nil)
@@ -64,7 +67,7 @@ func New(sent *kmsg.StreamsGroupHeartbeatRequestTopology) (*Topology, error) {
 	return Parse(encoded)
 }
 
-// Parse reads the result of Encoded, and keeps a reference to it.
+// Parse decodes and validates the output of Encoded. The topology retains encoded.
 func Parse(encoded []byte) (*Topology, error) {
 	var value records.StreamsTopologyValue
 	if err := value.Parse(encoded); err != nil {
@@ -123,9 +126,10 @@ func check(s records.Subtopology) error {
 	return nil
 }
 
-// findOrder orders the subtopologies so that each has an input whose partition count is known by its turn. A cycle is
-// valid if a source topic feeds it, as in a foreign-key join. The passes are those of Kafka Streams, so that the counts
-// agree with the topics that an application has created under the classic protocol.
+// findOrder fills t.order so that each subtopology comes after the partition count of at least one of its inputs is
+// known. A cycle is valid if a source topic feeds it, as in a foreign-key join. It visits the subtopologies in the same
+// order as Kafka Streams, so that the counts match the topics that an application has created under the classic
+// protocol.
 func (t *Topology) findOrder() error {
 	ready, done := make([]bool, len(t.subtopologies)), make([]bool, len(t.subtopologies))
 	known := map[string]bool{}
@@ -171,7 +175,7 @@ func Inputs(s records.Subtopology) []string {
 	return slices.Compact(names)
 }
 
-// TopicsOf returns the names of all topics of some subtopologies, sorted.
+// TopicsOf returns the sorted names of the source, repartition and changelog topics of the given subtopologies.
 func TopicsOf(subtopologies []records.Subtopology) []string {
 	var names []string
 	for _, s := range subtopologies {

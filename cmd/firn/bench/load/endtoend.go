@@ -14,7 +14,7 @@ import (
 // EndToEnd is a fixed-rate Load that also consumes its records and tracks each one.
 type EndToEnd struct {
 	Load
-	// Readers share the topic's partitions, and start at the end offsets.
+	// Readers are the consumers. They must divide the topic's partitions among them, and start at the end offsets.
 	Readers []*kgo.Client
 	// ID is written into every record to identify this run. Warm-up records use ID+1.
 	ID uint64
@@ -27,9 +27,10 @@ type Received struct {
 	Lost       int64 // acknowledged and not received
 	Duplicates int64 // repeated deliveries
 	Bytes      int64 // key and value bytes received
-	// Elapsed is from the beginning to the last receipt.
+	// Elapsed is the time from the start of the measurement until the last record was received.
 	Elapsed time.Duration
-	// Latency is from when a record was due to its receipt; Produced has that of its acknowledgement.
+	// Latency is the time from a record's scheduled send time until it was received. Produced.Latency is the time until it
+	// was acknowledged.
 	Latency *latency.Histogram
 }
 
@@ -87,8 +88,8 @@ func (l *ledger) read(ctx context.Context, client *kgo.Client) error {
 	}
 }
 
-// settle waits for the outstanding acknowledged records, until none has arrived for patience. Missing records count
-// as lost and do not cause an error.
+// settle waits until all acknowledged records have been received, or no record has arrived for the duration patience.
+// Records that are still missing count as lost, and do not cause an error.
 func (l *ledger) settle(ctx context.Context, patience time.Duration) error {
 	timer := time.NewTimer(patience)
 	defer timer.Stop()

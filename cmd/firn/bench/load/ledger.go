@@ -21,7 +21,7 @@ const (
 	hexDigits   = 16
 	runAt       = len(stampRun)
 	numberAt    = runAt + hexDigits + len(stampNumber)
-	// StampBytes is the smallest value that can be tracked.
+	// StampBytes is the size of the run id and record number prefix, and thus the minimum value size for EndToEnd.
 	StampBytes = numberAt + hexDigits + len(stampEnd)
 )
 
@@ -51,7 +51,7 @@ func parseStamp(value []byte, run uint64) (number int64, ok bool) {
 	return number, binary.BigEndian.Uint64(raw[:8]) == run && number >= 0
 }
 
-// ledger tracks which records of a phase have been acknowledged and received.
+// ledger tracks which records of one benchmark phase (warm-up or measurement) have been acknowledged and received.
 type ledger struct {
 	run      uint64
 	schedule latency.Schedule
@@ -61,11 +61,11 @@ type ledger struct {
 	mu         sync.Mutex // guards the fields below
 	known      numbers    // the acknowledged records
 	received   numbers
-	missing    int64 // acknowledged and not received
+	missing    int64 // the number of records that are acknowledged but not yet received
 	count      int64 // number of distinct records received
 	bytes      int64
 	duplicates int64
-	last       time.Time // time of the latest receipt
+	last       time.Time // when the last record was received
 	latency    *latency.Histogram
 }
 
@@ -116,7 +116,7 @@ func (l *ledger) take(fetches kgo.Fetches, now time.Time) {
 	retry.Wake(l.arrived)
 }
 
-// complete reports whether all that was acknowledged has been received.
+// complete reports whether every acknowledged record has been received.
 func (l *ledger) complete() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,7 +126,7 @@ func (l *ledger) complete() bool {
 // numbers is a bit set of record numbers.
 type numbers []uint64
 
-// add reports whether the number is new.
+// add inserts number into the set, and reports whether it was absent before.
 func (n *numbers) add(number int64) bool {
 	word, bit := number/64, uint64(1)<<(number%64)
 	for int64(len(*n)) <= word {

@@ -21,7 +21,7 @@ type Load struct {
 	// Clients send the records round-robin.
 	Clients []*kgo.Client
 	Topic   string
-	// Values are sent in turn; all have the same length.
+	// Values are the record values, which are used round-robin. They must all have the same length.
 	Values [][]byte
 	// Keys are chosen at random, using Seed. If Keys is empty, records have no key.
 	Keys [][]byte
@@ -43,27 +43,29 @@ type Load struct {
 type Progress struct {
 	WarmUp  bool
 	Elapsed time.Duration // since the current phase began
-	Records int64         // acknowledged
+	Records int64         // the number of acknowledged records
 	Failed  int64
-	// RecentBytes of keys and values were acknowledged in the last second.
+	// RecentBytes is the size of the keys and values acknowledged in the last second.
 	RecentBytes int64
 }
 
 // Produced is the result of a Load.
 type Produced struct {
-	Records int64 // acknowledged
+	Records int64 // the number of acknowledged records
 	Bytes   int64 // key and value bytes of acknowledged records
 	Failed  int64
-	Unknown int64 // still in flight when the run was aborted
-	Unsent  int64 // scheduled, but not sent before the deadline
-	// FirstFailure is why the first of the failed records failed.
+	Unknown int64 // records still in flight when the benchmark was aborted
+	Unsent  int64 // records that were scheduled, but not sent before the deadline
+	// FirstFailure is the first produce error of one of the clients, or nil if no record failed.
 	FirstFailure error
-	// Elapsed is from the beginning to the last acknowledgement.
+	// Elapsed is the time from the start of the measurement to the last acknowledgement.
 	Elapsed time.Duration
-	// Latency is from when a record was due to its acknowledgement; in a closed loop, from the call that sent it.
+	// Latency is the time from a record's scheduled send time to its acknowledgement. With an unlimited rate, it is
+	// measured from the call to the producer.
 	Latency *latency.Histogram
-	// StartDelay is how long after it was due a record was given to its client. It grows if this process or machine
-	// is overloaded, or if a slow cluster fills the client's buffer. It is empty for a closed loop.
+	// StartDelay is the delay between a record's scheduled send time and the call to the producer. It grows if this
+	// process or machine is overloaded, or if a slow cluster fills the client's buffer. It is empty with an unlimited
+	// rate.
 	StartDelay *latency.Histogram
 }
 
@@ -85,13 +87,13 @@ type phase struct {
 	began    time.Time
 	schedule latency.Schedule
 	open     bool
-	total    int64     // number of records to send; a closed loop may have no limit
-	bounded  bool      // deadline applies, so fewer than total may be sent
+	total    int64     // the number of records to send; math.MaxInt64 means no limit
+	bounded  bool      // true if deadline is set, in which case fewer than total records may be sent
 	deadline time.Time // nothing is sent after it
 	track    tracker   // may be nil
 }
 
-// tracker follows each record by its number.
+// tracker identifies produced records by number, so that they can be matched with consumed records.
 type tracker interface {
 	// stamp writes the number into a value.
 	stamp(value []byte, number int64)

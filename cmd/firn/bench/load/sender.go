@@ -12,13 +12,13 @@ import (
 	"github.com/firnlog/firn/internal/latency"
 )
 
-// sender gives one client its share of the records.
+// sender produces one client's share of the records.
 type sender struct {
 	client *kgo.Client
 	load   *Load
 	random *rand.Rand
 	idle   sync.Pool    // reusable *sending values, to avoid an allocation per record
-	given  atomic.Int64 // records that the client was given
+	given  atomic.Int64 // the number of records passed to client.Produce
 	// startDelay is owned by the sending goroutine until it exits.
 	startDelay *latency.Histogram
 
@@ -73,10 +73,11 @@ type sending struct {
 	due     time.Time
 	track   tracker
 	ctx     context.Context
-	promise func(*kgo.Record, error) // the answered method, bound once to avoid allocations
+	promise func(*kgo.Record, error) // the onResult method, bound once to avoid allocations
 }
 
-// run sends the records first, first+step and so on, each when it is due, and waits for the acknowledgements.
+// run sends the records numbered first, first+step and so on, each at its scheduled time if the rate is fixed. It then
+// waits for the acknowledgements.
 func (s *sender) run(ctx, interrupt context.Context, p phase, first, step int64) {
 	for number := first; number < p.total && ctx.Err() == nil && interrupt.Err() == nil; number += step {
 		if p.open && p.schedule.Wait(interrupt, number) != nil {

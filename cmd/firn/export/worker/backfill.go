@@ -7,16 +7,18 @@ import (
 )
 
 const (
-	// A table's first plan is a backfill if it has at least backfillOffsets offsets. At most maxBackfills read at a
-	// time, which bounds memory and scratch space when many topics get a table at once. Other runs never wait.
+	// A table's first export counts as a backfill if it covers at least backfillOffsets offsets. At most maxBackfills
+	// backfills read at a time, which bounds memory and scratch space when many topics get a table at once. All other
+	// exports are exempt from this limit.
 	backfillOffsets = 100_000
 	maxBackfills    = 2
-	// A backfill that has read nothing for stalledAfter gives up its slot, so that it does not block others.
+	// stalledAfter is how long a backfill may read nothing before it gives up its slot, so that it does not block waiting
+	// backfills.
 	stalledAfter = 5 * time.Second
 )
 
-// admitBackfill waits for a backfill slot if a first plan is large enough to need one. The slot is released when the
-// run ends or stalls.
+// admitBackfill waits for one of the maxBackfills slots if a table's first export covers at least backfillOffsets
+// offsets. The slot is released when the export ends or stalls.
 func (r *run) admitBackfill(offsets int64) error {
 	if offsets < backfillOffsets || r.admitted {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/erase/keylist"
 )
 
-// erasing is the state of a job's erasure. The node replaces the job once the erasure is confirmed.
+// erasing is the retry state for applying a job's erasure to its table. The node replaces the job once the erasure is
+// confirmed.
 type erasing struct {
 	failure error // the error of the last attempt
 	next    time.Time

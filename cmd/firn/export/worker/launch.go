@@ -11,13 +11,15 @@ import (
 	"time"
 )
 
-// CommandName is the hidden command that runs the worker, with the connection to its node as standard input.
+// CommandName is the name of the hidden command that runs the worker. The command's standard input is the connection to
+// its node.
 const CommandName = "export-worker"
 
 const (
-	// ExitTimeout is how long the process may take to end once the connection is closed.
+	// ExitTimeout is how long the export process may take to exit once its connection to the node is closed.
 	ExitTimeout = 2 * time.Second
-	// maxStderr has room for a panic and its first stack.
+	// maxStderr is how much of the export process's stderr is kept for an error message. It fits a panic message and the
+	// first stack trace.
 	maxStderr = 4 << 10
 )
 
@@ -50,7 +52,8 @@ func Launch() (net.Conn, func() error, error) {
 	return conn, func() error { return await(cmd, &stderr) }, nil
 }
 
-// await waits for the process, and kills it if it does not end. It abandons one that hangs in a disk operation.
+// await waits up to ExitTimeout for the export process to exit, and then kills it. It does not wait for the kill to
+// take effect, because the process may be stuck in a disk operation.
 func await(cmd *exec.Cmd, stderr *head) error {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
@@ -66,7 +69,8 @@ func await(cmd *exec.Cmd, stderr *head) error {
 }
 
 func socketPair() (ours, theirs *os.File, err error) {
-	syscall.ForkLock.RLock() // another child that inherited a socket would keep the connection open
+	// Block forks until close-on-exec is set; a child that inherited a socket would keep the connection open.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -77,7 +81,7 @@ func socketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(ends[0]), "worker"), os.NewFile(uintptr(ends[1]), "node"), nil
 }
 
-// head keeps the start of what is written to it.
+// head is an io.Writer that keeps the first maxStderr bytes and discards the rest.
 type head []byte
 
 func (h *head) Write(data []byte) (int, error) {

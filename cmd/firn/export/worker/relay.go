@@ -19,10 +19,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// relayHost is the host of every broker in the client's metadata. The port is the broker's id.
+// relayHost is the placeholder host name of every broker in the worker's Kafka client. The port carries the broker id,
+// by which the node routes the request.
 const relayHost = "broker"
 
-// newClient returns a Kafka client that opens no socket: the node serves its requests, or passes them on.
+// newClient returns a Kafka client that sends its requests over the connection to the node, instead of opening sockets.
+// The node serves each request or forwards it to the right broker.
 func newClient(ctx context.Context, node *duplex.Conn) (*kgo.Client, error) {
 	return kgo.NewClient(
 		kgo.SeedBrokers(relayHost), kgo.DisableClientMetrics(),
@@ -44,7 +46,7 @@ func newClient(ctx context.Context, node *duplex.Conn) (*kgo.Client, error) {
 		}))
 }
 
-// relay is the client's end of a connection to a broker.
+// relay is an in-memory net.Conn that forwards a Kafka client's requests for one broker through the node.
 type relay struct {
 	net.Conn
 	node    *duplex.Conn
@@ -54,7 +56,7 @@ type relay struct {
 	running sync.WaitGroup
 }
 
-// Read implements net.Conn. It returns the node's error, which says more than the end of the connection.
+// Read implements net.Conn. Instead of io.EOF, it returns the error that ended the relay.
 func (c *relay) Read(dst []byte) (int, error) {
 	n, err := c.Conn.Read(dst)
 	if err == io.EOF {
@@ -113,9 +115,10 @@ func (c *relay) exchange(request []byte) ([]byte, error) {
 	return response, nil
 }
 
-// withRelayHosts replaces the addresses of the brokers in a frame of a flexible version.
+// withRelayHosts rewrites a Metadata response frame so that each broker's host is relayHost and its port is its id. The
+// response must use a flexible version.
 func withRelayHosts(frame []byte, metadata *kmsg.MetadataResponse) ([]byte, error) {
-	const headerBytes = 9 // size, correlation id and no tagged fields
+	const headerBytes = 9 // the size, the correlation id and an empty list of tagged fields
 	if err := metadata.ReadFrom(frame[headerBytes:]); err != nil {
 		return nil, err
 	}

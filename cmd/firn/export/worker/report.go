@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
-// report describes a run, and notes its problems in the node's log.
+// report converts the result of an export run to a tables.Report. It also writes warnings about missing or lost records
+// to the node's log.
 func (t *table) report(ctx context.Context, result export.Result, failure error) tables.Report {
 	report := tables.Report{Job: t.job.ID, Rows: result.Rows, DeadLetters: result.Dead, Missed: countOffsets(result.Gaps)}
 	if report.Complete = !result.AsOf.IsZero(); report.Complete {
@@ -50,7 +51,7 @@ func (t *table) report(ctx context.Context, result export.Result, failure error)
 	return report
 }
 
-// inSettings rewrites the advice in an error of `firn export` for a user who has settings instead of flags.
+// inSettings replaces the `firn export` flags in a message with the equivalent topic or broker settings.
 func inSettings(text string) string {
 	var pairs []string
 	for _, option := range tableoption.All() {

@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// errForeign rejects a table that another program has written. Otherwise a topic's owner could change any table that
-// the cluster's credentials can access.
+// errForeign is returned for a table that another program has written. Without this check, a topic's owner could modify
+// any table that the cluster's credentials can access.
 var errForeign = errors.New("the table has rows of another program, and the cluster writes only to tables that are " +
 	"empty or were written by firn: choose another name")
 
@@ -31,7 +31,7 @@ type run struct {
 
 	pin      json.RawMessage // the pin of the uncommitted plan, or nil
 	closer   func() error    // closes the bucket; nil unless it is open
-	admitted bool            // holds a backfill slot
+	admitted bool            // true once the run has acquired a backfill slot, even if it has since released it
 }
 
 // Complete implements export.Topic.
@@ -121,7 +121,8 @@ func (r *run) detour(reason error) {
 	}
 }
 
-// reportObject asks the node to check a missing or corrupt object. Brokers with a local copy might never notice it.
+// reportObject asks the node to check a missing or corrupt object. Brokers that serve the segment from a local copy
+// might otherwise never notice the damage.
 func (r *run) reportObject(key string, corrupt bool) {
 	// The call fails only if the node has withdrawn the job or is gone.
 	_, _ = tables.SuspectCall.Call(r.ctx, r.node, tables.Suspect{Job: r.job.ID, Key: key, Corrupt: corrupt})
@@ -133,7 +134,8 @@ func (r *run) Pin() json.RawMessage { return r.pin }
 // Release implements export.Topic.
 func (r *run) Release() {
 	if r.pin != nil {
-		_, _ = tables.PinCall.Call(r.ctx, r.node, tables.PinRequest{Job: r.job.ID}) // on failure, the next run releases it
+		// If this fails, the next export run releases the pin.
+		_, _ = tables.PinCall.Call(r.ctx, r.node, tables.PinRequest{Job: r.job.ID})
 		r.pin = nil
 	}
 }

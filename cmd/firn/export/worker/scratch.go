@@ -9,7 +9,8 @@ import (
 // spaceCheckBytes is how much is written to a scratch file between two checks of the free space.
 const spaceCheckBytes = 4 << 20
 
-// scratchFS fails an export before its scratch files take the space that the node's logs need.
+// scratchFS is a file system for an export's temporary files. It fails writes once the disk has less than leave bytes
+// free, to keep space for the node's logs.
 type scratchFS struct {
 	vfs.FS
 	dir   string

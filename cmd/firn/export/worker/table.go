@@ -19,17 +19,17 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// overlap is the worker's value of export.Export.Overlap. It is half of what `firn export` uses, because many tables
-// may be written at once.
+// overlap is the worker's value of export.Export.Overlap, the number of extra offset ranges that may wait for I/O. It
+// is half of what `firn export` uses, because many tables may be written at once.
 const overlap = 32
 
-// table is what a job keeps between its runs.
+// table is the state of one table's export job that persists between export runs.
 type table struct {
 	*worker
 	job tables.Job
 
 	to          string
-	handle      *catalog.Handle // nil until it is open
+	handle      *catalog.Handle // nil while the table is not open
 	destination *export.Table
 	erasing     erasing
 }
@@ -60,7 +60,7 @@ func (t *table) open(ctx context.Context) (err error) {
 
 func (t *table) close() {
 	if t.handle != nil {
-		_ = t.handle.Close() // commits are durable
+		_ = t.handle.Close() // commits are already durable, so the error does not matter
 		t.handle, t.destination = nil, nil
 	}
 }
@@ -123,7 +123,8 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 	return r.export.All(ctx, r, request)
 }
 
-// checkRegistry keeps a broker setting from switching a table from the cluster's own registry to another one.
+// checkRegistry returns an error if the table was written with the cluster's own schema registry, but the broker now
+// has a registry URL. The same schema ids could identify different schemas there.
 func (t *table) checkRegistry(ctx context.Context) error {
 	if !t.job.Config.NamedRegistry || t.job.Table.Schema != export.SchemaRegistry {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// The pause after a failed run, whatever the table's interval.
+// retryMin and retryMax bound the backoff after a failed export run, which replaces the table's usual interval.
 const retryMin, retryMax = time.Second, time.Minute
 
 // Options are the worker's dependencies.
@@ -25,21 +25,22 @@ type Options struct {
 	FS     vfs.FS
 	Runner export.Runner
 	IsDead func(export.Runner) bool
-	// OpenTable is catalog.Open, but supplies the options' Store.
+	// OpenTable opens a table like catalog.Open. It must fill in options.Store.
 	OpenTable func(ctx context.Context, options catalog.Options) (*catalog.Handle, error)
 	// OpenBucket opens the cluster's object store for reading.
 	OpenBucket func(ctx context.Context, url string) (bucket objectstore.Bucket, closeIt func() error, err error)
 }
 
-// worker is what all tables of the process share.
+// worker holds the state shared by all tables of the export process.
 type worker struct {
 	Options
 	node      *duplex.Conn
 	backfills *limit.Gate
-	jobs      sync.Map // by topic id: a channel that is closed when its running job has ended
+	jobs      sync.Map // maps a topic id to a channel that is closed when the topic's current job ends
 }
 
-// New returns the worker's end of the connection to its node. The worker serves jobs while the connection runs.
+// New wraps the connection to the node, and registers the worker's handlers on it. Call Run on the result to serve
+// export jobs.
 func New(node net.Conn, options Options) *duplex.Conn {
 	w := &worker{Options: options, node: duplex.New(node), backfills: limit.NewGate(maxBackfills)}
 	tables.KeepCall.Serve(w.node, w.keep)
@@ -60,13 +61,14 @@ func InProcess(options Options) tables.Launcher {
 	}
 }
 
-// keep exports to a table at its interval until ctx ends.
+// keep handles tables.KeepCall. It exports the job's topic at the table's interval, and reports each result to the
+// node, until ctx ends or a report fails.
 func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
 	ended := make(chan struct{})
 	defer close(ended)
 	defer w.jobs.CompareAndDelete(job.Table.TopicID, ended)
 	if withdrawn, found := w.jobs.Swap(job.Table.TopicID, ended); found && job.Erasure != nil {
-		select { // the previous job may still be storing a file with erased records
+		select { // wait for the previous job, which may still be writing a file that contains records to erase
 		case <-withdrawn.(chan struct{}):
 		case <-ctx.Done():
 		}
@@ -81,8 +83,9 @@ func (w *worker) keep(ctx context.Context, job tables.Job) (struct{}, error) {
 			return struct{}{}, err
 		}
 		pause := job.Table.Interval - time.Since(started)
-		if result.AsOf.IsZero() && failure != nil { // retry early only if the export failed, not just maintenance
-			t.close() // reread the catalog's config file, which may have been fixed
+		// Use the retry backoff only if the export itself failed, not just table maintenance.
+		if result.AsOf.IsZero() && failure != nil {
+			t.close() // so that the retry rereads the catalog's config file, which may have been fixed
 			pause = backoff.Next()
 		} else {
 			backoff.Reset()
