@@ -10,7 +10,7 @@ import (
 // request timeout of Kafka clients.
 const StalledAfter = 15 * time.Second
 
-var errUnanswered = &Error{Operation: OpGet, Status: "unanswered", Kind: ErrUnavailable,
+var errNoResponse = &Error{Operation: OpGet, Status: "unanswered", Kind: ErrUnavailable,
 	Err: errors.New("the object store has not responded for " + StalledAfter.String())}
 
 // Await waits for a store request that another goroutine started at time asked, and that closes done when it ends. It
@@ -31,6 +31,6 @@ func Await(ctx context.Context, done <-chan struct{}, asked time.Time) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-stalled.C:
-		return errUnanswered
+		return errNoResponse
 	}
 }

@@ -45,13 +45,13 @@ func CheckPrintable(text string) error {
 
 // Parents returns the parent directories of a key, outermost first. For "a/b/c" they are "a" and "a/b".
 func Parents(key string) []string {
-	var folders []string
+	var dirs []string
 	for i := range len(key) {
 		if key[i] == '/' {
-			folders = append(folders, key[:i])
+			dirs = append(dirs, key[:i])
 		}
 	}
-	return folders
+	return dirs
 }
 
 // CheckPut validates the key and size of a write. Every implementation calls it first.
@@ -83,9 +83,9 @@ func CheckGet(operation Operation, bucket, key string, offset int64) error {
 
 // Below returns the listing prefix for the keys in folder: folder plus a slash, or "" (the whole bucket) if folder is
 // empty.
-func Below(folder string) string {
-	if folder == "" {
+func Below(dir string) string {
+	if dir == "" {
 		return ""
 	}
-	return folder + "/"
+	return dir + "/"
 }

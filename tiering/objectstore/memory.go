@@ -17,7 +17,7 @@ import (
 type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
-	folders map[string]int // how many objects lie below each folder
+	dirs    map[string]int // how many objects lie below each folder
 	history memoryHistory
 }
 
@@ -25,14 +25,14 @@ var _ Bucket = (*Memory)(nil)
 
 // NewMemory makes an empty bucket.
 func NewMemory() *Memory {
-	return &Memory{objects: map[string][]byte{}, folders: map[string]int{}}
+	return &Memory{objects: map[string][]byte{}, dirs: map[string]int{}}
 }
 
 // Clone copies the bucket as it is at this instant. Objects are immutable, so they are shared.
 func (m *Memory) Clone() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Memory{objects: maps.Clone(m.objects), folders: maps.Clone(m.folders), history: m.history.clone()}
+	return &Memory{objects: maps.Clone(m.objects), dirs: maps.Clone(m.dirs), history: m.history.clone()}
 }
 
 // String lists the bucket, one object a line: key, size and checksum.
@@ -88,7 +88,7 @@ func (m *Memory) PutIfAbsent(ctx context.Context, key string, data []byte) (bool
 func (m *Memory) store(operation Operation, key string, object []byte, allowed func() bool) (bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.checkFolders(key); err != nil {
+	if err := m.checkDirs(key); err != nil {
 		return false, m.failure(operation, key, ErrInvalidKey, err)
 	}
 	if !allowed() {
@@ -103,21 +103,21 @@ func (m *Memory) set(key string, object []byte) {
 	if old, exists := m.objects[key]; exists {
 		m.history.add(key, Noncurrent, old)
 	} else {
-		for _, folder := range Parents(key) {
-			m.folders[folder]++
+		for _, dir := range Parents(key) {
+			m.dirs[dir]++
 		}
 	}
 	m.objects[key] = object
 }
 
-// checkFolders rejects a key that is a directory of another key, or is below another key.
-func (m *Memory) checkFolders(key string) error {
-	if m.folders[key] > 0 {
+// checkDirs rejects a key that is a directory of another key, or is below another key.
+func (m *Memory) checkDirs(key string) error {
+	if m.dirs[key] > 0 {
 		return errors.New("it is already a prefix of other keys")
 	}
-	for _, folder := range Parents(key) {
-		if _, exists := m.objects[folder]; exists {
-			return fmt.Errorf("%s is already an object", folder)
+	for _, dir := range Parents(key) {
+		if _, exists := m.objects[dir]; exists {
+			return fmt.Errorf("%s is already an object", dir)
 		}
 	}
 	return nil
@@ -212,9 +212,9 @@ func (m *Memory) Delete(ctx context.Context, keys ...string) error {
 		m.history.add(key, Noncurrent, m.objects[key])
 		m.history.add(key, DeleteMarker, nil)
 		delete(m.objects, key)
-		for _, folder := range Parents(key) {
-			if m.folders[folder]--; m.folders[folder] == 0 {
-				delete(m.folders, folder)
+		for _, dir := range Parents(key) {
+			if m.dirs[dir]--; m.dirs[dir] == 0 {
+				delete(m.dirs, dir)
 			}
 		}
 	}

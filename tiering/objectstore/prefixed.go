@@ -9,37 +9,37 @@ import (
 // listings. Errors contain the full keys, so that operators can find the objects in the store.
 type Prefixed struct {
 	bucket Bucket
-	folder string // the prefix with its trailing slash, or ""
+	dir    string // the prefix with its trailing slash, or ""
 }
 
 var _ Bucket = (*Prefixed)(nil)
 
 // NewPrefixed returns the part of bucket below a prefix, which is a valid key, or empty for the whole bucket.
-func NewPrefixed(bucket Bucket, folder string) *Prefixed {
-	if folder != "" {
-		folder += "/"
+func NewPrefixed(bucket Bucket, dir string) *Prefixed {
+	if dir != "" {
+		dir += "/"
 	}
-	return &Prefixed{bucket: bucket, folder: folder}
+	return &Prefixed{bucket: bucket, dir: dir}
 }
 
 // Put implements Bucket.
 func (p *Prefixed) Put(ctx context.Context, key string, body io.ReaderAt, size int64, options PutOptions) error {
-	return p.bucket.Put(ctx, p.folder+key, body, size, options)
+	return p.bucket.Put(ctx, p.dir+key, body, size, options)
 }
 
 // PutIfAbsent implements Bucket.
 func (p *Prefixed) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, error) {
-	return p.bucket.PutIfAbsent(ctx, p.folder+key, data)
+	return p.bucket.PutIfAbsent(ctx, p.dir+key, data)
 }
 
 // Get implements Bucket.
 func (p *Prefixed) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
-	return p.bucket.Get(ctx, p.folder+key, offset, dst)
+	return p.bucket.Get(ctx, p.dir+key, offset, dst)
 }
 
 // Stat implements Bucket.
 func (p *Prefixed) Stat(ctx context.Context, key string) (ObjectInfo, error) {
-	info, err := p.bucket.Stat(ctx, p.folder+key)
+	info, err := p.bucket.Stat(ctx, p.dir+key)
 	if err != nil {
 		return ObjectInfo{}, err
 	}
@@ -49,10 +49,10 @@ func (p *Prefixed) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 // List implements Bucket.
 func (p *Prefixed) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
 	if startAfter != "" {
-		startAfter = p.folder + startAfter
+		startAfter = p.dir + startAfter
 	}
-	return p.bucket.List(ctx, p.folder+prefix, startAfter, func(info ObjectInfo) error {
-		return visit(ObjectInfo{Key: info.Key[len(p.folder):], Size: info.Size})
+	return p.bucket.List(ctx, p.dir+prefix, startAfter, func(info ObjectInfo) error {
+		return visit(ObjectInfo{Key: info.Key[len(p.dir):], Size: info.Size})
 	})
 }
 
@@ -60,21 +60,21 @@ func (p *Prefixed) List(ctx context.Context, prefix, startAfter string, visit fu
 func (p *Prefixed) Delete(ctx context.Context, keys ...string) error {
 	whole := make([]string, len(keys))
 	for i, key := range keys {
-		whole[i] = p.folder + key
+		whole[i] = p.dir + key
 	}
 	return p.bucket.Delete(ctx, whole...)
 }
 
 // ListVersions implements Versions.
 func (p *Prefixed) ListVersions(ctx context.Context, prefix string, visit func(Version) error) error {
-	return VersionsOf(p.bucket).ListVersions(ctx, p.folder+prefix, func(version Version) error {
-		version.Key = version.Key[len(p.folder):]
+	return VersionsOf(p.bucket).ListVersions(ctx, p.dir+prefix, func(version Version) error {
+		version.Key = version.Key[len(p.dir):]
 		return visit(version)
 	})
 }
 
 // DeleteVersion implements Versions.
 func (p *Prefixed) DeleteVersion(ctx context.Context, version Version) error {
-	version.Key = p.folder + version.Key
+	version.Key = p.dir + version.Key
 	return VersionsOf(p.bucket).DeleteVersion(ctx, version)
 }

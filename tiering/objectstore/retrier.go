@@ -57,32 +57,32 @@ type Attempt struct {
 	Key       string
 	Bytes     int64 // payload size that the request uploads or downloads
 	untimed   bool  // true to skip the attempt timeout, for an operation whose individual requests have their own
-	// patience is added to the timeouts of the attempt.
-	patience time.Duration
+	// extraTime is added to the timeouts of the attempt.
+	extraTime time.Duration
 }
 
 const (
-	// A buffering proxy can make a slow upload look stalled. So each time an upload larger than patientBytes stalls or
-	// times out, the extra timeout for its next attempt (Attempt.patience) is doubled and increased by patienceStep, up to
-	// maxPatience. maxPatience plus the idle timeout is less than the default upload deadline.
-	patientBytes = 256 << 10
-	patienceStep = 15 * time.Second
-	maxPatience  = 225 * time.Second
+	// A buffering proxy can make a slow upload look stalled. So each time an upload larger than slowLinkBytes stalls or
+	// times out, the extra timeout for its next attempt (Attempt.extraTime) doubles and grows by extraTimeStep, up to
+	// maxExtraTime. maxExtraTime plus the idle timeout is less than the default upload deadline.
+	slowLinkBytes = 256 << 10
+	extraTimeStep = 15 * time.Second
+	maxExtraTime  = 225 * time.Second
 )
 
-type patienceKey struct{}
+type extraTimeKey struct{}
 
 // ExtraTimeout returns the extra time that a Retrier has granted the current attempt because earlier attempts stalled.
 // Add it to the request's timeouts.
 func ExtraTimeout(ctx context.Context) time.Duration {
-	patience, _ := ctx.Value(patienceKey{}).(time.Duration)
-	return patience
+	extraTime, _ := ctx.Value(extraTimeKey{}).(time.Duration)
+	return extraTime
 }
 
 // noteFailure extends the timeouts of the next attempt if a large upload has stalled or timed out.
 func (a *Attempt) noteFailure(failure *Error) {
-	if a.Operation == OpPut && a.Bytes > patientBytes && (failure.Status == "stalled" || failure.Status == "timeout") {
-		a.patience = min(2*a.patience+patienceStep, maxPatience)
+	if a.Operation == OpPut && a.Bytes > slowLinkBytes && (failure.Status == "stalled" || failure.Status == "timeout") {
+		a.extraTime = min(2*a.extraTime+extraTimeStep, maxExtraTime)
 	}
 }
 
@@ -124,8 +124,8 @@ func (r *Retrier) try(ctx context.Context, what Attempt, attempt func(ctx contex
 	if what.untimed {
 		return attempt(ctx)
 	}
-	timeout := r.policy.AttemptTimeout + what.patience + time.Duration(what.Bytes/r.policy.MinBytesPerSecond)*time.Second
-	attemptCtx, cancel := watchdog.WithTimeout(context.WithValue(ctx, patienceKey{}, what.patience), timeout)
+	timeout := r.policy.AttemptTimeout + what.extraTime + time.Duration(what.Bytes/r.policy.MinBytesPerSecond)*time.Second
+	attemptCtx, cancel := watchdog.WithTimeout(context.WithValue(ctx, extraTimeKey{}, what.extraTime), timeout)
 	defer cancel()
 	err := attempt(attemptCtx)
 	var failure *Error

@@ -17,16 +17,16 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// scratchFolder holds unfinished files and locks. No component of a key starts with a dot, so it never collides with a
+// scratchDir holds unfinished files and locks. No component of a key starts with a dot, so it never collides with a
 // key, and List skips it.
-const scratchFolder = ".tmp"
+const scratchDir = ".tmp"
 
 const (
 	// maxOpeners is the maximum number of Directory values, across all processes, that can have one directory open for
 	// writing. It bounds the search for a free lock file.
 	maxOpeners = 1024
-	// maxDurableFolders is the size above which the Directory.durable cache is cleared. An entry takes about 100 bytes.
-	maxDurableFolders = 1 << 16
+	// maxDurableDirs is the size above which the Directory.durable cache is cleared. An entry takes about 100 bytes.
+	maxDurableDirs = 1 << 16
 )
 
 // Directory is a bucket in a file system: an object is a file, and its key is the path. Put writes and syncs a
@@ -62,7 +62,7 @@ func newDirectory(fsys vfs.FS, dir string) *Directory {
 }
 
 func (d *Directory) open() error {
-	root := path.Join(d.dir, scratchFolder)
+	root := path.Join(d.dir, scratchDir)
 	if err := vfs.MkdirAllDurable(d.fs, root); err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (d *Directory) failure(operation objectstore.Operation, key string, cause e
 		kind = nil
 	case errors.Is(cause, objectstore.ErrChecksum):
 		kind = objectstore.ErrChecksum
-	case errors.Is(cause, errFolder):
+	case errors.Is(cause, errIsDirectory):
 		kind = objectstore.ErrInvalidKey
 	case (operation == objectstore.OpGet || operation == objectstore.OpStat) && isAbsent(cause):
 		kind, cause = objectstore.ErrNotFound, nil

@@ -15,15 +15,15 @@ import (
 func (d *Directory) List(
 	ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error,
 ) error {
-	folder := "" // the deepest folder that contains all keys with this prefix
+	dir := "" // the deepest folder that contains all keys with this prefix
 	if slash := strings.LastIndexByte(prefix, '/'); slash >= 0 {
-		folder = prefix[:slash]
+		dir = prefix[:slash]
 	}
-	if folder != "" && objectstore.CheckKey(folder) != nil {
+	if dir != "" && objectstore.CheckKey(dir) != nil {
 		return nil // no valid key can have this prefix
 	}
 	l := lister{d: d, prefix: prefix, startAfter: startAfter, visit: visit}
-	if err := l.list(ctx, folder); err != nil {
+	if err := l.list(ctx, dir); err != nil {
 		if l.visitErr != nil {
 			return objectstore.IgnoreSkipAll(l.visitErr)
 		}
@@ -58,22 +58,22 @@ func (e entry) sortKey() string {
 	return e.key
 }
 
-func (l *lister) list(ctx context.Context, folder string) error {
+func (l *lister) list(ctx context.Context, dir string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	names, err := l.d.fs.List(l.d.path(folder))
+	names, err := l.d.fs.List(l.d.path(dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil // removed meanwhile, or never there
 	}
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !l.wants(join(folder, name)) })
+	names = slices.DeleteFunc(names, func(name string) bool { return !l.wants(join(dir, name)) })
 	for len(names) > 0 {
 		group := names[:groupSize(names)]
 		names = names[len(group):]
-		if err := l.listGroup(ctx, folder, group); err != nil {
+		if err := l.listGroup(ctx, dir, group); err != nil {
 			return err
 		}
 	}
@@ -103,10 +103,10 @@ func groupSize(names []string) int {
 	return n
 }
 
-func (l *lister) listGroup(ctx context.Context, folder string, names []string) error {
+func (l *lister) listGroup(ctx context.Context, dir string, names []string) error {
 	entries := make([]entry, 0, len(names))
 	for _, name := range names {
-		key := join(folder, name)
+		key := join(dir, name)
 		info, err := l.d.fs.Stat(l.d.path(key))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // deleted meanwhile
@@ -139,9 +139,9 @@ func (l *lister) listEntry(ctx context.Context, e entry) error {
 	return l.visitErr
 }
 
-func join(folder, name string) string {
-	if folder == "" {
+func join(dir, name string) string {
+	if dir == "" {
 		return name
 	}
-	return folder + "/" + name
+	return dir + "/" + name
 }

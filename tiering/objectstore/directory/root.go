@@ -24,12 +24,12 @@ func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 }
 
 // replacedName is a marker file that records that an operator has declared the objects lost. It exists until the node
-// has acted on the declaration. The operator makes the declaration by creating an empty scratchFolder, a state that a
+// has acted on the declaration. The operator makes the declaration by creating an empty scratchDir, a state that a
 // Directory never leaves behind.
-const replacedName = scratchFolder + "/replaced"
+const replacedName = scratchDir + "/replaced"
 
 func (d *Directory) noteReplaced() error {
-	if names, err := d.fs.List(path.Join(d.dir, scratchFolder)); err != nil || len(names) > 0 {
+	if names, err := d.fs.List(path.Join(d.dir, scratchDir)); err != nil || len(names) > 0 {
 		return nil //nolint:nilerr // there is no declaration, and opening the bucket reports a failure
 	}
 	return vfs.WriteFileAtomic(d.fs, path.Join(d.dir, replacedName), []byte("The objects were declared lost.\n"))
@@ -38,7 +38,7 @@ func (d *Directory) noteReplaced() error {
 // checkRoot returns an error if the root directory is missing, or if it is empty and the bucket is writable. An empty
 // root may be the mount point of an unmounted volume, and objects written there would be hidden once it is mounted.
 func (d *Directory) checkRoot() error {
-	scratch := path.Join(d.dir, scratchFolder)
+	scratch := path.Join(d.dir, scratchDir)
 	if _, err := d.fs.Stat(scratch); !isAbsent(err) {
 		return nil // the operation itself reports other failures
 	}

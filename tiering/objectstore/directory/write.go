@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	errBody   = errors.New("reading the body") // the caller's side failed, not the store
-	errFolder = errors.New("the key is a prefix of another object, or is below an object")
+	errBody        = errors.New("reading the body") // the caller's side failed, not the store
+	errIsDirectory = errors.New("the key is a prefix of another object, or is below an object")
 )
 
 // conditionalWriter is the pseudo-key that serializes PutIfAbsent calls on a Directory. The lock file that excludes the
@@ -73,7 +73,7 @@ func (d *Directory) putIfAbsent(ctx context.Context, key string, data []byte) (c
 		return false, err
 	}
 	defer releaseOthers()
-	lock, err := d.fs.Lock(path.Join(d.dir, scratchFolder, conditionalWriter[1:]+".lock"))
+	lock, err := d.fs.Lock(path.Join(d.dir, scratchDir, conditionalWriter[1:]+".lock"))
 	if err != nil {
 		return false, err
 	}
@@ -147,15 +147,15 @@ func copyChecked(
 // place durably renames the file temp to the path of key, creating parent directories as needed. It keeps prune from
 // removing them in the meantime. If the rename fails, it deletes temp.
 func (d *Directory) place(temp, key string) error {
-	folders := objectstore.Parents(key)
-	d.use(key, folders, 1)
-	err := d.makeFolders(folders)
+	dirs := objectstore.Parents(key)
+	d.use(key, dirs, 1)
+	err := d.makeDirs(dirs)
 	if err == nil {
 		err = d.fs.Rename(temp, d.path(key))
 	}
 	if errors.Is(err, fs.ErrNotExist) { // another process removed a folder that had become empty
-		d.forget(folders)
-		if err = d.makeFolders(folders); err == nil {
+		d.forget(dirs)
+		if err = d.makeDirs(dirs); err == nil {
 			err = d.fs.Rename(temp, d.path(key))
 		}
 	}
@@ -163,10 +163,10 @@ func (d *Directory) place(temp, key string) error {
 	if renamed {
 		err = d.fs.SyncDir(path.Dir(d.path(key)))
 	}
-	d.use(key, folders, -1)
+	d.use(key, dirs, -1)
 	switch {
 	case errors.Is(err, fs.ErrExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EISDIR):
-		err = errFolder
+		err = errIsDirectory
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("its directory was removed twice by another process: %s", err.Error())
 	}
@@ -177,48 +177,48 @@ func (d *Directory) place(temp, key string) error {
 	return err
 }
 
-// makeFolders creates the directories of a key. It syncs each entry that is not known to be durable, even if another
+// makeDirs creates the directories of a key. It syncs each entry that is not known to be durable, even if another
 // writer has created it.
-func (d *Directory) makeFolders(folders []string) error {
+func (d *Directory) makeDirs(dirs []string) error {
 	d.mu.Lock()
 	known := 0
-	for known < len(folders) {
-		if _, durable := d.durable[folders[known]]; !durable {
+	for known < len(dirs) {
+		if _, durable := d.durable[dirs[known]]; !durable {
 			break
 		}
 		known++
 	}
 	d.mu.Unlock()
-	if known == len(folders) {
+	if known == len(dirs) {
 		return nil
 	}
 	if err := d.checkRoot(); err != nil {
 		return err
 	}
-	if err := d.fs.MkdirAll(d.path(folders[len(folders)-1])); err != nil {
+	if err := d.fs.MkdirAll(d.path(dirs[len(dirs)-1])); err != nil {
 		return err
 	}
-	for _, folder := range folders[known:] {
-		if err := d.fs.SyncDir(path.Dir(d.path(folder))); err != nil {
+	for _, dir := range dirs[known:] {
+		if err := d.fs.SyncDir(path.Dir(d.path(dir))); err != nil {
 			return err
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.durable) > maxDurableFolders {
+	if len(d.durable) > maxDurableDirs {
 		clear(d.durable)
 	}
-	for _, folder := range folders[known:] {
-		d.durable[folder] = struct{}{}
+	for _, dir := range dirs[known:] {
+		d.durable[dir] = struct{}{}
 	}
 	return nil
 }
 
-func (d *Directory) forget(folders []string) {
+func (d *Directory) forget(dirs []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, folder := range folders {
-		delete(d.durable, folder)
+	for _, dir := range dirs {
+		delete(d.durable, dir)
 	}
 }
 
@@ -243,16 +243,16 @@ func (d *Directory) Delete(ctx context.Context, keys ...string) error {
 		}
 	}
 	toSync := map[string]struct{}{}
-	for folder := range changed {
-		remaining, err := d.prune(folder)
+	for dir := range changed {
+		remaining, err := d.prune(dir)
 		if err != nil {
-			return d.failure(objectstore.OpDelete, folder, err)
+			return d.failure(objectstore.OpDelete, dir, err)
 		}
 		toSync[remaining] = struct{}{}
 	}
-	for folder := range toSync {
-		if err := d.syncNearest(folder); err != nil {
-			return d.failure(objectstore.OpDelete, folder, err)
+	for dir := range toSync {
+		if err := d.syncNearest(dir); err != nil {
+			return d.failure(objectstore.OpDelete, dir, err)
 		}
 	}
 	return nil
@@ -276,36 +276,36 @@ func (d *Directory) remove(ctx context.Context, key string) (removed bool, err e
 }
 
 // prune removes a directory and its parents as long as they are empty and unused, and returns the first that stays.
-func (d *Directory) prune(folder string) (remaining string, err error) {
-	for folder != "" {
-		removed, err := d.removeFolder(folder)
+func (d *Directory) prune(dir string) (remaining string, err error) {
+	for dir != "" {
+		removed, err := d.removeDir(dir)
 		if err != nil || !removed {
-			return folder, err
+			return dir, err
 		}
-		folder = parentOf(folder)
+		dir = parentOf(dir)
 	}
-	return folder, nil
+	return dir, nil
 }
 
-// removeFolder removes a directory if it is empty and no write is using it. A missing directory counts as removed. It
+// removeDir removes a directory if it is empty and no write is using it. A missing directory counts as removed. It
 // holds d.mu throughout, so that no Put can start to use the directory. The lock is held only briefly, because no file
 // data is touched.
-func (d *Directory) removeFolder(folder string) (removed bool, err error) {
+func (d *Directory) removeDir(dir string) (removed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.users[folder] > 0 {
+	if d.users[dir] > 0 {
 		return false, nil
 	}
-	info, err := d.fs.Stat(d.path(folder))
+	info, err := d.fs.Stat(d.path(dir))
 	if err == nil {
 		if !info.IsDir() {
 			return false, nil // an object has replaced the directory
 		}
-		err = d.fs.Remove(d.path(folder))
+		err = d.fs.Remove(d.path(dir))
 	}
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
-		delete(d.durable, folder)
+		delete(d.durable, dir)
 		return true, nil
 	case errors.Is(err, fs.ErrExist), errors.Is(err, syscall.ENOTEMPTY), errors.Is(err, syscall.ENOTDIR):
 		return false, nil
@@ -314,13 +314,13 @@ func (d *Directory) removeFolder(folder string) (removed bool, err error) {
 }
 
 // syncNearest makes a removal durable by syncing the directory, or its nearest parent that still exists.
-func (d *Directory) syncNearest(folder string) error {
+func (d *Directory) syncNearest(dir string) error {
 	for {
-		err := d.fs.SyncDir(d.path(folder))
-		if !errors.Is(err, fs.ErrNotExist) || folder == "" {
+		err := d.fs.SyncDir(d.path(dir))
+		if !errors.Is(err, fs.ErrNotExist) || dir == "" {
 			return err
 		}
-		folder = parentOf(folder)
+		dir = parentOf(dir)
 	}
 }
 
@@ -355,10 +355,10 @@ func (d *Directory) releaseKey(key string, done chan struct{}) {
 
 // use adds change (1 or -1) to the number of writes that are using key and each of its folders. prune does not remove a
 // path that is in use.
-func (d *Directory) use(key string, folders []string, change int) {
+func (d *Directory) use(key string, dirs []string, change int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, name := range append(folders, key) {
+	for _, name := range append(dirs, key) {
 		if d.users[name] += change; d.users[name] == 0 {
 			delete(d.users, name)
 		}

@@ -127,7 +127,7 @@ func (s *S3) withKey(request func(sseHeaders) error) error {
 			keys.fitted.Store(int32(choice))
 			return nil
 		}
-		if !mayBeWrongKey(s.sdk.answer(err)) {
+		if !mayBeWrongKey(s.sdk.responseOf(err)) {
 			return err
 		}
 		if choice == 0 {
@@ -139,14 +139,14 @@ func (s *S3) withKey(request func(sseHeaders) error) error {
 
 // mayBeWrongKey reports whether an error response may have been caused by the wrong SSE-C key. It relies mainly on the
 // HTTP status, because stores use different error codes and a response to HEAD has none.
-func mayBeWrongKey(said storeAnswer) bool {
-	return (said.status == http.StatusBadRequest || said.status == http.StatusForbidden) &&
-		!isExpired(said.code) && kindOfCode(said.code) != objectstore.ErrUnavailable
+func mayBeWrongKey(reply storeResponse) bool {
+	return (reply.status == http.StatusBadRequest || reply.status == http.StatusForbidden) &&
+		!isExpired(reply.code) && kindOfCode(reply.code) != objectstore.ErrUnavailable
 }
 
 // explainEncryption adds advice to the error of a read that may have been rejected for a missing or wrong SSE-C key.
-func (s *S3) explainEncryption(result *objectstore.Error, said storeAnswer) {
-	if result.Operation != objectstore.OpGet && result.Operation != objectstore.OpStat || !mayBeWrongKey(said) ||
+func (s *S3) explainEncryption(result *objectstore.Error, reply storeResponse) {
+	if result.Operation != objectstore.OpGet && result.Operation != objectstore.OpStat || !mayBeWrongKey(reply) ||
 		result.Err == nil {
 		return
 	}
@@ -155,7 +155,7 @@ func (s *S3) explainEncryption(result *objectstore.Error, said storeAnswer) {
 		result.Err = fmt.Errorf("%w (check that the file named by %s contains the key that the object was written with)",
 			result.Err,
 			keyFileVariable)
-	case said.status == http.StatusBadRequest && (said.code == "" || strings.Contains(said.message, "Encryption")):
+	case reply.status == http.StatusBadRequest && (reply.code == "" || strings.Contains(reply.message, "Encryption")):
 		result.Err = fmt.Errorf("%w (an object that was written with sse=c requires sse=c in the store's URL)", result.Err)
 	}
 }

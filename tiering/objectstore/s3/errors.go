@@ -75,31 +75,31 @@ func (s *S3) failure(ctx context.Context, operation objectstore.Operation, key s
 		return err
 	}
 	result := &objectstore.Error{Operation: operation, Bucket: s.name(), Key: key, Err: err}
-	said := s.answer(err)
-	if message := strings.TrimSpace(s.config.encryption.keys.hide(said.message)); message != "" {
+	reply := s.responseOf(err)
+	if message := strings.TrimSpace(s.config.encryption.keys.hide(reply.message)); message != "" {
 		result.Err = errors.New(message) // use only the store's message: the SDK's error text is repetitive
 	}
 	switch {
 	case remote.Classify(ctx, result, err):
-	case said.given():
-		result.Kind, result.Status = kindOf(operation, said.status, said.code), remote.StatusText(said.status, said.code)
+	case reply.given():
+		result.Kind, result.Status = kindOf(operation, reply.status, reply.code), remote.StatusText(reply.status, reply.code)
 		if result.Kind == objectstore.ErrNotFound {
 			result.Err = nil
 		}
 		if result.Kind == objectstore.ErrArchived {
 			result.Err = errRestoreObject
 		}
-		if said.isPlainNotFound() {
+		if reply.isPlainNotFound() {
 			result.Err = errPlainNotFound
 		}
-		s.explainEncryption(result, said)
-		s.explainRegion(result, said)
+		s.explainEncryption(result, reply)
+		s.explainRegion(result, reply)
 	default:
 		result.Status, result.Kind = remote.KindWithoutResponse(err)
 	}
 	// A response to HEAD has no error code. The request is valid, so a 400 means an expired token.
-	silent := operation == objectstore.OpStat && said.status == http.StatusBadRequest && said.code == ""
-	if (silent || isExpired(said.code)) && s.credentials.Forget() {
+	silent := operation == objectstore.OpStat && reply.status == http.StatusBadRequest && reply.code == ""
+	if (silent || isExpired(reply.code)) && s.credentials.Forget() {
 		result.Kind = objectstore.ErrUnavailable
 	}
 	result.NeedsOperator = result.Status == remote.StatusCredentials || codeOf(result) == codeSkewed ||
@@ -132,7 +132,7 @@ func kindOf(operation objectstore.Operation, status int, code string) error {
 // isAlreadyGone reports whether err has an S3 error code that means that the object, version or upload to delete does
 // not exist. A plain 404 does not count.
 func (s *S3) isAlreadyGone(err error) bool {
-	code := s.answer(err).code
+	code := s.responseOf(err).code
 	return code == codeNoSuchKey || code == codeNoSuchVersion || code == codeNoSuchUpload
 }
 
@@ -140,13 +140,13 @@ var expectedRegion = regexp.MustCompile(`expecting ['"]([a-z0-9-]+)['"]`)
 
 // explainRegion makes result a permanent regionError if the store rejected the request and named a region other than
 // the configured one.
-func (s *S3) explainRegion(result *objectstore.Error, said storeAnswer) {
-	region := said.region
-	if match := expectedRegion.FindStringSubmatch(said.message); region == "" && match != nil {
+func (s *S3) explainRegion(result *objectstore.Error, reply storeResponse) {
+	region := reply.region
+	if match := expectedRegion.FindStringSubmatch(reply.message); region == "" && match != nil {
 		region = match[1]
 	}
-	redirected := said.status/100 == 3 || said.code == codeRedirect
-	rejected := redirected || said.code == codeBadRegion || said.status == http.StatusBadRequest
+	redirected := reply.status/100 == 3 || reply.code == codeRedirect
+	rejected := redirected || reply.code == codeBadRegion || reply.status == http.StatusBadRequest
 	if region != "" && region != s.config.Region && rejected {
 		result.Kind = nil
 		result.Err = &regionError{given: s.config.Region, expected: region}

@@ -109,7 +109,7 @@ func (s *S3) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	err = s.retrier.Do(ctx, objectstore.Attempt{Operation: objectstore.OpCreateBucket}, func(ctx context.Context) error {
 		err := s.sdk.createBucket(ctx, s.config.Region)
 		// This code means that another node created it first.
-		if err != nil && s.answer(err).code != "BucketAlreadyOwnedByYou" {
+		if err != nil && s.responseOf(err).code != "BucketAlreadyOwnedByYou" {
 			return s.failure(ctx, objectstore.OpCreateBucket, "", err)
 		}
 		return nil

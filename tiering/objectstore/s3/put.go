@@ -204,18 +204,18 @@ func (s *S3) abortUpload(ctx context.Context, key, id string) error {
 // AbortStaleUploads aborts the multipart uploads under folder that began before the given time, and returns their
 // number. If inUse is not nil, it is called with each key relative to folder, and returning true keeps the upload.
 // Nothing is found on MinIO, which lists uploads only by exact key and aborts them itself after a day.
-func (s *S3) AbortStaleUploads(ctx context.Context, folder string, before time.Time, inUse func(key string) bool) (
+func (s *S3) AbortStaleUploads(ctx context.Context, dir string, before time.Time, inUse func(key string) bool) (
 	aborted int, err error,
 ) {
 	var cursor uploadCursor
 	for {
-		page, err := s.sdk.listUploads(ctx, objectstore.Below(folder), cursor)
+		page, err := s.sdk.listUploads(ctx, objectstore.Below(dir), cursor)
 		if err != nil {
-			return aborted, s.failure(ctx, objectstore.OpAbortUploads, folder, err)
+			return aborted, s.failure(ctx, objectstore.OpAbortUploads, dir, err)
 		}
 		for _, upload := range page.uploads {
 			if upload.began.IsZero() || !upload.began.Before(before) ||
-				inUse != nil && inUse(strings.TrimPrefix(upload.key, objectstore.Below(folder))) {
+				inUse != nil && inUse(strings.TrimPrefix(upload.key, objectstore.Below(dir))) {
 				continue
 			}
 			if err := s.abortUpload(ctx, upload.key, upload.id); err != nil {

@@ -49,11 +49,11 @@ func (s *S3) request(ctx context.Context, method, key string, query url.Values, 
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		said, err := peekError(response)
+		reply, err := peekError(response)
 		if err != nil {
 			return err
 		}
-		return &responseError{said}
+		return &responseError{reply}
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxDocumentBytes))
 	if err != nil || result == nil {
@@ -87,42 +87,42 @@ func (s *S3) signedRequest(ctx context.Context, method, key string, query url.Va
 }
 
 // responseError is an error response to a request that S3.request sent.
-type responseError struct{ storeAnswer }
+type responseError struct{ storeResponse }
 
 // Error implements error.
 func (e *responseError) Error() string { return remote.StatusText(e.status, e.code) }
 
-// answer extracts the store's response from an error returned by S3.request or by the SDK.
-func (s *S3) answer(err error) storeAnswer {
+// responseOf extracts the store's response from an error returned by S3.request or by the SDK.
+func (s *S3) responseOf(err error) storeResponse {
 	if response, ok := errors.AsType[*responseError](err); ok {
-		return response.storeAnswer
+		return response.storeResponse
 	}
-	return s.sdk.answer(err)
+	return s.sdk.responseOf(err)
 }
 
 // peekError parses an error response, and leaves its body readable.
-func peekError(response *http.Response) (storeAnswer, error) {
+func peekError(response *http.Response) (storeResponse, error) {
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes))
 	if err = errors.Join(err, response.Body.Close()); err != nil {
-		return storeAnswer{}, err
+		return storeResponse{}, err
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	var parsed struct {
 		XMLName               xml.Name `xml:"Error"`
 		Code, Message, Region string
 	}
-	said := storeAnswer{status: response.StatusCode, region: response.Header.Get(regionHeader)}
+	reply := storeResponse{status: response.StatusCode, region: response.Header.Get(regionHeader)}
 	if xml.Unmarshal(body, &parsed) == nil {
-		said.code, said.message = parsed.Code, parsed.Message
+		reply.code, reply.message = parsed.Code, parsed.Message
 	}
-	if said.code == codeBadRegion && said.region == "" {
-		said.region = parsed.Region
+	if reply.code == codeBadRegion && reply.region == "" {
+		reply.region = parsed.Region
 	}
-	return said, nil
+	return reply, nil
 }
 
 // regionInHeader is an http.RoundTripper that copies the expected region from the body of a 400 response to
-// regionHeader, where awsSDK.answer looks for it. Some stores, such as Garage, name the region only in the body.
+// regionHeader, where awsSDK.responseOf looks for it. Some stores, such as Garage, name the region only in the body.
 type regionInHeader struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -131,10 +131,10 @@ func (r regionInHeader) RoundTrip(request *http.Request) (*http.Response, error)
 	if err != nil || response.StatusCode != http.StatusBadRequest {
 		return response, err
 	}
-	said, err := peekError(response)
+	reply, err := peekError(response)
 	if err != nil {
 		return nil, err
 	}
-	response.Header.Set(regionHeader, said.region)
+	response.Header.Set(regionHeader, reply.region)
 	return response, nil
 }

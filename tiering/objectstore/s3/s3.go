@@ -89,7 +89,7 @@ func (s *S3) statusOf(err error) int {
 	if err == nil {
 		return 0
 	}
-	return s.answer(err).status
+	return s.responseOf(err).status
 }
 
 // Get implements Bucket.
@@ -170,7 +170,7 @@ func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, erro
 		head, err = s.sdk.headObject(ctx, key, sse)
 		return err
 	})
-	if err != nil && s.answer(err).isPlainNotFound() {
+	if err != nil && s.responseOf(err).isPlainNotFound() {
 		// A response to HEAD has no error body. Use a GET to distinguish a missing object from a missing bucket or a proxy's
 		// 404.
 		if _, getErr := s.Get(ctx, key, 0, make([]byte, 1)); getErr != nil {
@@ -278,10 +278,10 @@ func (s *S3) PutIfAbsent(ctx context.Context, key string, data []byte) (bool, er
 		return s.putIfUnseen(ctx, key, data)
 	}
 	err := s.putBytes(ctx, key, data, putOnly{ifAbsent: true})
-	switch said := s.answer(err); {
-	case said.status == http.StatusPreconditionFailed:
+	switch reply := s.responseOf(err); {
+	case reply.status == http.StatusPreconditionFailed:
 		return false, nil
-	case said.status == http.StatusNotImplemented, said.code == "NotImplemented":
+	case reply.status == http.StatusNotImplemented, reply.code == "NotImplemented":
 		s.conditional.Store(false)
 		return s.putIfUnseen(ctx, key, data)
 	}

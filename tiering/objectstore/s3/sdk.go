@@ -38,23 +38,23 @@ type sdk interface {
 	// endpoint returns the address to which the library sends requests for the bucket, without contacting the store.
 	endpoint(ctx context.Context) (bucketEndpoint, error)
 
-	// answer extracts the store's response from an error of the methods above.
-	answer(err error) storeAnswer
+	// responseOf extracts the store's response from an error of the methods above.
+	responseOf(err error) storeResponse
 }
 
-// storeAnswer is an error response. The zero value means that there was no response.
-type storeAnswer struct {
+// storeResponse is an error response. The zero value means that there was no response.
+type storeResponse struct {
 	status  int    // the HTTP status; 0 if the library hides it
 	code    string // the S3 error code, if any
 	message string
 	region  string // the bucket's region, if the response names it
 }
 
-func (a storeAnswer) given() bool { return a.status != 0 || a.code != "" }
+func (a storeResponse) given() bool { return a.status != 0 || a.code != "" }
 
 // isPlainNotFound reports whether the response is a 404 without an S3 error code. Any HTTP server may have sent it, so
 // it does not prove that an object is missing.
-func (a storeAnswer) isPlainNotFound() bool { return a.status == http.StatusNotFound && a.code == "" }
+func (a storeResponse) isPlainNotFound() bool { return a.status == http.StatusNotFound && a.code == "" }
 
 // payload describes the body of a put.
 type payload struct {

@@ -381,8 +381,8 @@ func (a *awsSDK) endpoint(ctx context.Context) (bucketEndpoint, error) {
 	return found, err
 }
 
-func (a *awsSDK) answer(err error) storeAnswer {
-	var found storeAnswer
+func (a *awsSDK) responseOf(err error) storeResponse {
+	var found storeResponse
 	var api smithy.APIError
 	if errors.As(err, &api) {
 		found.code, found.message = api.ErrorCode(), api.ErrorMessage()

@@ -253,7 +253,7 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 	for object := range m.client.ListObjectsIter(ctx, m.bucket, minio.ListObjectsOptions{
 		Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: size, FetchOwner: &owner,
 	}) {
-		if said := m.answer(object.Err); said.status == 0 && said.code == "NotImplemented" {
+		if reply := m.responseOf(object.Err); reply.status == 0 && reply.code == "NotImplemented" {
 			return objectPage{more: true}, nil // the library's error for a missing continuation token
 		}
 		if object.Err != nil {
@@ -288,7 +288,7 @@ func (m *minioSDK) deleteObjects(ctx context.Context, keys []string) ([]undelete
 		if result.Err == nil {
 			continue
 		}
-		found := m.answer(result.Err)
+		found := m.responseOf(result.Err)
 		if found.status != 0 || found.code == "" { // the whole request failed, not just this key
 			return nil, result.Err
 		}
@@ -368,12 +368,12 @@ func (m *minioSDK) endpoint(ctx context.Context) (bucketEndpoint, error) {
 	return bucketEndpoint{url: *signed, service: "s3", region: m.region}, nil
 }
 
-func (m *minioSDK) answer(err error) storeAnswer {
+func (m *minioSDK) responseOf(err error) storeResponse {
 	var response minio.ErrorResponse
 	if !errors.As(err, &response) {
-		return storeAnswer{}
+		return storeResponse{}
 	}
-	found := storeAnswer{status: response.StatusCode, code: response.Code, message: response.Message,
+	found := storeResponse{status: response.StatusCode, code: response.Code, message: response.Message,
 		region: response.Region}
 	if strings.HasPrefix(found.code, strconv.Itoa(found.status)) {
 		found.code = "" // the library substitutes the HTTP status for a missing error code

@@ -17,12 +17,12 @@ func (e exactCodes) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err != nil || response.StatusCode != http.StatusNotFound || response.Header.Get(minioCodeHeader) != "" {
 		return response, err
 	}
-	said, err := peekError(response)
+	reply, err := peekError(response)
 	if err != nil {
 		return nil, err
 	}
-	if said.code == "" {
-		response.Header.Set(minioCodeHeader, strconv.Itoa(http.StatusNotFound)) // minioSDK.answer reads this as no code
+	if reply.code == "" {
+		response.Header.Set(minioCodeHeader, strconv.Itoa(http.StatusNotFound)) // minioSDK.responseOf reads this as no code
 	}
 	return response, nil
 }

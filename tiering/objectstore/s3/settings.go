@@ -34,14 +34,14 @@ func (r ruleScope) prefixes() []string {
 }
 
 // covers reports whether the rule is enabled and can match firn's objects under folder.
-func (r ruleScope) covers(folder string) bool { return r.Status != "Disabled" && r.selects(folder) }
+func (r ruleScope) covers(dir string) bool { return r.Status != "Disabled" && r.selects(dir) }
 
 // selects reports whether the rule's filter can match firn's objects under folder. A tag filter never does, because
 // firn sets no tags.
-func (r ruleScope) selects(folder string) bool {
+func (r ruleScope) selects(dir string) bool {
 	return r.Filter.Tag.Key == "" && len(r.Filter.And.Tag) == 0 &&
 		slices.ContainsFunc(r.prefixes(), func(prefix string) bool {
-			return strings.HasPrefix(prefix, objectstore.Below(folder)) || strings.HasPrefix(objectstore.Below(folder), prefix)
+			return strings.HasPrefix(prefix, objectstore.Below(dir)) || strings.HasPrefix(objectstore.Below(dir), prefix)
 		})
 }
 
@@ -72,15 +72,15 @@ func (r lifecycleRule) expires() bool {
 	return r.Expiration.Days > 0 || r.Expiration.Date != "" || r.AllVersionsExpiration.Days > 0
 }
 
-func (s *S3) lifecycleRules(ctx context.Context, folder string) ([]lifecycleRule, error) {
+func (s *S3) lifecycleRules(ctx context.Context, dir string) ([]lifecycleRule, error) {
 	var found struct{ Rule []lifecycleRule }
 	err := s.request(ctx, http.MethodGet, "", url.Values{"lifecycle": {""}}, &found)
-	return slices.DeleteFunc(found.Rule, func(r lifecycleRule) bool { return !r.covers(folder) }), err
+	return slices.DeleteFunc(found.Rule, func(r lifecycleRule) bool { return !r.covers(dir) }), err
 }
 
 // archiveTiers returns the ids of the enabled Intelligent-Tiering configurations that apply to folder. The only purpose
 // of such a configuration is to move objects to archive tiers.
-func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err error) {
+func (s *S3) archiveTiers(ctx context.Context, dir string) (ids []string, err error) {
 	for query := (url.Values{"intelligent-tiering": {""}}); ; {
 		var page struct {
 			Next           string `xml:"NextContinuationToken"`
@@ -91,11 +91,11 @@ func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err
 		}
 		err := s.request(ctx, http.MethodGet, "", query, &page)
 		for _, configuration := range page.Configurations {
-			if configuration.covers(folder) {
+			if configuration.covers(dir) {
 				ids = append(ids, configuration.ID)
 			}
 		}
-		// Stop at a page without configurations: a store that does not support this request may answer with an object
+		// Stop at a page without configurations: a store that does not support this request may respond with an object
 		// listing.
 		if err != nil || page.Next == "" || len(page.Configurations) == 0 {
 			return ids, err
@@ -106,7 +106,7 @@ func (s *S3) archiveTiers(ctx context.Context, folder string) (ids []string, err
 
 // replicas returns the destination buckets of the replication rules that apply to folder. It includes disabled rules,
 // because their destinations keep the copies already made.
-func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err error) {
+func (s *S3) replicas(ctx context.Context, dir string) (buckets []string, err error) {
 	var found struct {
 		Rule []struct {
 			ruleScope
@@ -115,7 +115,7 @@ func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err
 	}
 	err = s.request(ctx, http.MethodGet, "", url.Values{"replication": {""}}, &found)
 	for _, rule := range found.Rule {
-		if rule.selects(folder) && !slices.Contains(buckets, rule.Bucket) {
+		if rule.selects(dir) && !slices.Contains(buckets, rule.Bucket) {
 			buckets = append(buckets, rule.Bucket)
 		}
 	}
@@ -125,7 +125,7 @@ func (s *S3) replicas(ctx context.Context, folder string) (buckets []string, err
 // isUnread reports whether err means that a bucket setting could not be read, as opposed to being unset or unsupported
 // by the store.
 func (s *S3) isUnread(err error) bool {
-	said := s.answer(err)
-	return err != nil && (said.status < http.StatusBadRequest || isExpired(said.code) || said.code == codeBadRegion ||
-		kindOf(objectstore.OpList, said.status, said.code) != nil)
+	reply := s.responseOf(err)
+	return err != nil && (reply.status < http.StatusBadRequest || isExpired(reply.code) || reply.code == codeBadRegion ||
+		kindOf(objectstore.OpList, reply.status, reply.code) != nil)
 }

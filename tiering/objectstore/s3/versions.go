@@ -78,7 +78,7 @@ func (p *versionPage) decode(key string) (string, error) {
 // a delete marker, current is always false.
 func (p *versionPage) each(visit func(version objectstore.Version, current bool) bool) (bool, error) {
 	if len(p.Contents) > 0 {
-		return false, &responseError{storeAnswer{status: http.StatusNotImplemented, message: "it does not list versions"}}
+		return false, &responseError{storeResponse{status: http.StatusNotImplemented, message: "it does not list versions"}}
 	}
 	if !strings.HasPrefix(p.XMLName.Local, "List") {
 		return false, fmt.Errorf("the response is <%s> instead of a listing: %w", p.XMLName.Local, objectstore.ErrMisbehaves)
@@ -142,11 +142,11 @@ func (s *S3) DeleteVersion(ctx context.Context, version objectstore.Version) err
 		return nil
 	}
 	// Detect an object lock by the message, because stores have no common error code for it.
-	said := s.answer(err)
-	text := strings.ToLower(said.message)
+	reply := s.responseOf(err)
+	text := strings.ToLower(reply.message)
 	if strings.Contains(text, "object lock") || strings.Contains(text, "worm protected") {
 		return &objectstore.Error{Operation: objectstore.OpDelete, Bucket: s.name(), Key: version.Key,
-			Status: remote.StatusText(said.status, said.code),
+			Status: remote.StatusText(reply.status, reply.code),
 			Kind:   objectstore.ErrLocked, Err: objectstore.ErrLiftLock}
 	}
 	return needs("s3:DeleteObjectVersion", s.failure(ctx, objectstore.OpDelete, version.Key, err))
