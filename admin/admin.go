@@ -140,7 +140,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = fmt.Fprintln(w, text) // fails only if the client has disconnected
+	_, _ = fmt.Fprintln(w, text) // a write error cannot be reported to the client
 }
 
 func (s *Server) write(w http.ResponseWriter, status int, document any) {

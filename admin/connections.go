@@ -37,7 +37,7 @@ type limitedListener struct {
 	net.Listener
 	logger *slog.Logger
 
-	mu        sync.Mutex // guards the fields below, and all addressUse and limitedConn fields; a leaf lock
+	mu        sync.Mutex // guards the fields below, and the mutable fields of addressUse and limitedConn; a leaf lock
 	addresses map[string]*addressUse
 	memory    int64
 	logged    time.Time

@@ -38,8 +38,9 @@ type sessionStore struct {
 	opened   uint64
 }
 
-// Open starts a session and returns it with its secret. The session ends when holds returns false, after
-// sessionLifetime, or at the time until if that is not zero. If there are too many sessions, the oldest is evicted.
+// Open starts a session and returns it with its secret. The session ends when holds returns false, or when it expires:
+// after sessionLifetime, or earlier if until is a nonzero, earlier time. If there are too many sessions, the oldest is
+// evicted.
 func (s *sessionStore) Open(principal string, until time.Time, holds func() bool) (secret string, one session) {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // it never fails
@@ -61,8 +62,8 @@ func (s *sessionStore) Open(principal string, until time.Time, holds func() bool
 	return secret, one
 }
 
-// makeRoom deletes expired sessions. Then, if at least limit sessions match the filter counts, it evicts the oldest
-// match. The caller holds mu.
+// makeRoom deletes expired sessions. Then, if counts returns true for at least limit sessions, it evicts the oldest of
+// them. The caller holds mu.
 func (s *sessionStore) makeRoom(limit int, counts func(session) bool) {
 	var oldest sessionKey
 	count, now := 0, time.Now()

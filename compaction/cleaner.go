@@ -46,7 +46,7 @@ type job struct {
 	forcedAt     time.Time // time of the last call of Compact
 	backoffUntil time.Time // end of the backoff after an interrupted pass
 	failure      error     // why the copy is uncleanable, or nil
-	retryAt      time.Time // when to retry a repairable failure; otherwise zero
+	retryAt      time.Time // when to retry after failure; zero if that failure is not retried on a timer
 	// toldWithoutKey is set in the local copy's job once the removal of records without keys has been logged.
 	toldWithoutKey bool
 	// lastInterruption is the transient error that interrupted the last pass, or nil.
@@ -91,8 +91,8 @@ func (c *Cleaner) SetConfig(config Config) {
 	c.wake() // the new backoff may already have elapsed
 }
 
-// workers returns c with the settings zeroed that apply without restarting the workers. If two configs still differ, a
-// restart is needed.
+// workers returns a copy of c without the settings that can change while the workers run. If the results for two
+// configs differ, the workers must restart.
 func (c Config) workers() Config {
 	c.MaxBytesPerSecond, c.Backoff = 0, 0
 	return c
@@ -223,7 +223,7 @@ func (c *Cleaner) assessAll(now time.Time, as role) (all []seen) {
 				c.leaveRemoteAlone(now) // otherwise every remote copy would time out and delay the local ones
 			}
 			if err != nil {
-				continue // the log is offline, which is reported elsewhere
+				continue // the log is offline or the object store is unavailable; Status reports the error
 			}
 			if state.Held || state.Deferred && !at.forced {
 				continue
@@ -399,9 +399,10 @@ func outcomeOf(ctx context.Context, err error) outcome {
 	return interrupted
 }
 
-// passed records how a pass ended. After a transient failure, such as a full disk, the copy backs off for the duration
-// of the pass, and at least for Config.Backoff. If it is a remote copy, all remote copies back off for that long, and
-// the failed one for twice as long.
+// passed records how a pass ended. If the log changed during the pass, the copy backs off for Config.Backoff. After any
+// other transient failure, such as a full disk, it backs off for as long as the pass took, and at least for
+// Config.Backoff. If that happens to a remote copy, all remote copies back off for that long, and the failed one for
+// twice as long.
 func (c *Cleaner) passed(
 	ctx context.Context, at target, stats Stats, took time.Duration, begin int64, err error,
 ) outcome {
@@ -448,8 +449,8 @@ func (c *Cleaner) tellWithoutKey(at picked, records int64) {
 	}
 }
 
-// isTransient reports whether an error is transient: the log changed, the disk is full, or the disk failed, which is
-// handled elsewhere. Any other error would recur in the next pass.
+// isTransient reports whether an error is transient: the log changed, the disk is full, the object store is
+// unavailable, or the disk failed, which is handled elsewhere. Any other error is expected to recur in the next pass.
 func isTransient(err error) bool {
 	var damage *storage.CorruptError
 	if errors.As(err, &damage) {

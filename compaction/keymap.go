@@ -29,9 +29,9 @@ type slot struct {
 
 const (
 	slotBytes = int64(unsafe.Sizeof(slot{}))
-	// tailSlots is the size of the overflow area at the end of the table, which lets probing run past the last hashed slot
-	// without wrapping around. In the rare case that an insertion finds no free slot before the end, the map counts as
-	// full.
+	// tailSlots is the maximum size of the overflow area at the end of the table, which lets probing run past the last
+	// hashed slot without wrapping around. In the rare case that an insertion finds no free slot before the end, the map
+	// counts as full.
 	tailSlots = 1 << 12
 	// minRecordBytes is a lower bound on the size of an uncompressed record with a key. It is used to estimate the number
 	// of keys from a size.
@@ -102,7 +102,7 @@ func (m *keyMap) find(hash keyHash) (at int, found bool) {
 	return at, false
 }
 
-// put records the offset of a key. Offsets must increase. It returns false if the map is full.
+// put records the offset of a key. Offsets must increase. It returns false if the key is new and the map is full.
 func (m *keyMap) put(hash keyHash, offset int64) bool {
 	at, found := m.find(hash)
 	if found {

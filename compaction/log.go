@@ -57,8 +57,11 @@ type Sink interface {
 
 // LogState is the input for deciding which part of a log may be cleaned, and whether a pass is worthwhile.
 type LogState struct {
-	Segments   []Segment // oldest first; the last is the active segment
-	LastStable int64     // the last stable offset
+	// Oldest first; the last is the active segment or, in the remote copy, a placeholder for the records not uploaded yet.
+	Segments []Segment
+	// LastStable is the offset at which cleaning must stop: the last stable offset, or a lower one, such as the flushed
+	// offset or the end of the remote segments.
+	LastStable int64
 	Cleaned    storage.Cleaned
 	// CleanedElsewhere is the offset up to which all other copies of the log (replicas, the bucket, a coordinator's loaded
 	// state) are cleaned, or math.MaxInt64 if there are none. Tombstones above it are kept, because another copy could
@@ -86,8 +89,8 @@ type Segment struct {
 	BaseOffset     int64
 	EndOffset      int64 // the next segment's base offset, or the log end offset
 	Size           int64
-	IndexBytes     int64 // the size of the larger of its indexes
-	FirstTimestamp int64 // max timestamp of the first batch
+	IndexBytes     int64 // size of its largest index or, for a remote segment, of its whole tail
+	FirstTimestamp int64 // max timestamp of the first batch or, for a remote segment, the segment's min timestamp
 	LastTimestamp  int64 // max record timestamp, or the time of the last append if there is none
 }
 

@@ -4,8 +4,9 @@ import "math"
 
 // assessment describes how much of a log can be cleaned, and how urgently.
 type assessment struct {
-	StartOffset    int64 // the first dirty offset
-	EndOffset      int64 // the first offset that may not be cleaned; a segment's base offset
+	StartOffset int64 // the first dirty offset
+	// Exclusive end of the cleanable range: a segment's base offset, or StartOffset if the range is empty.
+	EndOffset      int64
 	CleanBytes     int64 // the size of the segments before StartOffset
 	CleanableBytes int64 // the size of the dirty segments below EndOffset
 	DelayMs        int64 // how long the oldest dirty record has been waiting beyond max.compaction.lag.ms
@@ -73,9 +74,10 @@ func (a assessment) Ratio() float64 {
 // HasWork reports whether a pass would find anything to do.
 func (a assessment) HasWork() bool { return a.EndOffset > a.StartOffset || a.SomeLeft }
 
-// Due reports whether a pass is needed: the dirty ratio exceeds minRatio, a record has exceeded max.compaction.lag.ms
-// (KIP-354), or AllLeft is set. Without the last condition, an idle log would keep its tombstones forever. It waits
-// until the last tombstone is removable, so that one pass removes them all.
+// Due reports whether a pass is needed: there are cleanable bytes and either the dirty ratio exceeds minRatio or a
+// record has exceeded max.compaction.lag.ms (KIP-354); or AllLeft is set. Without AllLeft, an idle log would keep its
+// tombstones forever. Unlike SomeLeft, AllLeft waits for the latest delete horizon, so that one pass removes all the
+// tombstones.
 func (a assessment) Due(minRatio float64) bool {
 	return a.CleanableBytes > 0 && (a.DelayMs > 0 || a.Ratio() > minRatio) || a.AllLeft
 }

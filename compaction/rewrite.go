@@ -201,8 +201,8 @@ func (p *pass) filterOptions(b record.Batch) (record.FilterOptions, error) {
 		w.sink.KeepAborted(*marker.aborted)
 		last, known := w.producers[b.ProducerID()]
 		if !known || last.LastDataOffset < marker.aborted.FirstOffset || last.LastDataOffset > b.BaseOffset() {
-			// Not if the transaction holds the producer's last batch, which stays as an empty header and keeps the marker from
-			// being removed.
+			// The marker becomes removable unless its transaction holds the producer's last batch. That batch stays as an empty
+			// header, so the marker must stay too.
 			w.leaves = leavesMarker
 		}
 	}

@@ -16,7 +16,7 @@ type Status struct {
 	BrokenOff  error // the transient error that interrupted the last pass, or nil
 	Stats      Stats // the progress of the current or last pass
 	Passes     int64 // completed passes since the broker started
-	LastPassAt int64 // Unix ms; −1 if there was no pass since the broker started
+	LastPassAt int64 // end of the last completed pass in Unix ms; −1 if none has completed since the broker started
 	DirtyRatio float64
 	DirtyBytes int64 // bytes that could be cleaned now
 	DelayMs    int64 // how long a record has been waiting beyond max.compaction.lag.ms

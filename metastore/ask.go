@@ -86,7 +86,8 @@ func (s *Store) handleRPC(ctx context.Context, from kafka.BrokerID, kind byte, q
 	return s.Latest().Index, applied{result: response, err: err}
 }
 
-// LeaderHeard returns when this node last heard from another node as the quorum leader, or zero if it never has.
+// LeaderHeard returns raft's time of last contact: when this node last heard from the quorum leader, granted a vote, or
+// stepped down as the leader. It is zero if none of these has happened.
 func (s *Store) LeaderHeard() time.Time {
 	running := s.raft.Load()
 	if running == nil {
@@ -95,7 +96,8 @@ func (s *Store) LeaderHeard() time.Time {
 	return running.LastContact()
 }
 
-// LastCurrent returns when this node last heard from the leader of the quorum or stopped leading; zero if never.
+// LastCurrent returns the later of LeaderHeard and the time when this node last stopped leading the quorum. It is zero
+// if both are.
 func (s *Store) LastCurrent() time.Time {
 	heard := s.LeaderHeard()
 	if led := s.ledUntil.Load(); led != nil && led.After(heard) {

@@ -159,8 +159,8 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 		return fmt.Errorf("feature %q has no level %d: %w", cmd.Name, cmd.Level, kafka.InvalidRequest)
 	}
 	if current := t.image.FeatureLevel(cmd.Name); current >= feature.NoDowngrade && cmd.Level < current {
-		// Ignore a stale command that would lower the level. Releases without this check never run at NoDowngrade or above,
-		// so all nodes agree.
+		// Ignore a stale command that would lower the feature level. Releases without this check never run at NoDowngrade or
+		// above, so all nodes agree.
 		return nil
 	}
 	t.image = t.image.WithFeatureLevel(cmd.Name, cmd.Level)

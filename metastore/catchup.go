@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// catchUpTimeout bounds CatchUp. It is longer than an election takes, and shorter than any client waits.
+	// catchUpTimeout bounds CatchUp. It is meant to cover an election, but to expire before a typical client request does.
 	catchUpTimeout = 2 * time.Second
 	// indexRequestInterval and indexRequestBurst rate-limit a node's requests for the committed index, whatever the client
 	// load.

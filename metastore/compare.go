@@ -78,14 +78,14 @@ func (c *comparisons) request(frozen frozenAt) {
 	select {
 	case c.requests <- frozen:
 	default: // the queue is full, so the comparison will list this node as missing
-		_ = frozen.snapshot.Close() // Close fails only if it is called twice
+		_ = frozen.snapshot.Close() // nothing can be done about an error here
 	}
 }
 
 // dropRequests releases the snapshots that were not hashed. It is called once the state machine has stopped.
 func (c *comparisons) dropRequests() {
 	for len(c.requests) > 0 {
-		_ = (<-c.requests).snapshot.Close() // Close fails only if it is called twice
+		_ = (<-c.requests).snapshot.Close() // nothing can be done about an error here
 	}
 }
 
@@ -124,7 +124,7 @@ func (s *Store) reportDigests() {
 			return
 		case frozen := <-s.comparisons.requests:
 			digests, err := digestsOf(s.running, frozen.snapshot)
-			_ = frozen.snapshot.Close() // Close fails only if it is called twice
+			_ = frozen.snapshot.Close() // nothing can be done about an error here
 			if err == nil {
 				err = s.commit(s.running, command.ReportDigests{Index: frozen.index, Node: s.options.NodeID, Digests: digests}).err
 			}

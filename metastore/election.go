@@ -28,7 +28,7 @@ const (
 	raftNotices = 3 * time.Second
 	// leaderCheckInterval is the longest time between two checks of the leader.
 	leaderCheckInterval = 500 * time.Millisecond
-	// probeTimeout limits a status request (callGreet) to the leader or to another voter.
+	// probeTimeout limits the status requests (callGreet) that a leaderWatch sends to the leader and to other voters.
 	probeTimeout = 250 * time.Millisecond
 	// candidacyStagger is the delay between the candidacies of successive voters, so that they do not split the vote.
 	candidacyStagger = 250 * time.Millisecond

@@ -20,7 +20,7 @@ const (
 	// transferPause is the minimum time between two leadership transfers by this node, unless it is unhealthy and the
 	// metadata shows a healthy successor.
 	transferPause = time.Minute
-	// probeInterval is how often a leader writes to its disk, whether there are commands or not.
+	// probeInterval is how often probeDisk writes to the leader's metadata disk, whether there are commands or not.
 	probeInterval = time.Second
 	// probeKey is the key in the stable space that probeDisk writes. Its value is empty and never read.
 	probeKey = "firn.probe"

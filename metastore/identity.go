@@ -36,8 +36,8 @@ type Cluster struct {
 	Owner kafka.UUID
 	// AutoJoin is true if the node adds itself as a voter instead of waiting to be added.
 	AutoJoin bool
-	// OwnAddress is this node's advertised address. It is set if the settings identify the only address in Voters as this
-	// node's.
+	// OwnAddress is this node's advertised address. It is set if Voters is a single address without a node id, and the
+	// settings show that this address belongs to this node.
 	OwnAddress string
 	// DiskTimeout is how long a write to the metadata disk may take before this node suspends its participation in the
 	// quorum. 0 means no limit.
@@ -59,7 +59,7 @@ const (
 	directoryKey = "firn.directory"
 	// clusterKey holds the id of the cluster that the raft log belongs to. It is written before the first log entry.
 	clusterKey = "firn.cluster"
-	// foundingKey is set while the node that created a cluster of several voters is still its only voter.
+	// foundingKey is set on the node that created a cluster of several voters, until a majority of those voters can vote.
 	foundingKey = "firn.founding"
 )
 

@@ -44,7 +44,8 @@ type applied struct {
 	err    error
 
 	index uint64 // the command's log index, once known
-	// proposing is set if err comes from appending the command, not from the state machine.
+	// proposing is set if err means that this node gave up on the proposal, for example because its context ended or the
+	// store stopped. Store.commit adds the command's type to such an error.
 	proposing bool
 }
 
@@ -172,7 +173,7 @@ func (f *frozen) Persist(sink raft.SnapshotSink) error {
 
 // Release closes the database snapshot.
 func (f *frozen) Release() {
-	// Close fails only if it is called twice.
+	// Release has no way to report an error.
 	_ = f.snapshot.Close()
 }
 

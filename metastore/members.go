@@ -104,7 +104,7 @@ func (m *members) report(from peer.Identity, message reportMessage) reportRespon
 	return said
 }
 
-// readable returns an error unless a node supports the cluster's feature levels. Level 0 counts as level 1, to which
+// readable returns an error unless a node supports the cluster's feature levels. Feature level 0 counts as 1, to which
 // the cluster moves as soon as a node joins.
 func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange) error {
 	img := m.store.Latest()

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/metastore/quorum"
 )
 
-// The kinds of call between the stores of different nodes. Messages start with a version byte, and use the encoding of
-// package command.
+// The kinds of call between the stores of different nodes. Messages use the encoding of package command, and most start
+// with a version byte.
 const (
 	// callGreet requests a node's view of the cluster. The response is a greeting.
 	callGreet byte = 'g'

@@ -35,8 +35,8 @@ func (s *Store) WaitReady(ctx context.Context) error {
 	}
 }
 
-// isReady reports whether this node leads and accepts commands. A new cluster accepts none until other nodes vote, so
-// that no command exists on only one disk.
+// isReady reports whether this node leads the quorum and is ready to act as the controller. The leader of a new cluster
+// is not ready until a majority of the desired voters can vote, so that its decisions are not stored on only one disk.
 func (s *Store) isReady() bool { return s.leads.Load() && !s.founding.Load() }
 
 // ConfirmLeader checks with a majority of the voters that this node is the leader. If it returns nil, no other node had

@@ -282,7 +282,7 @@ func (t *transition) fenceAll() error {
 	return nil
 }
 
-// jumpSchemaIDs skips the ids that the lost nodes may have assigned since their last checkpoint.
+// jumpSchemaIDs skips the schema ids that the lost nodes may have assigned since their last checkpoint.
 func (t *transition) jumpSchemaIDs() error {
 	if topic, found := t.image.SchemasTopic(kafka.UUID{}); found && !breakage.RecoveryKeepsOutdated {
 		t.setTopic(topic.WithConfigs(settings.SkipRegistryIDs(topic.Configs)))

@@ -79,8 +79,8 @@ func (s *Store) Run(ctx context.Context) error {
 	return err
 }
 
-// serve runs the store's background goroutines. It returns when all have ended, while raft is still running, so that
-// every accepted proposal gets a result.
+// serve runs the background goroutines that depend on raft. It returns when all have ended, while raft is still
+// running, so that every accepted proposal gets a result.
 func (s *Store) serve(
 	ctx context.Context, quorum *raft.Raft, transport *peer.Transport, leadership <-chan bool,
 ) error {

@@ -28,7 +28,7 @@ import (
 var (
 	// ErrUnknownOutcome: the command may have been applied, may be applied later, or never. Read the state to find out.
 	ErrUnknownOutcome = fmt.Errorf("the outcome of the command is unknown: %w", kafka.RequestTimedOut)
-	// ErrNotLeader: the command was not applied, because this node does not lead the metadata quorum.
+	// ErrNotLeader means that the command was not applied, because it did not reach a node that leads the metadata quorum.
 	ErrNotLeader = fmt.Errorf("this node is not the leader of the metadata quorum: %w", kafka.NotController)
 	// ErrStopped: the command was not applied, because the store has stopped.
 	ErrStopped = fmt.Errorf("the metadata store has stopped: %w", kafka.NotController)
@@ -42,8 +42,9 @@ type Options struct {
 	State      *state.DB // stays open when the store is closed
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer // nil registers no metrics
-	Cluster    *Cluster              // nil on a single node
-	// Misconfigured explains why Cluster is nil although the settings list other nodes. It is nil in every other case.
+	Cluster    *Cluster              // nil if the store runs standalone, so that no other node can join
+	// Misconfigured, if not nil, is the mistake in the settings that keeps this node from forming a cluster with other
+	// nodes.
 	Misconfigured error
 	// Snapshots holds the thresholds for taking a snapshot and truncating the log. The zero value selects the defaults.
 	Snapshots thresholds.Snapshots
@@ -88,7 +89,7 @@ type Store struct {
 
 	unhealthy  atomic.Bool   // see SetUnhealthy
 	stalled    atomic.Bool   // a write to the metadata disk hangs
-	suspended  atomic.Bool   // this node is stalled, and the other voters can continue without it
+	suspended  atomic.Bool   // the metadata disk is stalled, and this node has left the quorum's work to the other voters
 	suspension chan struct{} // capacity 1; signals a change of suspended
 
 	ledUntil atomic.Pointer[time.Time] // when this node last stopped leading; nil if it never has
@@ -111,8 +112,9 @@ type Store struct {
 	duties     map[rpc.Kind]rpc.Handler
 }
 
-// Open opens the raft database, checks that it is consistent with the state database, and loads the image. On a single
-// node, an empty database is bootstrapped with this node as the only voter. Nothing runs until Run is called.
+// Open opens the raft database, checks that it is consistent with the state database, and loads the image. If
+// options.Cluster is nil, an empty database is bootstrapped with this node as the only voter. No command is applied
+// until Run is called.
 func Open(options Options) (*Store, error) {
 	s := &Store{
 		options:     options,

@@ -331,7 +331,7 @@ func (t *transition) lapseReservations(cmd command.LapseReservations) (any, erro
 		t.batch.Delete(state.SpaceTier, key)
 		reserved, found := t.reservation(tp, upload)
 		if !found {
-			continue // its topic is deleted, or its remote storage was switched off
+			continue // the reservation is already gone, for example with its topic
 		}
 		t.lapse(tp, upload, reserved, elapsedMs)
 		lapsed.Uploads++

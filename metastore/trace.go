@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// LevelApplied is the log level at which each applied command is logged. No setting can select a level this low; the
-// simulation enables it for its trace.
+// LevelApplied is the log level at which each applied command is logged. It is below slog.LevelDebug, so ordinary debug
+// logging omits these records. The simulation enables it for its trace.
 const LevelApplied = slog.LevelDebug - 4
 
 // AppliedCommand describes an applied command. It is the only attribute of a log record at LevelApplied.

@@ -33,8 +33,8 @@ func (p *partitions) erasedLeader(id kafka.TopicIDPartition) (erase.Leader, erro
 	return erase.Leader{
 		Log: log, Epoch: epoch, UploadsPaused: partition.Config().RemoteCopyDisable,
 		HighWatermark: func(ctx context.Context) (int64, error) {
-			// Records produced with acks=1 are uncommitted only because they are not flushed. Flush, so that the high watermark
-			// covers them.
+			// If records, such as those produced with acks=1, need only this broker's flush to be committed, flush now so that
+			// the high watermark covers them.
 			if partition.Behind() {
 				if err := log.Flush(); err != nil {
 					return 0, err

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/node/base"
 )
 
-// handOverTimeout limits how long a partition's upload task waits for the controller to commit a leadership transfer.
+// handOverTimeout limits how long a partition's leader waits for the controller to commit a leadership transfer.
 const handOverTimeout = 30 * time.Second
 
 // handOver returns a function that moves a partition's leadership to one of the given replicas, for

@@ -27,7 +27,7 @@ import (
 
 const (
 	// occupantInterval is how often the node checks whether another cluster whose records are in the bucket has been
-	// restored or removed. A check costs two requests per cluster, and runs only while there is a warning.
+	// restored or removed. A check costs a few requests per cluster, and is repeated only while such a cluster remains.
 	occupantInterval = 5 * time.Minute
 	// foundingRetryMax is the longest backoff of a node that waits for its object store before creating a cluster.
 	foundingRetryMax = 10 * time.Second

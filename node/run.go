@@ -6,8 +6,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// run starts the components of all stages except the front, which serves clients. They stop in reverse order. The logs
-// start before the components that append to them and wait for their flushes.
+// run starts the logs and the background components of the history and partitions stages. They stop in reverse order.
+// The logs start before the components that append to them and wait for their flushes.
 func (n *Node) run() {
 	b, h, p, parts := n.base, n.history, n.partitions, n.parts
 	p.membership.run(parts)
@@ -68,7 +68,7 @@ func (n *Node) follow() {
 		n.partitions.replicas.Apply,     // first: tiering and the coordinators need up-to-date partitions and logs
 		n.history.tier.Apply,            // uploads the partitions that this broker leads
 		n.partitions.coordinators.Apply, // loads the journals that this broker leads
-		n.history.checkpoints.Apply,     // this callback and the following ones only record what has changed
+		n.history.checkpoints.Apply,     // records what has changed, for the next checkpoint
 		n.applySettings,
 		n.partitions.backup.Apply,
 		n.partitions.linkGroups.Apply,

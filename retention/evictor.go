@@ -32,8 +32,9 @@ type Cache interface {
 	// CachedLogs returns the logs in dir from which segments may currently be evicted, and the total size of all logs in
 	// dir.
 	CachedLogs(dir string) (logs []CachedLog, logBytes int64)
-	// Evict deletes the local segments below an offset whose objects the store has confirmed to exist, and returns their
-	// size. It calls confirmed later if more segments may have become evictable.
+	// Evict deletes uploaded local segments below offset, and returns their size. The object store must first confirm that
+	// their objects exist, unless the store is failing and the disk is nearly full. Evict calls confirmed later if more
+	// segments may have become evictable.
 	Evict(tp kafka.TopicPartition, offset int64, confirmed func()) (bytes int64, err error)
 	// Roll seals the active segment of a log.
 	Roll(tp kafka.TopicPartition) error

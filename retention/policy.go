@@ -222,8 +222,8 @@ func bytesOf(segments []Segment) (total int64) {
 	return total
 }
 
-// LocalStart returns the offset below which local segments should be deleted, or 0 if there are none to delete. It
-// passes the sealed segments below the log start offset, and the uploaded ones that are hidden or exceed
+// LocalStart returns the offset below which local segments should be deleted, or 0 if there are none to delete. A
+// sealed segment qualifies if it is below the log start offset, or if it is uploaded and is hidden or exceeds
 // local.retention.*.
 func LocalStart(v PartitionState, now int64) int64 {
 	start := int64(0)

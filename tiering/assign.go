@@ -55,7 +55,7 @@ func (m *Manager) assign(img *image.Image, delta image.Delta) {
 
 func (m *Manager) assignChanged(img *image.Image, changed []kafka.TopicIDPartition) {
 	var settings *upload.Settings
-	var resolved kafka.TopicID // the topic that settings was resolved for; changed lists a topic's partitions together
+	var resolved kafka.TopicID // the topic that settings was resolved for, to reuse them for consecutive partitions
 	for _, id := range changed {
 		partition, found := img.PartitionByID(id)
 		if !found || !m.leads(partition) {

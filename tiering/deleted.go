@@ -144,7 +144,7 @@ func (u *lastUploads) advance(ctx context.Context, img *image.Image, deleted *im
 	}
 	wait := turnAfter(img, deleted.Index, partition.ISR, u.options.BrokerID, log.Unsure, u.options.Config.UploadDeadline)
 	uploads := now.Sub(state.since) >= wait && (u.options.Shared == nil || u.options.Shared(img))
-	// Delay trimming, because most parked logs are deleted within parkedInterval anyway.
+	// Wait before deleting uploaded local segments, because most parked logs are deleted within parkedInterval anyway.
 	trims := !state.trimmed && now.Sub(state.since) >= parkedInterval
 	if state.cancel != nil || u.running >= lastUploadsAtOnce || now.Before(state.retryAt) || !uploads && !trims {
 		return
@@ -201,9 +201,9 @@ func (m *Manager) attempt(ctx context.Context, deleted *image.DeletedTopic, last
 }
 
 // turnAfter returns how long the final upload of a deleted partition may make no progress before this broker uploads
-// its own log. It waits for any healthy broker that precedes it in uploaders, because records acknowledged with acks=1
-// may exist only on the leader. If unsure is true, this broker's log may lack records, so it waits for all other
-// uploaders.
+// its own log. It waits for any healthy broker that precedes it in uploaders and has not registered again since the
+// deletion, because records acknowledged with acks=1 may exist only on the leader. If unsure is true, this broker's log
+// may lack records, so it waits for all other uploaders.
 func turnAfter(img *image.Image, deletion uint64, uploaders []kafka.BrokerID, own kafka.BrokerID, unsure bool,
 	deadline time.Duration,
 ) time.Duration {

@@ -3,5 +3,6 @@
 // remote log of broker/replica and retention.
 //
 // The metastore records which segments are remote, so a task can be killed at any point and resumes from there. The
-// package never removes local files and never decides what has expired.
+// package deletes corrupt local segments that have been uploaded, and the logs of deleted topics after their final
+// upload. Package retention decides which records have expired.
 package tiering

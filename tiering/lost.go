@@ -36,7 +36,7 @@ func (m *Manager) Losses(ctx context.Context) (losses []Loss) {
 	read := func(ctx context.Context, task *upload.Task) (*Loss, error) {
 		tree, err := m.manifests.Get(ctx, task.Partition().ID)
 		if err != nil {
-			return nil, err // the partition was deleted
+			return nil, err // for example, the partition was deleted
 		}
 		if ranges, err := tree.Lost(ctx, tree.VisibleStart, tree.End); err != nil || len(ranges) > 0 {
 			return &Loss{Partition: task.Partition().Name, Ranges: ranges}, nil

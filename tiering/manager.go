@@ -36,7 +36,7 @@ type Manager struct {
 	// of their final uploads.
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
-	// Capacity 1; triggers a cache sweep, because an attached cluster may have erased cached records.
+	// Capacity 1; triggers a cache sweep, because an attached source cluster may have erased records that are cached here.
 	sweepNow chan struct{}
 
 	mu sync.RWMutex // guards the fields below
@@ -226,7 +226,7 @@ func (m *Manager) AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, o
 	return m.advanceStart(ctx, tp, offset, func(cmd command.AdvanceStart) command.Command { return cmd })
 }
 
-// advanceStart builds an AdvanceStart command, wraps it with the function as, and proposes the result.
+// advanceStart builds an AdvanceStart command, converts it with the given function, and proposes the result.
 func (m *Manager) advanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64,
 	as func(command.AdvanceStart) command.Command,
 ) error {

@@ -66,16 +66,16 @@ type Options struct {
 	Claim    gc.Claim // checks bucket ownership before deletions; nil skips the check
 	// Disowned reports whether the bucket has failed the ownership check. If it is nil, the bucket counts as owned.
 	Disowned func() bool
-	// Reign confirms that this node is still the controller, like metastore.Store.Reign. It is nil on a single node.
+	// Reign confirms that this node is still the controller, like metastore.Store.Reign. It may be nil.
 	Reign  func() (term uint64, err error)
 	Logs   Logs
 	Parked ParkedLogs // the logs of deleted topics that await their final upload; nil if none are kept
 	// Damaged persists the list of missing and corrupt objects across restarts. It may be nil.
 	Damaged repair.Store
-	// Checkpointed blocks until a checkpoint in the bucket has the topic's current state. No segment of the topic is
-	// committed before then. It is nil if checkpoints are disabled.
+	// Checkpointed, if not nil, blocks until a checkpoint in the bucket has the topic's current state. No segment of the
+	// topic is committed before then.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
-	Points       RestorePoints // nil if there is no continuous backup
+	Points       RestorePoints // if nil, uploads and removals do not wait for restore points
 	// Reports whether a log directory is about to reject writes for lack of space; required if Points is set.
 	DiskShort func(dir string) bool
 	Cache     *cache.Cache  // disk cache for remote reads, started by Run; may be nil
@@ -83,8 +83,8 @@ type Options struct {
 	Packer    *pack.Packer  // if nil, segments are uploaded unpacked and without a storage class
 	// Layers returns the broker settings that provide the defaults for topic settings.
 	Layers func(*image.Image) settings.BrokerLayers
-	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, nothing is uploaded.
-	// It is nil on a single node.
+	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, nothing is uploaded. If
+	// it is nil, the bucket counts as shared.
 	Shared func(*image.Image) bool
 	Config Config
 	Events *Events // may be nil
@@ -108,7 +108,7 @@ type Config struct {
 	FetchConcurrency int            // concurrent bucket requests for reads; 0 means no limit
 	FetchMemoryBytes int64          // memory for cached and in-flight reads
 	FetchKeptBytes   int64          // see fetch.Options.KeptBytes
-	ReadAheadBytes   int64          // per reader; if negative, only the memory limits it
+	ReadAheadBytes   int64          // see fetch.Options.ReadAheadBytes
 	Shape            manifest.Shape // the limits of manifest trees; zero means manifest.DefaultShape
 }
 

@@ -18,7 +18,7 @@ func WriteIcebergError(w http.ResponseWriter, status int, kind string, err error
 	}[status], "ServiceUnavailableException")
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{ // fails only if the client has disconnected
+	_ = json.NewEncoder(w).Encode(map[string]any{ // a write error cannot be reported to the client
 		"error": map[string]any{"message": err.Error(), "type": kind, "code": status},
 	})
 }

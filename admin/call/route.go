@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/admin/view"
 )
 
-// callTimeout limits a request served by a JSON handler, and the wait in Reserve. It equals the controller's timeout
-// for a metadata change.
+// callTimeout limits a request served by a JSON handler, and the wait in Reserve. It equals the Kafka handlers' default
+// timeout for a metadata change.
 const callTimeout = 30 * time.Second
 
 // Route is one method and path of the HTTP API.
@@ -56,7 +56,7 @@ func JSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
 	})
 }
 
-// UntimedJSON is like JSON but sets no timeout, for handlers that set their own.
+// UntimedJSON is like JSON but sets no timeout.
 func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Handler {
 	return func(w http.ResponseWriter, r *http.Request, c *Caller) error {
 		document, err := handle(r, c)
@@ -71,7 +71,7 @@ func UntimedJSON[T any](handle func(r *http.Request, c *Caller) (T, error)) Hand
 			return err
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(append(text, '\n')) // fails only if the client has disconnected
+		_, _ = w.Write(append(text, '\n')) // a write error cannot be reported to the client
 		return nil
 	}
 }

@@ -35,7 +35,8 @@ type described struct {
 	name, state, kind, assignor string
 	coordinator                 kafka.BrokerID
 	members                     []view.GroupMember
-	owners                      map[kafka.TopicPartition]string // id of the member that owns each partition
+	// Id of the member that owns each partition; "" in a share group.
+	owners map[kafka.TopicPartition]string
 	// Share groups: number of members assigned to each partition.
 	sharers   map[kafka.TopicPartition]int
 	committed offsets

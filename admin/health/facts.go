@@ -34,8 +34,8 @@ type Facts struct {
 	Attachments []view.Attachment
 	// EndpointsUnrestricted is true if this node has an authorizer but does not set firn.attach.allowed.endpoints.
 	EndpointsUnrestricted bool
-	// UnlistedEndpoint reports whether a store URL would send the nodes' credentials to an endpoint that is not in the
-	// node's configuration. It may be nil.
+	// UnlistedEndpoint reports whether to warn that a store URL sends the nodes' credentials to an endpoint that is not in
+	// the node's configuration. It returns false unless EndpointsUnrestricted is true. The field may be nil.
 	UnlistedEndpoint func(url string) bool
 	// Links is the state of the cluster links, as reported by the controller.
 	Links []view.Link

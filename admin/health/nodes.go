@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// voterTimeout is how long a voter may be silent or lagging before it is reported. It exceeds a broker session, within
-	// which a healthy voter contacts the leader many times.
+	// voterTimeout is how long a voter may be silent or lagging before it is reported. It exceeds the default broker
+	// session timeout, within which a healthy voter contacts the leader many times.
 	voterTimeout = 10 * time.Second
 	// A certificate that expires within these times is reported as a notice, a warning or a critical finding. Certificates
 	// should be renewed at least a week before they expire.

@@ -214,8 +214,8 @@ func (j *judge) load() {
 	}
 }
 
-// extremes returns the brokers with the lowest and the highest value in the map. uneven is true if their difference
-// reaches both half the average and the threshold least.
+// extremes returns the brokers with the lowest and the highest value in the map. uneven is true if their difference is
+// no smaller than half the average, and no smaller than the argument least.
 func extremes(brokers []kafka.BrokerID, of map[kafka.BrokerID]int64, least int64) (
 	low, high kafka.BrokerID, uneven bool,
 ) {

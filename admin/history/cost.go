@@ -86,8 +86,8 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 	return shown, nil
 }
 
-// retentions returns the retention times for which to estimate savings, longest first: common values below present, the
-// topic's current retention.ms, and the value of ?retention.ms= if given.
+// retentions returns the retention times for which to estimate savings, longest first. They are the common values that
+// are shorter than present (the topic's current retention.ms), plus the value of ?retention.ms= if given.
 func retentions(r *http.Request, present int64) ([]int64, error) {
 	all := slices.DeleteFunc([]int64{dayMs, 7 * dayMs, 30 * dayMs, 90 * dayMs, 365 * dayMs},
 		func(ms int64) bool { return present != retention.Unlimited && ms >= present })
@@ -104,8 +104,8 @@ func retentions(r *http.Request, present int64) ([]int64, error) {
 	return all, nil
 }
 
-// sumUp totals the remote segments of a topic. The result is exact if that requires loading at most maxItems manifest
-// items. Otherwise it is estimated from the metadata, without reading the bucket.
+// sumUp totals the remote segments of a topic. If the topic is so large that its partitions are sampled, or an exact
+// result would require loading more than maxItems manifest items, it returns an estimate from the metadata.
 func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, error) {
 	exact, estimate, sampled := newTally(l), newTally(l), sample(topic.Partitions)
 	var (

@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// maxTopLevelItems limits the manifest items read from the state database to serve one request. Each item takes 160
-	// bytes of memory.
+	// maxTopLevelItems limits the manifest items read from the state database to serve one request.
 	maxTopLevelItems = 125_000
 	// samplePartitions is the number of partitions that are sampled if a topic exceeds maxTopLevelItems. Together they
 	// have at most 50,000 items in the state database.

@@ -108,6 +108,6 @@ func (s *service) field(w http.ResponseWriter, r *http.Request, c *call.Caller) 
 	}
 	attach(w, fmt.Sprintf("%s-%d-%d.%s", r.PathValue("topic"), found.Partition, found.Offset, field))
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
-	_, _ = w.Write(data) // fails only if the client has disconnected
+	_, _ = w.Write(data) // a write error cannot be reported to the client
 	return nil
 }

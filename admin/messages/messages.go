@@ -29,8 +29,8 @@ type Options struct {
 	OwnRegistry func(c *call.Caller, topic string) (_ *schema.Registry, sees func(subject string) bool)
 	// BytesPerSecond limits the combined read rate of one user's searches. 0 means no limit.
 	BytesPerSecond int64
-	// Withheld makes all routes reject their requests. It is set if Kafka clients must authenticate but remote HTTP
-	// callers need not, since the routes would then bypass authentication.
+	// Withheld makes all routes reject their requests, because they would bypass authentication. It is set if a Kafka
+	// listener requires authentication, while the HTTP listener gives remote callers read-only access without it.
 	Withheld bool
 }
 

@@ -47,8 +47,8 @@ type reading struct {
 	notes    []string
 }
 
-// begin authorizes a request that scans a topic, parses its query, takes a reader slot, and writes the message audited
-// to the audit log. Call the result's leave function to release the slot.
+// begin authorizes a request that scans a topic, parses its query, takes a reader slot, and writes an audit log line
+// whose message is the argument audited. Call the result's leave function to release the slot.
 func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, audited string) (*reading, error) {
 	log, err := s.open(c, access.Read, r.PathValue("topic"))
 	if err != nil {

@@ -65,7 +65,7 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	if p.done.End = view.EndDone; err != nil {
 		p.done.End, p.done.Error = view.EndError, err.Error()
 	}
-	_ = p.send() // fails only if the client has disconnected
+	_ = p.send() // a write error cannot be reported to the client
 	return nil
 }
 

@@ -59,7 +59,7 @@ func (s *service) search(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	case len(answer.rest()) > 0:
 		last.End = view.EndLimit
 	}
-	_ = answer.send(last) // fails only if the client has disconnected
+	_ = answer.send(last) // a write error cannot be reported to the client
 	return nil
 }
 

@@ -44,15 +44,16 @@ type Leaders interface {
 // Bounds are the log start offset and the high watermark of a partition.
 type Bounds struct{ Start, HighWatermark int64 }
 
-// Collector computes the lag at the moment of a scrape, so that deleted groups and topics are gone from the next one.
-// It covers the groups that this broker coordinates:
+// Collector exports the lag of the groups that this broker coordinates. It computes the lag on each scrape, so deleted
+// groups and topics leave no stale series. For consumer groups, the metrics are:
 //
 //	kafka_consumergroup_members{consumergroup}
 //	kafka_consumergroup_{current_offset,lag,lag_seconds}{consumergroup,topic,partition}
-//	kafka_consumergroup_{current_offset_sum,lag_sum}{consumergroup,topic}, _lag_seconds_max{consumergroup,topic}
+//	kafka_consumergroup_{current_offset_sum,lag_sum,lag_seconds_max}{consumergroup,topic}
 //
-// Each kind has at most firn.metrics.partitions.max series; sums come first. Groups whose names differ only in
-// bytes that are not text appear as one, with the lowest of their offsets.
+// Each metric has at most firn.metrics.partitions.max series. Above that limit, the per-partition metrics are omitted,
+// and the sums become coarser (see sum). Groups whose names differ only in invalid UTF-8 bytes appear as one, with the
+// lowest of their offsets.
 type Collector struct {
 	// Logger, if set, receives a one-time warning when series are omitted because of the series limit.
 	Logger                       *slog.Logger

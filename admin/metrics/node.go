@@ -10,15 +10,15 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// NodeCollector has the metrics of the node as a whole and of the cluster as its controller sees it, under the names of
-// Kafka's own:
+// NodeCollector exports the broker's state and the controller's view of the cluster, under Kafka's metric names:
 //
-//	kafka_server_kafkaserver_brokerstate                           1 starting, 3 running, 6 stopping
-//	kafka_controller_kafkacontroller_activecontrollercount         1 on the controller
-//	kafka_controller_kafkacontroller_{globaltopiccount,globalpartitioncount,offlinepartitionscount,
-//	    preferredreplicaimbalancecount,activebrokercount,fencedbrokercount}  0 elsewhere
+//	kafka_server_kafkaserver_brokerstate (1 starting, 3 running, 6 stopping)
+//	kafka_controller_kafkacontroller_{activecontrollercount,globaltopiccount,globalpartitioncount,
+//	    offlinepartitionscount,preferredreplicaimbalancecount,activebrokercount,fencedbrokercount}
 //	kafka_controller_controllerstats_{leaderelectionrateandtimems_count,uncleanleaderelections_total,
-//	    electionfromeligibleleaderreplicas_total}                  grow on the controller
+//	    electionfromeligibleleaderreplicas_total}
+//
+// Unless the node is the active controller, the kafkacontroller gauges are 0 and the election counters do not grow.
 type NodeCollector struct {
 	node  kafka.BrokerID
 	image func() *image.Image

@@ -10,13 +10,13 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// TopicCollector has the metrics of topics under the names of kafka_exporter, by which many dashboards know them. Only
-// the controller reports those of the cluster, so that they can be added up:
+// TopicCollector exports topic metrics under kafka_exporter's names, which many dashboards use. Each series comes from
+// one node, so that the metrics can be summed over nodes:
 //
-//	kafka_brokers, kafka_topic_partitions{topic}                     by the controller
-//	kafka_topic_partition_{current,oldest}_offset{topic,partition}   by the partition's leader
+//	kafka_brokers, kafka_topic_partitions{topic}                     (from the controller)
+//	kafka_topic_partition_{current,oldest}_offset{topic,partition}   (from the partition's leader)
 //
-// A metric is omitted if it would have more than firn.metrics.partitions.max series.
+// A per-topic or per-partition metric is omitted if it would have more than firn.metrics.partitions.max series.
 type TopicCollector struct {
 	node      kafka.BrokerID
 	image     func() *image.Image

@@ -134,8 +134,8 @@ func (a *API) Fail(w http.ResponseWriter, status int, err error) {
 	a.respond(w, failure.Status(), contentType, failure)
 }
 
-// respond writes a response and counts it in the metrics. It ignores write errors, which mean that the client has
-// disconnected.
+// respond writes a response and counts it in the metrics. It ignores write errors, which cannot be reported to the
+// client.
 func (a *API) respond(w http.ResponseWriter, status int, mediaType string, document any) {
 	a.metrics.count(status)
 	w.Header().Set("Content-Type", mediaType)

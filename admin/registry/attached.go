@@ -57,8 +57,8 @@ func (s *Stores) choose(r *http.Request, cluster string, c *call.Caller) (*Reade
 	return nil, registry.Errorf(http.StatusNotFound, "The cluster %.40q is not attached: see `firn tier status`.", cluster)
 }
 
-// WithAttached makes the API also serve the registries of attached clusters, and returns a. It must be called before
-// Serve.
+// WithAttached makes the API also serve the registries of attached clusters, and returns the API. It must be called
+// before Serve.
 func (a *API) WithAttached(stores *Stores) *API {
 	a.stores = stores
 	return a

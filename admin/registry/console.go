@@ -17,8 +17,8 @@ import (
 // Console serves the JSON API behind the console's Schemas screen, on the node's HTTP listener.
 type Console struct {
 	*Stores
-	// Withheld makes all routes reject their requests. It is set if the registry requires authentication but the HTTP
-	// listener does not.
+	// Withheld makes all routes reject their requests. It is set if a Kafka listener requires authentication, while the
+	// HTTP listener gives remote callers read-only access without it.
 	Withheld bool
 }
 

@@ -20,8 +20,8 @@ type row struct {
 	losses []survey.Place
 }
 
-// compareTopics compares a restore plan with the cluster's current topics. It returns rows for the topics accepted by
-// the filter counts, largest loss first.
+// compareTopics compares a restore plan with the cluster's current topics. It returns rows for the topics for which
+// counts returns true, largest loss first.
 func compareTopics(plan *planning.Plan, img *image.Image, logs *survey.Logs, counts func(string) bool) (rows []*row) {
 	planned, converted := map[kafka.TopicID]*planning.Topic{}, convertedBytes(plan)
 	for i := range plan.Topics {

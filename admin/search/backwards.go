@@ -13,8 +13,8 @@ import (
 // where the previous one began.
 
 const (
-	// windowGrowth is the factor by which successive windows of a backward scan grow. At this rate, ten reads cross a gap
-	// of a billion offsets.
+	// windowGrowth is the factor by which successive windows of a backward scan grow. At this rate, about ten reads cross
+	// a gap of a billion offsets.
 	windowGrowth = 8
 	// maxWindowBytes is the number of bytes read after which a backward scan abandons a window for a smaller one. A window
 	// that grew while crossing an offset gap can cover far too many of the records before the gap.

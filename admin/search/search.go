@@ -71,7 +71,7 @@ type Search struct {
 	// Whole makes the search fail if a partition is unavailable at the start.
 	Whole bool
 	Heavy *heavy.Budget
-	// Pause, if set, is called before each read with the number of bytes read since its previous call. It may block to
+	// Pause, if set, is called between reads with the number of bytes read since its previous call. It may block to
 	// throttle the search. If it returns an error, the search ends.
 	Pause func(ctx context.Context, bytes int) error
 

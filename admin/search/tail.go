@@ -38,8 +38,8 @@ func (s *Search) Tail(spans []Span, most int) *Tail {
 // Rest returns the positions at which the tail would resume.
 func (t *Tail) Rest() []Span { return slices.Clone(t.next) }
 
-// Poll delivers the matches among the available records. It returns once it has caught up or the duration within has
-// passed, and does not wait for new records.
+// Poll delivers the matches among the available records, and does not wait for new records. It returns once it has
+// caught up, stops making progress, or has run for the given duration.
 func (t *Tail) Poll(ctx context.Context, within time.Duration, deliver func(Hit)) error {
 	for began := time.Now(); ; {
 		if err := t.search.pause(ctx); err != nil {

@@ -23,7 +23,7 @@ const (
 	maxHeaders = 1 << 20
 )
 
-// walker holds reusable buffers, so that scanning non-matching records allocates nothing.
+// walker holds reusable buffers, to avoid allocating for each scanned record.
 type walker struct {
 	records   record.Iterator
 	current   kgo.Record

@@ -23,7 +23,8 @@ type Cluster struct {
 func (c Cluster) Look() *Look { return &Look{Image: c.Image(), brokers: c.Brokers} }
 
 // Look queries the brokers on behalf of one API request, using a fixed metadata image. Once a broker has failed a
-// query, later queries skip it, and Silent lists it.
+// query, later queries skip it, and Silent lists it. A fenced broker counts as failed only if some partition has no
+// leader.
 type Look struct {
 	Image *image.Image
 
@@ -89,8 +90,8 @@ func (l *Look) logs(ctx context.Context, question logsQuestion) *Logs {
 	return all
 }
 
-// Groups returns the groups with offsets in a topic, or all groups for "", sorted by name. Call it before Logs, so that
-// a fast group never appears ahead of the log end.
+// Groups returns the groups with offsets in a topic, or all groups for "", sorted by name. It omits the groups that
+// store an import's position. Call it before Logs, so that a fast group never appears ahead of the log end.
 func (l *Look) Groups(ctx context.Context, topic string) []Group {
 	return l.groups(ctx, groupsQuestion{Topic: topic})
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// bucketCheckTimeout limits each bucket access for a health report, so that the report arrives within
-	// rpc.DefaultTimeout.
+	// bucketCheckTimeout limits each bucket access for a health report. It is below rpc.DefaultTimeout, which is how long
+	// the requesting node waits for the report.
 	bucketCheckTimeout = 2 * time.Second
 	// bucketTrust is how long a successful bucket check is cached, because each request costs money.
 	bucketTrust = 30 * time.Second

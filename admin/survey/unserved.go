@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// search looks on this broker's disks for records of the partitions that have no leader. It returns nil if a disk is
-// slow, because reading it would delay the health report.
+// search looks on this broker's disks for records of the partitions that have no leader. It returns nil if there are no
+// such partitions, or if a disk is slow, because reading it would delay the health report.
 func (w *Watch) search() *health.Search {
 	if w.Self().Sickness == image.SlowDisk {
 		return nil

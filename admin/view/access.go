@@ -46,7 +46,7 @@ type ACL struct {
 	Host         string `json:"host"`          // an address, a range or `*` (the default)
 	Permission   string `json:"permission"`    // `ALLOW` (the default) or `DENY`
 	Operation    string `json:"operation"`     // such as `READ`, `DESCRIBE_CONFIGS` or `ALL`
-	ResourceType string `json:"resource_type"` // `TOPIC`, `GROUP`, `CLUSTER` or `TRANSACTIONAL_ID`
+	ResourceType string `json:"resource_type"` // such as `TOPIC`, `GROUP`, `CLUSTER` or `TRANSACTIONAL_ID`
 	Pattern      string `json:"pattern"`       // `LITERAL` (the default) or `PREFIXED`
 	Resource     string `json:"resource"`      // a name, a prefix or `*`; not needed for the cluster
 }

@@ -48,7 +48,7 @@ type Attachment struct {
 
 // SkippedTopic is a topic of the source that could not be attached.
 type SkippedTopic struct {
-	Topic  string `json:"topic"` // the topic's name, including the attachment's prefix
+	Topic  string `json:"topic"` // the topic's name, with the attachment's prefix unless it is `_schemas`
 	Reason string `json:"reason"`
 	// True if its name or id cannot be used in this cluster; false if it was skipped because it is not tiered.
 	Conflict bool `json:"conflict"`

@@ -3,7 +3,7 @@ package view
 // PathGroups is the path of the routes about consumer groups.
 const PathGroups = "/api/v1/groups"
 
-// Groups is a page of the groups that the caller may describe, or of all groups with Describe on the cluster.
+// Groups is a page of the groups that the caller may describe. A caller with Describe on the cluster gets all groups.
 type Groups struct {
 	Page   Page       `json:"page"`
 	Groups []GroupRow `json:"groups"`

@@ -100,7 +100,7 @@ type LinkTopic struct {
 	Topic string `json:"topic"`
 	// `copying`, `following`, `promoting`, `open`, `paused`, `waiting`, `stopped` or `unknown`.
 	State      string       `json:"state"`
-	Reason     string       `json:"reason,omitempty"` // why the topic is waiting or stopped
+	Reason     string       `json:"reason,omitempty"` // why the topic is waiting, stopped or delayed
 	Advice     string       `json:"advice,omitempty"` // what to do about a stopped topic
 	Partitions int          `json:"partitions"`
 	Progress   LinkProgress `json:"progress"`

@@ -47,7 +47,8 @@ type Message struct {
 	Timestamp     int64  `json:"timestamp"`
 	TimestampType string `json:"timestamp_type"`   // `CreateTime` or `LogAppendTime`
 	Marker        string `json:"marker,omitempty"` // `commit` or `abort` for a transaction marker
-	// Number of offsets that compaction removed between this record and the previous one in the direction of the search.
+	// Number of offsets without a record, as left by compaction, between this record and the one scanned before it; 0 in a
+	// live search.
 	Gap           int64           `json:"gap"`
 	Key           Content         `json:"key"`
 	Value         Content         `json:"value"`

@@ -26,7 +26,7 @@ type TopicTable struct {
 	Notice string `json:"notice,omitempty"`
 }
 
-// TableGap is a range of records that a topic's table lacks, because they were hidden when it was created.
+// TableGap is a range of records that a topic's table lacks, because its export started or resumed after them.
 type TableGap struct {
 	Table     string `json:"table"`
 	Partition int32  `json:"partition"`

@@ -102,8 +102,8 @@ func (f files) load(ctx context.Context, namespace, name string) (loaded, error)
 	return loaded{metadata: data, file: parsed.Location + "/metadata/" + path.Base(file.Key), topic: topic}, nil
 }
 
-// noTable returns the same error for a missing table and a forbidden one, so that a caller cannot tell which tables
-// exist.
+// noTable returns the error for a table that is missing, or whose topic the caller may not describe. The error is the
+// same in both cases, so that it does not reveal which tables exist.
 func noTable(namespace, name string) error {
 	return fmt.Errorf("%w, or was not exported from a topic that you may describe: %.600q", errNoTable, namespace+"."+name)
 }

@@ -52,7 +52,7 @@ type Options struct {
 	Authorizer *acl.Authorizer
 	// Audit records changes of permissions and settings. It may be nil.
 	Audit *audit.Log
-	// Forwarder sends requests to the controller. It is nil on a standalone node.
+	// Forwarder sends requests to the controller. If it is nil, they are handled locally.
 	Forwarder Forwarder
 	// Routes returns a substitute image from which to report partition leaders while this broker cannot follow the
 	// metadata log, and nil at other times. rejected is true if the client's records were rejected because the broker is

@@ -65,8 +65,8 @@ func (h *Handlers) setAuthorizer(authorizer *acl.Authorizer, conn *wire.Conn) *c
 
 func (c caller) unchecked() bool { return c.connAuthorization == nil }
 
-// may checks a permission without auditing a denial. It is for filtering lists, and for the first of two alternative
-// permissions.
+// may checks a permission without auditing a denial. Use it where a denial does not fail the request, such as to filter
+// a list or to try the first of two alternative permissions.
 func (c caller) may(op access.Operation, resource access.Resource) bool {
 	return c.unchecked() || c.authorizer.Decide(c.who, op, resource).Allowed
 }
@@ -91,7 +91,8 @@ func (c caller) needTopicOr(onCluster, op access.Operation, topic string) error 
 	return c.need(op, acl.Topic(topic))
 }
 
-// needOften is like need, but caches a grant until any ACL changes. It is for Produce and Fetch.
+// needOften is like need, but caches a grant until any ACL changes. It is for frequent requests, such as Produce and
+// Fetch.
 func (c caller) needOften(op access.Operation, resource access.Resource) error {
 	if c.unchecked() {
 		return nil

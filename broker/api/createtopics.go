@@ -19,7 +19,7 @@ import (
 // Placement is the controller's logic for replica assignment and leader election.
 type Placement interface {
 	Elections
-	// Place spreads new partitions of a topic over the live brokers. first is the index of the first new partition.
+	// Place assigns the replicas of a topic's new partitions. first is the index of the first new partition.
 	Place(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)
 	// Assign validates a manual replica assignment, and returns the new partitions. brokers[i] lists the replicas of the
 	// i-th new partition.
@@ -233,7 +233,7 @@ func createFailed(name string, err error) kmsg.CreateTopicsResponseTopic {
 	result.Topic = name
 	result.ErrorCode, result.ErrorMessage = fail(err)
 	result.NumPartitions, result.ReplicationFactor = -1, -1
-	result.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // null would mean not authorized
+	result.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // encode an empty list instead of null
 	return result
 }
 

@@ -66,8 +66,9 @@ func (h *Handlers) addUndo(result *kmsg.DeleteTopicsResponseTopic) {
 	}
 }
 
-// topicsToDelete returns the topics that the caller may delete, and error responses for the others. A caller without
-// Describe learns neither whether a topic exists, nor the name for a topic id.
+// topicsToDelete returns the topics that the caller may delete, and error responses for the others. Delete on the
+// cluster allows all topics. Otherwise, a caller without Describe on a topic learns neither whether its name exists,
+// nor the name for its id.
 func topicsToDelete(c caller, img *image.Image, topics []kmsg.DeleteTopicsRequestTopic) (
 	allowed []kmsg.DeleteTopicsRequestTopic, denied []kmsg.DeleteTopicsResponseTopic,
 ) {
@@ -196,7 +197,8 @@ func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Im
 		result.Topic, result.TopicID = &topic.Name, topic.ID
 		err = checkNotInternal(topic.Name, "deleted")
 	}
-	if err == nil { // Check for a legal hold here: below feature level 3, the state machine ignores a restored one.
+	// Check for a legal hold here: below feature level 3, the metadata state machine ignores a restored legal hold.
+	if err == nil {
 		err = img.CheckOnly(image.Held, topic.TopicInfo(), image.DeleteTopic)
 	}
 	if err == nil {

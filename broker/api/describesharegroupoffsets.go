@@ -76,8 +76,8 @@ func (h *Handlers) readShareOffsets(c caller, group string) *shareOffsets {
 	return &shareOffsets{states: states, partitions: all, err: err}
 }
 
-// describeShareTopics returns one share group's start offsets in the topics asked for, and adds their lag fields to
-// lags. If asked is nil, it covers all of the group's topics that the caller may describe.
+// describeShareTopics returns one share group's start offsets in the requested topics, and adds their lag fields to
+// lags. If the topic list is nil, it covers all of the group's topics that the caller may describe.
 func (h *Handlers) describeShareTopics(c caller, stored *shareOffsets,
 	asked []kmsg.DescribeShareGroupOffsetsRequestGroupTopic, lags shareLags,
 ) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {

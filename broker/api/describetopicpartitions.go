@@ -145,8 +145,8 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 	return p.response.NextCursor == nil
 }
 
-// lastKnownEligible returns the partition's last known ELR (KIP-966): the replicas that it waits for when no replica is
-// in sync or eligible to lead.
+// lastKnownEligible returns the partition's last known eligible leader replicas (KIP-966): the replicas that it waits
+// for when no replica is in sync or eligible to lead.
 func lastKnownEligible(p *image.Partition) []kafka.BrokerID {
 	switch {
 	case len(p.ISR)+len(p.Eligible) > 0:

@@ -18,8 +18,8 @@ type Elections interface {
 	// ElectUnclean returns the changes that elect leaders for the leaderless partitions in wanted, even if that loses
 	// acknowledged records.
 	ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
-	// ElectPreferred returns the changes that make each wanted partition's first replica its leader, if that replica is in
-	// sync.
+	// ElectPreferred returns the changes that move each wanted partition's leadership to its first replica, if that
+	// replica is in sync, healthy and able to lead. It skips leaderless partitions.
 	ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
 }
 

@@ -242,7 +242,8 @@ func (c *fetchCall) count(p *replica.Partition, result *replica.FetchResult) {
 	p.CountFetch(result)
 }
 
-// setLocalStart reports the local log start offset to a follower whose fetch offset is outside the local log.
+// setLocalStart sets result.LogStartOffset to the local log start offset if a follower's fetch offset is outside the
+// local log.
 func setLocalStart(p *replica.Partition, result *replica.FetchResult) {
 	switch kafka.CodeOf(result.Err) {
 	case kafka.OffsetOutOfRange, kafka.OffsetMovedToTieredStorage:

@@ -20,8 +20,8 @@ const (
 	sessionEpochFinal   int32 = -1 // a sessionless full request; closes the session given by its session id
 )
 
-// sessionIdle is the time after which an unused fetch session can be evicted for any new session. A session in use can
-// be evicted for a larger one once it is this old. Kafka's equivalent is the constant
+// sessionIdle is the time after which an unused fetch session can be evicted to make room for a new one. A session in
+// use can be evicted for a larger one once it is this old. Kafka's equivalent is the constant
 // MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS.
 const sessionIdle = 2 * time.Minute
 
@@ -108,7 +108,7 @@ type fetchSession struct {
 	account   memory.Account
 	closed    bool
 
-	fetched replica.Session // has its own lock, but is only modified under mu
+	fetched replica.Session // has its own lock; this package calls its methods under mu
 }
 
 func (s *fetchSession) lock() {

@@ -28,7 +28,7 @@ type Forwarder interface {
 	ConfirmController(ctx context.Context) error
 }
 
-// atController wraps a route so that it runs on the active controller, which decides all changes to the cluster.
+// atController wraps a route so that it runs on the active controller, except for the requests that staysHere selects.
 // Other nodes forward the request and return the response unchanged. Without a controller the client gets
 // NOT_CONTROLLER. If the controller may have executed the request but has not responded, the client gets
 // REQUEST_TIMED_OUT, as in Kafka.

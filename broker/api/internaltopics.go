@@ -16,7 +16,7 @@ import (
 // InternalTopic holds the settings with which a coordinator's topic is created on first use.
 type InternalTopic struct {
 	Partitions        int32
-	ReplicationFactor int16 // the target; capped at the number of live brokers
+	ReplicationFactor int16 // the target; a new topic gets at most one replica per live broker
 	MinInsyncReplicas int16 // capped at the replication factor; 0 inherits the broker's setting
 	Configs           map[string]string
 }

@@ -13,8 +13,9 @@ import (
 // commits them.
 type LinkedTopics struct{ Handlers *Handlers }
 
-// New plans a topic. Its replication factor is replicas, capped at the number of usable brokers, or
-// default.replication.factor if that is higher. next is img with the topic added, for planning further topics.
+// New plans a topic. Its target replication factor is the larger of default.replication.factor and min(replicas, usable
+// brokers). If that exceeds the number of usable brokers, the topic starts with fewer replicas and records the target.
+// next is img with the topic added, for planning further topics.
 func (l LinkedTopics) New(img *image.Image, name string, configs map[string]string, partitions int32, replicas int) (
 	topic command.NewTopic, next *image.Image, err error,
 ) {

@@ -124,8 +124,8 @@ func mayLackTopics(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	})
 }
 
-// awaitsSource reports whether a requested topic is a read replica's topic whose source cluster's checkpoint has not
-// been read since a restore. The group may have offsets in that checkpoint.
+// awaitsSource reports whether a requested topic belongs to a read replica that, after a restore, has not yet read the
+// source cluster's checkpoint. The group may have offsets in that checkpoint.
 func awaitsSource(img *image.Image, asked *kmsg.OffsetFetchRequestGroup) bool {
 	return len(img.Attachments()) > 0 && slices.ContainsFunc(asked.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
 		topic, _ := img.TopicInfo(t.Topic)

@@ -37,8 +37,8 @@ func NewOnBehalf(handlers *Handlers, brokers rpc.Brokers) *OnBehalf {
 	return o
 }
 
-// Send runs a request as the user who on the given broker, using the API version set in the request. If the response
-// has a throttle time, Send waits that long before it returns.
+// Send runs a request on the given broker on behalf of a user (who), using the API version set in the request. If the
+// response has a throttle time, Send waits that long before it returns.
 func (o *OnBehalf) Send(ctx context.Context, who audit.Who, broker kafka.BrokerID, request kmsg.Request) (
 	kmsg.Response, error,
 ) {

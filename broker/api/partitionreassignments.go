@@ -13,7 +13,7 @@ import (
 )
 
 // alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455): it starts, changes or cancels
-// reassignments. v1 can forbid a change of the replication factor (KIP-860). The controller completes them.
+// reassignments, which the controller completes later. v1 can forbid a change of the replication factor (KIP-860).
 func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Request) wire.Reply {
 	request, err := decode(req, kmsg.NewPtrAlterPartitionAssignmentsRequest())
 	if err != nil {

@@ -128,8 +128,8 @@ func transactionalBatch(data []byte) (record.Batch, bool) {
 }
 
 // joinTransaction adds partitions to a transaction if joins is set, and otherwise verifies that the client has added
-// them. It returns an error, or nil, for each. If the markers of the previous transaction are still being written,
-// the coordinator waits as long as Kafka's Produce does.
+// them. It returns an error, or nil, for each. If the markers of the previous transaction are still being written, the
+// coordinator may wait for them, as Kafka does for Produce.
 func joinTransaction(ctx context.Context, coordinator TransactionJoiner, id string, producer txn.Producer,
 	partitions []kafka.TopicPartition, joins bool,
 ) []error {
@@ -167,8 +167,9 @@ func rejectedTransaction(err error, version int16) error {
 	return fmt.Errorf("the partition was not added to the transaction: %s: %w", err.Error(), code)
 }
 
-// end records the coordinator's result and passes it to the log. A permanent error drops the log's verification state.
-// A retriable error keeps it, so that the producer's subsequent batches cannot overtake the retry.
+// end records the coordinator's result and passes it to the log. A permanent error drops the log's verification state,
+// unless another request is still using it. A retriable error keeps it, so that the producer's subsequent batches
+// cannot overtake the retry.
 func (v *verifiedPartition) end(producer txn.Producer, err error) {
 	v.err = err
 	code := kafka.CodeOf(err)

@@ -34,9 +34,9 @@ func (h *Handlers) checkTable(c caller, img *image.Image, topic string, before, 
 	return export.Check(h.options.Layers(img).Lookup, max(len(img.Brokers), len(img.Voters)))
 }
 
-// checkTableChange validates new export settings for an existing topic, with checkTable and checkTableFree. The topic
-// may be resuming a stopped export, and any other topic could have been configured with its table in the meantime. Such
-// a topic therefore conflicts only if it actually writes to the table.
+// checkTableChange validates new export settings for an existing topic, with checkTable and checkTableFree. Another
+// topic that is configured with the same table is a conflict only if it actually writes to that table. Otherwise merely
+// naming the table in another topic's settings would keep this topic from resuming a stopped export.
 func (h *Handlers) checkTableChange(ctx context.Context, c caller, img *image.Image, topic *image.Topic,
 	after map[string]string,
 ) error {
@@ -50,9 +50,9 @@ func (h *Handlers) checkTableChange(ctx context.Context, c caller, img *image.Im
 	})
 }
 
-// checkTableFree returns an error if the export table in configs is also configured for another topic, and holds
-// returns true for that topic. If two topics still end up with the same table, the first to export owns it, and the
-// other topic's export fails.
+// checkTableFree returns an error if the export table in configs is also configured for another topic for which
+// holds(topic) is true. If two topics still end up with the same table, the first to export owns it, and the other
+// topic's export fails.
 func checkTableFree(c caller, img *image.Image, configs map[string]string, holds func(topic string) bool) error {
 	export := settings.ExportOf(configs)
 	if export.Table == "" {

@@ -129,9 +129,8 @@ type mutations struct {
 
 type mutationsKey struct{}
 
-// mutating returns a deferred reply, like the function later, for a request that creates or deletes partitions. finish
-// gets a context in which mutate charges the client's quota. The resulting throttle time is set in the response, except
-// for Metadata.
+// mutating is like later(req, finish), for a request that creates or deletes partitions. finish gets a context in which
+// mutate charges the client's quota. The resulting throttle time is set in the response, except for Metadata.
 func (h *Handlers) mutating(req *wire.Request, finish func(context.Context) kmsg.Response) wire.Reply {
 	client := h.quotasOf(req)
 	if client == nil {

@@ -193,8 +193,8 @@ func (r *Runtime) Applied(partition int32) int64 {
 	return 0
 }
 
-// Drain stops serving all shards before a shutdown, and fails the requests that wait for other clients. Requests whose
-// records are already appended still complete.
+// Drain stops serving all shards before a shutdown, and fails the requests that wait for other clients, such as a
+// JoinGroup during a rebalance. Requests whose records are already appended still complete.
 func (r *Runtime) Drain() {
 	r.mu.Lock()
 	r.draining = true
@@ -216,8 +216,8 @@ func (r *Runtime) PartitionOf(id string) (int32, bool) {
 }
 
 // Find returns the shard that coordinates a group or a transactional id. It fails with NOT_COORDINATOR if another
-// broker does, or if FindCoordinator has not created the topic yet; with COORDINATOR_LOAD_IN_PROGRESS while the shard
-// loads; and with COORDINATOR_NOT_AVAILABLE during shutdown.
+// broker is the coordinator, the internal topic does not exist yet, or the shard has failed; with
+// COORDINATOR_LOAD_IN_PROGRESS while the shard loads; and with COORDINATOR_NOT_AVAILABLE during shutdown.
 func (r *Runtime) Find(id string) (*Shard, error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -13,7 +13,7 @@ import (
 
 // Shard is this broker's replica of one journal, with its view. On the leader it lasts for one leader epoch, and also
 // holds the lock for the coordinator's in-memory state. That state may include changes that the view has not applied
-// yet, but responses must not reveal them (see Await).
+// yet; a response that acknowledges such a change must wait for it with Await.
 type Shard struct {
 	// State is the coordinator's in-memory state, guarded by the shard's lock. Options.Loaded sets it.
 	State any
@@ -63,7 +63,7 @@ const (
 // The statuses of a shard.
 const (
 	loading  int32 = iota
-	serving        // the only status that allows appends
+	serving        // the only status in which Shard.Append succeeds
 	failed         // loading is retried later
 	draining       // shutting down; requests whose records are already appended still complete
 	resigned       // no longer the leader, or never was

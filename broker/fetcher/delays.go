@@ -22,7 +22,7 @@ func backoffAfter(code kafka.Errno, last, backoff time.Duration) time.Duration {
 	return min(max(2*last, initialBackoff), backoff)
 }
 
-// isTransient reports whether an error is transient, caused by metadata that is still propagating.
+// isTransient reports whether an error is expected to clear quickly, typically once a metadata change has propagated.
 func isTransient(code kafka.Errno) bool {
 	switch code {
 	case kafka.NotLeaderOrFollower, kafka.FencedLeaderEpoch, kafka.UnknownLeaderEpoch, kafka.UnknownTopicID,

@@ -28,8 +28,8 @@ type Partition interface {
 
 // Line is a connection to a leader. The byte slices of a response are valid until the next request.
 type Line interface {
-	// Send sends a request, and waits up to timeout for the response. Canceling the context calm makes the leader respond
-	// immediately instead of waiting for records. Canceling ctx abandons the request.
+	// Send sends a request, and waits up to timeout for the response. Canceling calm asks the leader to respond early
+	// instead of waiting for records. Canceling ctx abandons the request.
 	Send(ctx, calm context.Context, request kmsg.Request, timeout time.Duration) (kmsg.Response, error)
 	Close()
 }
@@ -116,8 +116,8 @@ func (f *Fetcher) Run(ctx context.Context) error {
 	return nil
 }
 
-// follow runs the workers until ctx ends or the number of threads changes. It waits for all of them to end, so that no
-// partition ever has two workers.
+// follow runs the workers until ctx ends or the number of threads changes. It waits for all of them to end, so that
+// they do not overlap with the workers that the next call starts.
 func (f *Fetcher) follow(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

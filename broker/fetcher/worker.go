@@ -48,8 +48,8 @@ type worker struct {
 	brokerEpoch int64 // the broker epoch that the session uses
 }
 
-// order is a change to a worker's set of partitions. It adds or updates the partition id, or removes it if the
-// partition field is nil.
+// order is a change to a worker's set of partitions. It adds or updates the partition with the given id, or removes it
+// if the partition field is nil.
 type order struct {
 	id        kafka.TopicIDPartition
 	partition Partition

@@ -14,8 +14,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// maxTombstoneBytes is the target total size of the keys in one batch of tombstones. It is well below the default batch
-// size limit.
+// maxTombstoneBytes is the target size of a batch of offset tombstones, or of offset records that the coordinator
+// itself generates. It is well below the default batch size limit.
 const maxTombstoneBytes = 256 << 10
 
 // consumerProtocol is the protocol type of consumers, the only one whose subscriptions the coordinator can parse.

@@ -13,7 +13,8 @@ import (
 	"github.com/firnlog/firn/broker/group/records"
 )
 
-// expire removes expired offsets, and empty groups without offsets, from all served journals.
+// expire removes expired offsets, and empty groups without offsets, from all served journals. Share groups do not
+// expire.
 func (c *Coordinator) expire(now time.Time) {
 	shards, _ := c.runtime.Shards()
 	for _, shard := range shards {
@@ -81,9 +82,8 @@ func (r *registry) expire(s *slot, now time.Time) error {
 }
 
 // expired reports whether an offset has expired. Offsets in topics for which expiry.Keep is true never do. For other
-// offsets, an expiry time set by the client takes precedence. Without one, retention counts from when the group became
-// empty. It counts from the commit instead if that time is unknown or, in a KIP-848 group, if the commit is more
-// recent.
+// offsets, an expiry time set by the client takes precedence. Without one, retention counts from expiry.Since (when a
+// classic group became empty) or, if that is zero, from the commit, but from no earlier than expiry.NotBefore.
 func expired(expiry machine.Expiry, topic string, value *kmsg.OffsetCommitValue, retention time.Duration,
 	now time.Time,
 ) bool {

@@ -133,7 +133,8 @@ func (c Copy) byTopic(offsets []SourceOffset) map[string][]SourceOffset {
 	return byTopic
 }
 
-// plan returns the offsets to commit in one topic. read is true if members in this cluster read the topic.
+// plan returns the offsets to commit in one topic. The read argument is true if the group's members in this cluster may
+// be consuming the topic.
 func (c Copy) plan(topic string, stored storedTopic, offsets []SourceOffset, read bool, result *CopyResult,
 ) (changes []Committed) {
 	// After the link's promotion, do not copy an offset that is missing here, since it may have been deleted on purpose.

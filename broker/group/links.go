@@ -20,9 +20,9 @@ type Links interface {
 	Follows(group, topic string) bool
 	// Retains reports whether the source of a linked topic may still have offsets of a group.
 	Retains(group, topic string) bool
-	// LookUp reads a group's offsets from the source clusters, and passes them to then on another goroutine. If then gets
-	// an error, the group's client must retry later. LookUp returns false, and does not call then, if too many reads are
-	// in progress.
+	// LookUp reads a group's offsets from the source clusters, and passes them to the callback on another goroutine. If
+	// the callback gets an error, the group's client must retry later. LookUp returns false, without calling the callback,
+	// if too many reads are in progress or during shutdown.
 	LookUp(lookup Lookup, then func(context.Context, []SourceOffset, error)) bool
 }
 
@@ -40,13 +40,14 @@ type LinkedPartition struct {
 
 // Lookup is a request for a group's current offsets at the sources of links.
 type Lookup struct {
-	Group   string
-	Share   bool
-	Topics  []string // nil means all topics, as admin tools request; such a lookup does not wait for an unavailable source
-	HasCopy bool     // the group is known to have offsets in these topics at the source
-	Members bool     // the group has members in this cluster
-	Joins   bool     // a member is about to join, and will fetch these offsets next
-	Stable  bool     // the client asks for stable offsets, as most consumers and few tools do
+	Group  string
+	Share  bool
+	Topics []string // nil means all topics, as admin tools request; such a lookup does not wait for an unavailable source
+	// This cluster already stores offsets of the group in Topics or, if Topics is nil, the group exists here.
+	HasCopy bool
+	Members bool // the group has members in this cluster
+	Joins   bool // a member is about to join, and will fetch these offsets next
+	Stable  bool // the client asks for stable offsets, as most consumers and few tools do
 	// Copied lists the partitions of Topics whose local offsets are copies that the link still updates.
 	Copied []kafka.TopicPartition
 }

@@ -98,7 +98,8 @@ func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset,
 		if found && !p.followsSource(before) || !found && !p.Linked {
 			continue
 		}
-		// The group has no state in this topic yet. If it has, a partition without a state was added later, and starts at 0.
+		// If the group has no state in this topic yet, the start offset is undecided. Otherwise a partition without a state
+		// was added to the topic later, and starts at 0.
 		if !found && !started {
 			before.Start = sharestate.Undecided
 		}

@@ -40,7 +40,8 @@ type slot struct {
 	appended map[string]int64
 	// asLoaded is set if the group is stored in the view, and has had only offset commits since it was loaded.
 	asLoaded bool
-	// inFlight counts the appended batches that the view has not applied. The slot is kept until it is 0.
+	// inFlight counts the calls of registry.await that still wait for the view to apply the group's records. The slot is
+	// kept until it is 0.
 	inFlight int
 	awaited  int64 // end offset of the last in-flight batch
 	// uncommitted is the end offset of the last step's records. It is 0 once the view has applied them.

@@ -47,8 +47,8 @@ func (r *registry) checkRenamed(asked *kmsg.OffsetFetchRequestGroup) error {
 	return err
 }
 
-// checkNames returns the names of the topics in which a group has offsets. It returns errChanged if an offset is stored
-// under a topic name that differs from the current one, which names provides by topic id.
+// checkNames returns the names of the topics in which a group has offsets. The names argument maps topic ids to their
+// current names. checkNames returns errChanged if an offset of such a topic is stored under a different name.
 func (r *registry) checkNames(group string, names map[kafka.TopicID]string) (map[string]bool, error) {
 	topics := map[string]bool{}
 	return topics, r.eachOffset(group, func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {

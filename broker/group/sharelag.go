@@ -49,7 +49,7 @@ func (c *Coordinator) eachShareStart(shard *coordinator.Shard, visit func(Commit
 	})
 }
 
-// ShareStates returns the committed states of a group in existing topics, by topic id and partition.
+// ShareStates returns a share group's committed partition states in existing topics, sorted by topic id and partition.
 func (c *Coordinator) ShareStates(id string) (states []Committed, err error) {
 	if id == "" {
 		return nil, kafka.InvalidGroupID

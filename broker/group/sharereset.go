@@ -15,7 +15,8 @@ import (
 	"github.com/firnlog/firn/internal/sharestate"
 )
 
-// emptyShareGroup is like shareGroup, but fails if the group has members, which would overwrite the caller's change.
+// emptyShareGroup is like shareGroup, but fails if the group has members, because their progress would overwrite the
+// caller's change to the share partition states.
 func (t turn) emptyShareGroup(create bool) (*share.Group, error) {
 	group, err := t.shareGroup(create)
 	if err == nil && !group.Summary().Empty {

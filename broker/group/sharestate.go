@@ -52,8 +52,8 @@ func (c stateChanges) store(t turn) error {
 	return t.appendSteps(t.slot, c.group.Store(c.updates)...)
 }
 
-// ReadShareState serves ReadShareGroupState, with which a leader opens partitions (sharestate.State.Open). A partition
-// that the group was never assigned gets UNKNOWN_TOPIC_OR_PARTITION.
+// ReadShareState serves ReadShareGroupState, with which a partition's leader loads a share group's state
+// (sharestate.State.Open). A partition for which the group has no state gets UNKNOWN_TOPIC_OR_PARTITION.
 func (c *Coordinator) ReadShareState(request *kmsg.ReadShareGroupStateRequest) *PendingResponse {
 	reject := func(err error) kmsg.Response { return ReadShareStateRejected(request, errorCode(err)) }
 	return c.serveShare(request.GroupID, reject, func(t turn) (kmsg.Response, error) {

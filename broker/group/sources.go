@@ -15,7 +15,8 @@ type Sources interface {
 	// Commits returns a group's committed offsets in the source clusters, capped at the end of each partition's remote
 	// segments. The offsets of each topic are adjacent in the result.
 	Commits(group string) ([]Committed, error)
-	// Ahead reports whether an offset and leader epoch lie beyond the end of an attached partition's remote segments.
+	// Ahead reports whether a position is ahead of an attached partition: offset is beyond the end of its remote segments,
+	// epoch is above its leader epoch, or its manifest is not loaded yet.
 	Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.LeaderEpoch) bool
 	// LeaderEpoch returns the current leader epoch of a partition, or -1.
 	LeaderEpoch(tp kafka.TopicIDPartition) kafka.LeaderEpoch

@@ -90,8 +90,8 @@ func (t turn) checkSaved(key records.Key, topic kafka.TopicID) error {
 	return kafka.CoordinatorLoadInProgress
 }
 
-// errChanged means that an offset has changed since the sweep for deleted topics read it, so the sweep must be
-// repeated.
+// errChanged means that an offset has changed since the sweep for deleted topics read it, or that an offset which the
+// sweep has yet to remove is in the way. The operation must be retried.
 var errChanged = errors.New("the offset has changed in the meantime")
 
 // errStaged means that an open transaction contains an offset of a deleted topic, so the sweep must be repeated after
@@ -191,8 +191,8 @@ func (c *Coordinator) commitReturned(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// step calls do on a group under the shard's lock, and waits until the view has applied all offsets that were appended
-// for it.
+// step calls do with a group's slot under the shard's lock. If do succeeds, step waits until the view has applied all
+// offsets that were appended for the group.
 func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id string, do func(*registry, *slot) error,
 ) error {
 	applied := coordinator.NewPromise[error]()

@@ -10,8 +10,8 @@ type Window struct {
 	Samples, Seconds int
 }
 
-// burst returns the shortest period, in seconds, over which Kafka computes a rate: all samples except the current
-// one.
+// burst returns the shortest period, in seconds, over which Kafka computes a rate: all samples except the current one,
+// but at least one sample.
 func (w Window) burst() float64 { return float64(max(w.Samples-1, 1)) * w.sample() }
 
 func (w Window) sample() float64 { return float64(max(w.Seconds, 1)) }

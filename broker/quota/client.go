@@ -18,8 +18,8 @@ type Client struct {
 	limited       bool                                      // at least one quota applies
 
 	// turn is the time at which a throttled connection may fetch again, in nanoseconds after c.since, or 0 if it is not
-	// throttled. The connection may then fetch even if other connections have exceeded the quota again. Otherwise the
-	// fastest client would get all of a shared quota.
+	// throttled. At that time it may fetch even if other connections have exceeded the quota again, so that the fastest
+	// client does not get all of a shared quota.
 	turn  atomic.Int64
 	since time.Time
 }

@@ -10,7 +10,7 @@ import (
 // Limit is a broker-wide byte rate limit for one kind of traffic. The zero value is unlimited.
 type Limit struct {
 	set   atomic.Bool
-	bytes atomic.Int64 // total bytes charged
+	bytes atomic.Int64 // total bytes charged while a limit was set
 
 	mu     sync.Mutex // guards the field below
 	bucket bucket

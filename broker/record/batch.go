@@ -104,8 +104,8 @@ func (e *CorruptError) Error() string {
 func (e *CorruptError) Unwrap() error { return kafka.CorruptMessage }
 
 // Batch is a view of exactly one record batch, valid as long as the memory that it aliases. Its methods assume that
-// Next or SizeOf has validated the length. The header alone is enough, except for VerifyCRC, Records and the setters
-// of fields that the checksum covers.
+// Next or SizeOf has validated the length. The header alone is enough to read header fields. Methods that read records
+// or compute the checksum need the whole batch.
 type Batch []byte
 
 // SizeOf returns the total size of the batch that begins with prefix. It returns ErrShort if prefix is shorter than

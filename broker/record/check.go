@@ -47,8 +47,8 @@ func timestampBounds(opts Options) (oldest, newest int64) {
 	return oldest, newest
 }
 
-// record validates the next record. A returned error ends the validation. A record that only violates a topic setting
-// is added to rejections instead, so that the producer learns of all such records.
+// record validates the next record. A returned error ends the validation. A record with a missing key or an
+// out-of-range timestamp is added to rejections instead, so that one response can report several such records.
 func (c *recordCheck) record(offsetDelta int32, timestampDelta int64, hasKey bool) error {
 	if offsetDelta != c.index {
 		return invalid("record %d has offset delta %d", c.index, offsetDelta)

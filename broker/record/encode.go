@@ -5,12 +5,11 @@ import (
 	"math/bits"
 )
 
-// A record, all lengths and deltas in zigzag varints:
+// nullLength is the encoded length of a null key or value; header keys are never null. A record has this layout, with
+// all lengths and deltas as zigzag varints:
 //
 //	length | attributes int8, unused | timestamp delta | offset delta | key length, key | value length, value |
 //	header count, then for each: key length, key | value length, value
-//
-// A length of −1 is null; header keys are never null.
 const nullLength = -1
 
 // appendRecord appends one encoded record to dst.

@@ -70,8 +70,8 @@ func (r *Record) decode(data []byte, at, end int) (reason string) {
 	return r.decodeHeaders(data[at:end])
 }
 
-// bytesAt reads a length-prefixed field. next >= end means that the record is truncated. As in Kafka, any negative
-// length is null.
+// bytesAt reads a record's length-prefixed key or value at data[at:], and returns the position after it. Another field
+// must follow, so next >= end means that the record is truncated. As in Kafka, any negative length is null.
 func bytesAt(data []byte, at, end int) (field []byte, next int) {
 	if at >= end {
 		return nil, end

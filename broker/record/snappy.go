@@ -99,7 +99,7 @@ func (s *snappyStream) cut() ([]byte, error) {
 	return encoded, nil
 }
 
-// appendSnappy writes the xerial framing, which every client reads; old Java consumers read no other framing.
+// appendSnappy compresses src and appends it to dst in the xerial framing, as Java's clients do.
 func appendSnappy(dst, src []byte) []byte {
 	dst = append(dst, xerialMagic...)
 	dst = binary.BigEndian.AppendUint32(dst, xerialVersion)

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// Problem is a kind of finding in another registry's _schemas topic that would make firn behave differently from that
-// registry.
+// Problem is a kind of defect or incompatibility in another registry's _schemas topic. It would make firn behave
+// differently from that registry.
 type Problem int
 
 // The values of Problem.

@@ -68,7 +68,8 @@ func (s *State) EffectiveConfig(subject string) Config {
 	return config
 }
 
-// Config returns a subject's own configuration, or the registry's for "".
+// Config returns a subject's own configuration, or the registry's for "". The compatibility level in the result is the
+// effective one, which may be inherited. Config fails with ConfigNotFound if a subject has no configuration of its own.
 func (s *State) Config(subject string) (Config, error) {
 	effective := s.EffectiveConfig(subject)
 	s.mu.RLock()

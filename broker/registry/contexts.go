@@ -28,7 +28,7 @@ func (s *State) Contexts() []string {
 }
 
 // Locate qualifies a subject with the first context that has the given version of it. If there is none, it returns the
-// subject unchanged.
+// subject unchanged. Soft-deleted versions count if deleted is set.
 func (s *State) Locate(subject string, number int32, deleted bool) string {
 	for _, context := range s.Contexts() {
 		if _, err := s.Version(context+subject, number, deleted); err == nil {
@@ -78,8 +78,8 @@ func (s *State) contextsOf(topic string) []string {
 	})
 }
 
-// usedElsewhere reports whether v's id stands for a different schema under any subject, in any context, that belongs to
-// the same topic as subject.
+// usedElsewhere reports whether v's id also stands for a different schema in some context, under a subject for the same
+// topic as the given subject.
 func (s *State) usedElsewhere(v *Version, subject string) bool {
 	return slices.ContainsFunc(lookUp(s, s.byID, v.ID), func(other *Version) bool {
 		return subjectname.Topic(other.Subject) == subjectname.Topic(subject) && !s.sameMeaning(v, other)

@@ -41,7 +41,7 @@ type Result struct {
 	GUID     string
 	Schema   Schema
 	Versions []int32 // the registered version, or those that were deleted
-	Config   Config  // the deleted configuration, or the level that applies after SetConfig
+	Config   Config  // the deleted configuration, or the compatibility level after SetConfig
 	Mode     string  // the mode that was set or deleted
 }
 

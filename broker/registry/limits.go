@@ -14,8 +14,8 @@ const (
 	// maxRuleBytes limits the combined size of a request's metadata and rule set. It is enough for a tag on each of 5,000
 	// fields.
 	maxRuleBytes = 256 << 10
-	// maxInheritedBytes is the number of bytes by which the metadata and rules that a new version inherits may exceed the
-	// size of its request. It also limits the size of a configuration.
+	// maxInheritedBytes limits the metadata and rules that a new version inherits: their size may exceed that of the
+	// schema in the request by this many bytes. It also limits the size of a configuration.
 	maxInheritedBytes = 64 << 10
 	// ruleByteMemory is the most memory, in bytes, that a byte of metadata takes while it is merged.
 	ruleByteMemory = 64
@@ -63,7 +63,7 @@ func (s *State) largest(subject string) (most footprint) {
 func (s *State) VersionMemory(v *Version) int64 { return s.footprintOf(v).parse }
 
 // Memory estimates the peak memory of finding, checking or registering a schema under a subject, whose versions are
-// parsed one at a time. It is 0 for a schema that is rejected before it is parsed.
+// parsed one at a time. It returns 0 if admit rejects the schema as too large.
 func (s *State) Memory(subject string, schema Schema) int64 {
 	own, err := s.admit(subject, schema, true)
 	if err != nil {

@@ -16,7 +16,8 @@ type Lookup struct {
 	// Subject is a deserializer's hint: a subject name, a context, or both. The schema need not be registered under that
 	// subject.
 	Subject string
-	// Topic is the record's topic, if known. If it is set, equally good matches in several contexts count as ambiguous.
+	// Topic is the record's topic, if known. If it is set, equally good matches in several contexts count as ambiguous
+	// unless their schemas are equivalent.
 	Topic string
 }
 

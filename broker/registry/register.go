@@ -28,8 +28,8 @@ func (v *Version) result() Result {
 	return Result{ID: v.ID, GUID: v.guid, Schema: v.Schema, Versions: []int32{v.Number}}
 }
 
-// existing returns the version in live that already satisfies a registration, or nil. After a nil result c is ready to
-// be stored: unless the change is an import, existing has added the inherited metadata and rules to it.
+// existing returns the version in live that already satisfies a registration, or nil. If it returns nil and the change
+// is not an import, it has also added the inherited metadata and rules to c.
 func (s *State) existing(change Change, c *candidate, live []*Version) *Version {
 	eligible := slices.DeleteFunc(slices.Clone(live), func(v *Version) bool {
 		return change.ID > 0 && v.ID != change.ID || change.Version > 0 && v.Number != change.Version

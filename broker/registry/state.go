@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// State is the result of applying the records of _schemas in order. It is safe for concurrent use. Its lock is never
-// held while a schema is parsed or compared, so a slow check delays no other request.
+// State is the result of applying the records of _schemas in order. It is safe for concurrent use. Its lock is not held
+// while a schema is parsed or checked for compatibility, because both can be slow.
 type State struct {
 	largeParses chan struct{} // semaphore for parses of large schemas
 
@@ -27,7 +27,7 @@ type State struct {
 	spellings map[key][]string  // encodings of a key in the log that differ from key.bytes
 	contexts  map[string]int    // the number of versions in each context except the default
 	reached   map[idRange]int32 // the highest schema id ever applied in each range, including deleted ones
-	drafts    map[*Draft]bool   // the drafts that are not closed yet
+	drafts    map[*Draft]bool   // the drafts of registrations that are not closed yet
 	sequence  sequence
 	stats     Stats
 	bytes     int64 // estimated memory of the versions, configurations and modes

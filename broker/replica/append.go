@@ -24,7 +24,8 @@ type AppendRequest struct {
 // Appended is the result of an append.
 type Appended struct {
 	BaseOffset int64
-	// LogAppendTime is the broker's timestamp in Unix milliseconds if the topic uses LogAppendTime, and −1 otherwise.
+	// LogAppendTime is the broker's timestamp in Unix milliseconds if the topic uses LogAppendTime, and −1 otherwise. For
+	// a duplicate batch, it is the original's largest timestamp under either timestamp type.
 	LogAppendTime  int64
 	LogStartOffset int64
 	// RequiredOffset is the offset after the appended records. They are committed once the high watermark reaches it.

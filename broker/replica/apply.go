@@ -153,8 +153,9 @@ func (m *Manager) makeLogs(fresh []opening) []storage.CreatedLog {
 	return logs
 }
 
-// open finds or creates the logs of new partitions and puts them into service. If a log cannot be opened, its
-// partition returns a storage error. It is never recreated elsewhere, which would silently lose its records.
+// open finds or creates the logs of new partitions and puts them into service. If a log cannot be opened, its partition
+// returns a storage error and is retried later. open does not fall back to another log directory, which would silently
+// lose the records.
 func (m *Manager) open(fresh []opening) {
 	logs := m.makeLogs(fresh)
 	m.reportUnserved(fresh, logs)
@@ -185,8 +186,8 @@ func (m *Manager) open(fresh []opening) {
 	}
 }
 
-// apply updates leadership, settings and tier state from the image. It rechecks the partition's delayed operations
-// unless only settings have changed.
+// apply updates leadership, settings and tier state from the image. If the partition's leadership struct has changed,
+// it rechecks the delayed operations.
 func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	previous := p.state.Load()
 	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID)

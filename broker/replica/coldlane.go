@@ -69,8 +69,8 @@ func newColdLane(registerer prometheus.Registerer) *coldLane {
 }
 
 // Run does the manager's background work until ctx ends: it loads records that are not in the page cache, retries
-// partitions that failed to open, maintains the ISRs and handles corrupt logs. While Run is not running, fetches read
-// from the disk on their own goroutines.
+// partitions that failed to open, maintains the ISRs and handles corrupt logs. Before and after Run, fetches read from
+// the disk on their own goroutines.
 func (m *Manager) Run(ctx context.Context) error {
 	m.cold.open(true)
 	defer m.cold.open(false)

@@ -71,7 +71,7 @@ func (item CommitItem) err(expired bool) error {
 	return errPending
 }
 
-// errPending marks an item that is neither committed nor failed. It never leaves this package.
+// errPending marks an item that is neither committed nor failed.
 const errPending = pendingError("not committed yet")
 
 type pendingError string

@@ -14,8 +14,8 @@ import (
 )
 
 // If a corrupt local segment is already uploaded, its records are read from the bucket until tiered storage deletes the
-// local copy. Otherwise the replica resigns, to have its log replaced (resign.go). Until either happens, a leader hands
-// the leadership to another replica and stays in the ISR.
+// local copy. Otherwise the replica resigns, to have its log replaced (resign.go). Until the segment is deleted or the
+// replica can resign, a leader tries to hand the leadership to another replica, and stays in the ISR.
 
 const (
 	// corruptionInterval is how often the corrupt logs are checked.
@@ -25,8 +25,8 @@ const (
 	handOverInterval = 30 * time.Second
 )
 
-// damage returns the corruption for which the log must be replaced, or nil. Corrupt segments that are already uploaded
-// do not count.
+// damage returns the corruption or failure for which the log must be replaced, or nil. Corrupt segments that are
+// already uploaded do not count.
 func (p *Partition) damage() error {
 	if p.log.Damage() == nil {
 		return nil

@@ -108,7 +108,8 @@ func (p *Partition) DisablingObstacle() error {
 }
 
 // DropRemote deletes just enough of the oldest records for the disabling of tiered storage to finish, and returns their
-// offsets [from, to). Like other deleted records, they are hidden first. A dry run only returns the offsets.
+// offsets [from, to). Like other deleted records, they may be hidden first, to allow an undo. A dry run only returns
+// the offsets.
 func (m *Manager) DropRemote(ctx context.Context, id kafka.TopicIDPartition, dryRun bool) (from, to int64, err error) {
 	s, known := m.survey(id)
 	switch {

@@ -3,10 +3,10 @@ package replica
 // recoveryEpochs is the jump in leader epochs that indicates a quorum recovery. A recovery skips twice as many.
 const recoveryEpochs = 500
 
-// keepDiverged saves a copy of a new leader's log that contradicts the bucket and is about to be discarded, if it holds
-// committed records, which might exist nowhere else. After a quorum recovery, all records are treated as committed. A
-// log that ends below the remote end is usually just behind, and copying it would delay the election. Its range is only
-// noted, so that a real loss can be reported later.
+// keepDiverged is called before a new leader discards a log that contradicts the bucket. If the log holds committed
+// records, which might exist nowhere else, it saves a copy. After a quorum recovery, all records are treated as
+// committed. A log that ends below the remote end is usually just behind, and copying it would delay the election. Its
+// range is only noted, so that a real loss can be reported later. Linked logs are skipped.
 func (p *Partition) keepDiverged(next *leadership) {
 	log := p.log
 	from, end := max(log.LocalLogStartOffset(), log.LogStartOffset(), p.erasedEnd(log)), log.EndOffset()

@@ -22,7 +22,8 @@ func inOneFailureDomain(img *image.Image, replicas []kafka.BrokerID) bool {
 	return len(places) <= 1
 }
 
-// setFlushPolicy sets the flush policy: commits wait for a flush while the ISR is within one failure domain.
+// setFlushPolicy makes commits wait for a flush while the ISR is within one failure domain; see waitsForDisk. It does
+// nothing unless Options.FlushByFailureDomain is set.
 func (p *Partition) setFlushPolicy(spec *image.Partition) {
 	if !p.manager.options.FlushByFailureDomain {
 		return

@@ -54,8 +54,8 @@ type Fetch struct {
 	flush   []CommitItem
 	done    chan struct{} // nil if the fetch completed immediately, in which case results is final
 	results []FetchResult
-	// looked is true if the partitions were just read, so that the next TryComplete can skip them. The field nothing is
-	// true if the last call of look found no records, so that results can be returned without reading again.
+	// looked is true if the partitions were just read, so that the next TryComplete can skip them. The next field,
+	// "nothing", is true if the last call of look found no records, so that results can be returned without reading again.
 	looked  bool
 	nothing bool
 	noted   bool // the follower's fetch offsets have been recorded

@@ -63,5 +63,5 @@ func (p *Partition) lag() (lag int64, follows bool) {
 	return max(0, p.leaderHighWatermark.Load()-p.log.EndOffset()), true
 }
 
-// CountCopied adds the size of a result that was sent to a follower to the replication bytes-out metric.
+// CountCopied adds the size of a result for a follower to the replication bytes-out metric.
 func (m *Manager) CountCopied(result *FetchResult) { m.copied.Add(int64(result.Size())) }

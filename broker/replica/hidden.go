@@ -20,9 +20,9 @@ func (s *leadership) hiddenEnd() int64 {
 // HiddenEnd returns the offset below which records are hidden from clients, or 0 if none are.
 func (p *Partition) HiddenEnd() int64 { return p.state.Load().hiddenEnd() }
 
-// KeptStart returns the first offset that is still visible, or that an undo can restore, at the cluster's elapsed
-// running time elapsedMs. Records below it are removed, or are hidden and due for removal by then. It fails unless this
-// broker is the leader.
+// KeptStart returns the first offset that is still visible or that an undo can restore, as of elapsedMs, a reading of
+// the cluster's running-time clock. Records below it are removed, or are hidden and due for removal by then. It fails
+// unless this broker is the leader.
 func (p *Partition) KeptStart(elapsedMs int64) (int64, error) {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	if err != nil {

@@ -16,7 +16,8 @@ type Journal struct {
 	epoch kafka.LeaderEpoch
 }
 
-// Journal returns the partition as a journal. Appends succeed only while this broker leads in the current epoch.
+// Journal returns the partition as a journal. Its appends succeed only while this broker leads in the leader epoch that
+// was current at this call.
 func (p *Partition) Journal() Journal { return Journal{p, p.LeaderEpoch()} }
 
 // Append appends a batch that this broker has built, and returns the offset after it. Under group commit it also

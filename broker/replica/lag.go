@@ -14,8 +14,8 @@ type FollowerLag = insync.Lag
 // microseconds for which an append or a fetch holds the lock.
 const lagLockAttempts = 100
 
-// FollowerLags returns the lag of each follower. It returns nil if this broker is not the leader, or if followers.mu
-// stays locked.
+// FollowerLags returns the lag of each follower. It returns nil if the partition has no followers, this broker is not
+// the leader, or followers.mu stays locked.
 func (p *Partition) FollowerLags() []FollowerLag {
 	followers := p.state.Load().followers
 	if followers == nil {

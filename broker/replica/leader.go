@@ -155,7 +155,7 @@ func (m *Manager) newest() *image.Image {
 	return m.image
 }
 
-// lagMax returns replica.lag.time.max.ms, or 0 if the manager is configured without ISR changes.
+// lagMax returns replica.lag.time.max.ms, or 0 if Options.ReplicaLagTimeMax is nil.
 func (m *Manager) lagMax() time.Duration {
 	if m.options.ReplicaLagTimeMax == nil {
 		return 0

@@ -17,7 +17,7 @@ import (
 // localStarts holds the local log start offsets that followers have reported. It is guarded by followers.mu.
 type localStarts struct {
 	of     map[kafka.BrokerID]LocalStart // for each follower that has fetched in this leader epoch
-	chosen []kafka.BrokerID              // the follower to re-replicate, if any; at most one per leader epoch
+	chosen []kafka.BrokerID              // the follower to re-replicate, if any; has at most one element
 }
 
 func (l *localStarts) note(follower kafka.BrokerID, start LocalStart) {
@@ -75,9 +75,9 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 	return s, true
 }
 
-// RepairLocalStarts closes the gap of a replica whose local log starts above the remote end. Such a gap arises if a
-// leader applies retention just before its successor begins the uploads. Earlier releases also left gaps when tiered
-// storage was disabled.
+// RepairLocalStarts takes one step to repair a replica whose local log starts above the remote end, leaving a gap. Such
+// a gap arises if a leader applies retention just before its successor begins the uploads. Earlier releases also left
+// gaps when tiered storage was disabled.
 func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition) {
 	s, known := m.survey(id)
 	if !known || len(s.starts) == 1 || !s.Config().RemoteStorageEnable {

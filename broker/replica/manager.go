@@ -120,7 +120,7 @@ type Manager struct {
 	mu     sync.RWMutex // guards the fields below
 	byName map[kafka.TopicPartition]*Partition
 	byID   map[kafka.TopicIDPartition]*Partition
-	image  *image.Image // the last applied image, also used for partitions on other brokers
+	image  *image.Image // the latest image passed to Apply, also used for partitions on other brokers
 }
 
 // NewManager returns a Manager without partitions.

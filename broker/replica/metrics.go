@@ -282,7 +282,8 @@ func (p *Partition) countAppend(summary record.Summary, bytes int, err error) {
 	}
 }
 
-// CountFetch counts one partition of a Fetch response that has been sent.
+// CountFetch adds one partition's result for a consumer or share group to the fetch metrics of the topic and the
+// broker.
 func (p *Partition) CountFetch(result *FetchResult) {
 	for counts := p.counts; counts != nil; counts = counts.all {
 		counts.fetchRequests.Add(1)

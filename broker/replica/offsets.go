@@ -209,8 +209,8 @@ func (p *Partition) Behind() bool {
 	return p.log != nil && p.log.HighWatermark() < p.log.EndOffset() && p.commitsAlone()
 }
 
-// commitsAlone reports whether the leader can commit records without any follower: the ISR has one member, and that
-// meets the minimum.
+// commitsAlone reports whether the leader can commit records without any follower: the ISR has one member, and the
+// minimum ISR size requires no more.
 func (p *Partition) commitsAlone() bool {
 	state := p.state.Load()
 	return state.isr == 1 && state.minimum <= 1

@@ -28,7 +28,7 @@ type Partition struct {
 	manager        *Manager
 	counts         *topicCounts // the topic's counters, shared by its partitions
 
-	// log is nil when the partition's directory is missing or failed; fault then says why, as a storage error.
+	// log is nil if the log could not be opened or created; fault then holds the reason.
 	log       *storage.Log
 	fault     error
 	directory kafka.UUID // the assigned log directory if log is nil; guarded by Manager.applying
@@ -45,7 +45,8 @@ type Partition struct {
 
 	leaderHighWatermark atomic.Int64 // on a follower, the high watermark in the leader's last response
 	leaderStable        atomic.Int64 // the leader's last stable offset; 0 while this follower is behind
-	// One more than the latest leader epoch in which this replica may have fetched with this log.
+	// unprovedFrom is the first leader epoch in which the log may be replaced with an empty one: one more than the latest
+	// epoch in which this replica may have fetched into it. See mayBeReplaced.
 	unprovedFrom atomic.Int32
 	// The latest epoch in which another broker is known to lead; if it is above state's epoch, this broker no longer acts
 	// as leader.
@@ -53,9 +54,9 @@ type Partition struct {
 	repeated    atomic.Int64 // the offset up to which repeatDeletion applied a DeleteRecords
 	failedReads atomic.Int64 // consumer reads that hit a damaged segment: see readsAround
 	isolated    atomic.Bool  // the leader is cut off from its in-sync followers, and rejects acks=all; see Manager.Isolate
-	// narrowsBy is the partition epoch below which the leader must flush before it commits. It is set when the leader
-	// requests an ISR within one failure domain, to the epoch in which the request's outcome is known. Manager.applying
-	// guards it.
+	// While the partition epoch is below narrowsBy, the leader must flush before it commits. A leader that requests an ISR
+	// within one failure domain sets it to the next partition epoch, in which the request's outcome is known.
+	// Manager.applying guards it.
 	narrowsBy int32
 
 	// nextFetch is a semaphore held by NextFetch. The fetcher calls that from several goroutines when the leader
@@ -68,7 +69,8 @@ type Partition struct {
 	// Whether this follower's fetches report a LocalStart, as of the last image; guarded by Manager.applying.
 	reportsLocalStart bool
 
-	// Used by the leader of a linked partition: see Copy.
+	// sourceEnd is the source's leader epoch and high watermark on the leader of a linked partition, or nil if they are
+	// unknown; see Copy.SetSourceEnd.
 	sourceEnd  atomic.Pointer[epochs.End]
 	resumedIn  atomic.Int32 // the leader epoch in which a promoted partition became a copy again
 	truncation atomic.Pointer[sourceTruncation]

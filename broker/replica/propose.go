@@ -59,7 +59,7 @@ func (w *isrQueue) add(p *Partition) {
 	retry.Wake(w.some)
 }
 
-// rest delays a partition's next request until the given time.
+// rest queues a partition, and delays its next request until the given time.
 func (w *isrQueue) rest(p *Partition, until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

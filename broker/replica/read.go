@@ -50,7 +50,8 @@ type FetchResult struct {
 	Cleaned int64
 	// Epochs lists, for a follower, the start offsets of the records' leader epochs.
 	Epochs epochs.History
-	// AtEnd is set if the reader has reached the end of what it may read.
+	// AtEnd is set if the fetch offset is at or beyond the end of what the reader may read, so that there are no records
+	// to return.
 	AtEnd bool
 	// Referral, if set, redirects the consumer to ReadReplica.
 	Referral    Referral

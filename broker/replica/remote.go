@@ -14,8 +14,8 @@ type RemoteLog interface {
 	// Poll registers a consumer's fetch of the given partitions, and sets each one's ReadyBytes to the size of its records
 	// that are already in memory. The caller must call end when the fetch is over.
 	Poll(consumer any, partitions []storage.RemotePoll) (end func())
-	// StartRead begins a read and returns at once; done is called exactly once, from a worker. Cancelling ctx gives
-	// up the wait, not the download.
+	// StartRead begins a read and returns at once. done is called exactly once: normally from another goroutine, but
+	// before StartRead returns if the read cannot start. Cancelling ctx gives up the wait, not the download.
 	StartRead(ctx context.Context, tp kafka.TopicIDPartition, req storage.RemoteReadRequest,
 		done func(storage.RemoteReadResult, error))
 	// CheckReadable tests whether the remote segment with the first records at or after offset can be read, bypassing all

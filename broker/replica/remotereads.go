@@ -14,9 +14,9 @@ const (
 	// other consumers cannot starve it.
 	maxRemoteReads = 4096
 	minRemoteReads = 16
-	// fewRemoteReads is the total number of remote reads below which a consumer that pipelines fetches may have several
-	// reads of one partition. Without this limit, a client that never reads its responses would hold a goroutine for each
-	// request.
+	// fewRemoteReads limits consumers that pipeline fetches: they may start several reads of one partition only while the
+	// broker runs fewer remote reads than this. Without the limit, a client that never reads its responses would hold a
+	// goroutine for each request.
 	fewRemoteReads = 256
 )
 
@@ -44,7 +44,7 @@ type logView struct {
 	erasure uint64
 }
 
-// serves reports whether the result of r would also be a valid result for the read later.
+// serves reports whether the result of r is also valid for a later read.
 func (r *remoteRead) serves(later *remoteRead) bool {
 	return !r.rejected && r.view == later.view && r.request.Offset == later.request.Offset &&
 		r.request.UpTo <= later.request.UpTo && r.request.MaxBytes <= later.request.MaxBytes

@@ -19,7 +19,7 @@ const (
 )
 
 // keepOpening retries partitions whose logs could not be created, for example on a full disk, and replaces corrupt
-// logs, until ctx ends. It sleeps while all partitions are online.
+// logs, until ctx ends. Once no faulty partition is left, it sleeps until openSoon is called.
 func (m *Manager) keepOpening(ctx context.Context) {
 	for {
 		select {

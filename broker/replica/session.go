@@ -17,7 +17,7 @@ type Session struct {
 	waiting  atomic.Int32 // number of waiting fetches; appends request a flush for them
 	follower atomic.Bool  // true for a follower's session, which waits for appends instead of commits
 
-	mu     sync.Mutex // guards the fields below and those of the subscriptions
+	mu     sync.Mutex // guards the fields below, and each subscription's wanted, changes, queued and gone
 	queue  []*Subscription
 	served []*Subscription // scratch buffer for Settle
 	stale  []*Subscription // scratch buffer for Resolve
@@ -286,8 +286,8 @@ func (p *Partition) wake(who audience) {
 	}
 }
 
-// awaited reports whether a client is waiting for a new append. It also queues the partition in consumers' sessions,
-// whose next fetch then requests the flush.
+// awaited reports whether a client is waiting on the partition, for records or for a commit. It also queues the
+// partition in consumers' sessions, whose next fetch then requests the flush.
 func (p *Partition) awaited() bool {
 	var few [8]*Session
 	return len(p.subscribers.mark(consumers, few[:0])) > 0 || p.manager.waiters.Watched(p)

@@ -22,7 +22,8 @@ func (p *Partition) Queue() (Queue, error) {
 	return Queue{p, state.epoch}, err
 }
 
-// Err returns why this broker no longer leads the partition in the queue's epoch, or nil.
+// Err returns nil while this broker can serve the partition as leader in the queue's epoch. It returns an error if the
+// leadership has ended, the leader is isolated, or the log is offline.
 func (q Queue) Err() error {
 	_, state, err := q.leading(kafka.NoLeaderEpoch)
 	if err == nil && (state.epoch != q.Epoch || q.isolated.Load()) {

@@ -12,7 +12,7 @@ import (
 )
 
 // A broker whose disk hangs, or that is cut off from the controller, cannot apply metadata changes and would go on
-// acting as a leader. The methods in this file make it step down without Apply. They take no log's lock, since a hung
+// acting as a leader. Supersede and Isolate make it step down without Apply. They take no log's lock, since a hung
 // write may hold it.
 
 // ErrIsolated is returned by a leader that has lost contact with both the controller and its in-sync followers. It is
@@ -54,7 +54,7 @@ func (m *Manager) Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) 
 
 // Isolate marks each partition that this broker leads as isolated if it has in-sync followers and silent is true for
 // all of them, and clears the mark on all other partitions. An isolated partition rejects acks=all. The result maps
-// each one to its likely new leader. Internal topics are left to their coordinators.
+// each isolated partition to its likely new leader. Internal topics are never marked, but left to their coordinators.
 func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID {
 	img, own := m.newest(), m.options.BrokerID
 	successors := map[kafka.TopicIDPartition]kafka.BrokerID{}

@@ -15,8 +15,9 @@ type Config struct {
 	ConnectionLimits
 	// MaxInFlightReplies is how many responses may be pending on a connection before reading pauses. The default is 15.
 	MaxInFlightReplies int
-	// MaxInFlightBytes limits the memory of all requests being read or handled and, separately, of all unsent responses
-	// (queued.max.request.bytes; 1 GiB each by default). At the limit, reading or handling waits.
+	// MaxInFlightBytes limits the memory of requests being read or handled and, separately, of unsent responses
+	// (queued.max.request.bytes; 1 GiB each by default). At the limit, reading or handling waits. Small requests and
+	// responses, unauthenticated requests and the records of catch-up reads do not count.
 	MaxInFlightBytes int64
 	// MaxInFlightBytesPerConnection limits the memory of one connection's queued responses (128 MiB).
 	MaxInFlightBytesPerConnection int64
@@ -40,16 +41,16 @@ type Config struct {
 
 // ConnectionLimits limit the number of connections and the rate at which they are accepted.
 type ConnectionLimits struct {
-	// MaxConnections bounds the connections of all listeners (max.connections, unlimited). At the bound new ones wait to
-	// be accepted.
+	// MaxConnections limits the total connections of the listeners (max.connections, unlimited by default); see
+	// Server.Exempt for the exception. At the limit, new connections wait.
 	MaxConnections int
 	// MaxConnectionsPerIP bounds the connections from one address (max.connections.per.ip, unlimited); more are closed
 	// at once.
 	MaxConnectionsPerIP int
 	// MaxConnectionsPerIPOverrides replaces MaxConnectionsPerIP for some addresses (max.connections.per.ip.overrides).
 	MaxConnectionsPerIPOverrides map[string]int
-	// MaxConnectionCreationRate limits the connections accepted per second over all listeners
-	// (max.connection.creation.rate, unlimited by default). Further connections wait to be accepted.
+	// MaxConnectionCreationRate limits the connections accepted per second over all listeners that are not exempt
+	// (max.connection.creation.rate, unlimited by default). Further connections wait.
 	MaxConnectionCreationRate int
 	// MaxConnectionsPerListener and MaxConnectionCreationRatePerListener are additional limits for single listeners, by
 	// their names in upper case (listener.name.NAME.max.connections, listener.name.NAME.max.connection.creation.rate).

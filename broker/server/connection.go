@@ -58,9 +58,10 @@ type connection struct {
 // pendingReply is a reply on its way to the client.
 type pendingReply struct {
 	wire.Reply
-	api    *apiMetrics
-	times  times
-	bytes  int64 // the response's memory, as counted in connection.held and, except for heavy, in Server.responseMemory
+	api   *apiMetrics
+	times times
+	// The response's memory, counted in connection.held; bytes minus heavy is also counted in Server.responseMemory.
+	bytes  int64
 	heavy  int64 // the part of bytes that belongs to catch-up reads, counted in Server.heavyResponseBytes
 	queued int64 // the amount acquired from connection.queuedBytes
 }
@@ -310,8 +311,8 @@ func (c *connection) awaitRoom(key int16) (taken int64, err error) {
 // responses is bounded by the number of replies in flight.
 const countedFrom = 4 << 10
 
-// charge accounts for the actual memory of a built response, and releases the provisional reservation, whose size is
-// taken.
+// charge accounts for the actual memory of a built response, and releases the provisional reservation. The parameter
+// taken is the size of that reservation.
 func (c *connection) charge(reply *pendingReply, taken int64) {
 	if size := reply.Response.BytesInMemory(); size >= countedFrom {
 		reply.bytes, reply.heavy = size, reply.Response.HeavyBytesInMemory()
@@ -385,8 +386,8 @@ const (
 )
 
 // mayWait reports whether to hold back a ready response so that one system call also sends the next: waking a client
-// costs more than handling a small request. The next request must be small and already arriving. The reader sends
-// held responses before it blocks for any reason.
+// costs more than handling a small request. The next request must be small and already arriving. The reader sends held
+// responses before it waits for the client or for memory.
 func (c *connection) mayWait(reply *pendingReply) bool {
 	return c.sender.raw != nil && c.frames.nextIsSmall() && len(c.unsent) < maxUnsent &&
 		reply.Close == nil && reply.Response != nil && reply.Response.Throttle() == 0 &&
@@ -469,7 +470,7 @@ func (c *connection) logEnd(err error) {
 	case errors.Is(err, errFrameTimeout), errors.Is(err, errIdle), errors.Is(err, errSendTimeout), err == errLoginTimeout:
 		m.timeout.Inc()
 		c.server.logger.Debug("closed connection", attributes...)
-	default: // a client disconnect, a shutdown, or a panic that is already logged
+	default: // for example a client disconnect, a shutdown, or a panic that is already logged
 		c.server.logger.Debug("closed connection", attributes...)
 	}
 }

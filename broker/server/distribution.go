@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// subBuckets is the number of buckets per power of two. A quantile is off by at most an eighth.
+	// subBuckets is the number of buckets per power of two. A bucket is at most a quarter as wide as its lower bound,
+	// apart from the single-value buckets at the start. That limits the error of a quantile.
 	subBuckets     = 4
 	subBucketBits  = 2
 	largestOctave  = 32 // 2³² µs are more than an hour, and no request has 4 GiB

@@ -6,10 +6,9 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 )
 
-// metrics are what the server counts. Where Kafka has a metric, it has the name under which the JMX exporter publishes
-// Kafka's:
+// metrics holds the server's metrics. Those that Kafka also has use the names that its JMX exporter publishes:
 //
-//	kafka_network_requestmetrics_requests_total{request,version}   requests handed to a handler
+//	kafka_network_requestmetrics_requests_total{request,version}   requests passed to handlers
 //	kafka_network_requestmetrics_errors_total{request,error}       error codes in responses, NONE included
 //	kafka_network_requestmetrics_{totaltimems,requestqueuetimems,localtimems,remotetimems,throttletimems,
 //	    responsequeuetimems,responsesendtimems,requestbytes}{request,quantile}
@@ -17,11 +16,11 @@ import (
 //	kafka_server_socket_server_metrics_{connection_count,connection_creation_total,connection_close_total,
 //	    incoming_byte_total,outgoing_byte_total}{listener}
 //	firn_server_request_seconds{request}           from a request to the last byte of its response
-//	firn_server_connections_refused_total          closed at once, because the address had too many
+//	firn_server_connections_refused_total          connections over their address's limit or rate quota
 //	firn_server_accept_errors_total                failures to accept, such as a lack of file descriptors
-//	firn_server_request_errors_total{reason}       connections closed because of a request: malformed,
+//	firn_server_request_errors_total{reason}       connections closed because of an error: malformed,
 //	                                               unsupported_version, frame_size, timeout, panic
-//	firn_server_sendfile_bytes_total{listener}     the part of what was sent that never entered this process
+//	firn_server_sendfile_bytes_total{listener}     bytes sent with sendfile
 //	firn_server_answer_bytes                       memory of responses that are not yet sent
 //	firn_server_buffer_bytes{state}                pooled memory: in_use, idle
 type metrics struct {

@@ -12,8 +12,8 @@ const (
 	// restAfter is how long a connection is idle before it releases its goroutines. It exceeds the usual heartbeat
 	// interval.
 	restAfter = 6 * time.Second
-	// greetings is the number of initial requests after each of which a connection releases its goroutines without waiting
-	// for restAfter. Many connections only ever send ApiVersions and Metadata.
+	// greetings is the number of initial requests on a connection to which restAfter does not apply: after each of them,
+	// an idle connection releases its goroutines at once. Many connections only ever send ApiVersions and Metadata.
 	greetings = 2
 )
 

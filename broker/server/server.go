@@ -44,8 +44,8 @@ type Server struct {
 	slots          *connectionSlots
 	pacer          *pacer
 	rate           addressRate
-	requests       *memory.Pool  // memory for all requests being read or handled
-	responseMemory *memory.Pool  // memory for all unsent responses
+	requests       *memory.Pool  // the memory budget for requests being read or handled
+	responseMemory *memory.Pool  // the memory budget for unsent responses
 	ofLogins       *memory.Pool  // memory for the requests of unauthenticated clients
 	draining       chan struct{} // closed when shutdown begins
 	lastID         atomic.Uint64
@@ -140,8 +140,8 @@ func (s *Server) Close() error {
 	return errors.Join(failures...)
 }
 
-// Run serves all listeners until ctx ends, and then stops gracefully: it accepts nothing more, lets requests in
-// flight finish, sends pending responses, and closes. It returns when no connection and no goroutine is left.
+// Run serves all listeners until ctx ends, and then stops gracefully: it stops accepting connections, and allows
+// GracePeriod for requests in flight to finish and responses to be sent. It returns when all connections are closed.
 func (s *Server) Run(ctx context.Context) error {
 	// Connections get their own context, so that requests in flight can finish after ctx ends.
 	connections, cut := context.WithCancel(context.WithoutCancel(ctx))

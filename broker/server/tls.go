@@ -138,7 +138,7 @@ func (t *tlsLayer) Read(p []byte) (int, error) {
 	if n := t.owner.frames.ready.read(t.owner.sender.raw, p); n > 0 {
 		return n, nil
 	}
-	return 0, os.ErrDeadlineExceeded // the only error after which a tls.Conn can still read
+	return 0, os.ErrDeadlineExceeded // a temporary error, after which a tls.Conn can still read
 }
 
 // Write implements net.Conn.

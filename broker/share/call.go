@@ -182,8 +182,8 @@ func (c *Call) Done() <-chan struct{} { return c.done }
 // LockDuration returns the duration of the acquisition locks on the records that the call acquires.
 func (c *Call) LockDuration() time.Duration { return c.rules.LockDuration }
 
-// Results returns the results of the partitions that the request lists, and of any other partitions in the session that
-// have records or an error. Call it after Done is closed.
+// Results returns the results of the partitions that the request lists and either fetches or acknowledges, and of any
+// other fetched partitions that have records or an error. Call it after Done is closed.
 func (c *Call) Results() []Result {
 	results := slices.Grow([]Result(nil), len(c.request.Partitions))
 	for i := range c.items {

@@ -26,7 +26,7 @@ type extent struct {
 type positions struct{ start, end int64 }
 
 // newExtent takes ownership of records, which were read from wanted.Start on. It indexes batches until they cover as
-// many deliverable offsets as the wanted range has. Markers and aborted batches do not count.
+// many deliverable offsets as the wanted range has. Markers do not count, nor do aborted batches under read_committed.
 func newExtent(records replica.FetchResult, wanted window.Wanted, isolation replica.Isolation, buffers *sync.Pool) (
 	*extent, error,
 ) {
@@ -77,7 +77,8 @@ func (e *extent) index(offset int64) int {
 	return sort.Search(len(e.Batches), func(i int) bool { return e.Batches[i].End > offset })
 }
 
-// within returns the batches, from offset on, that fit into maxBytes.
+// within returns the batches, from offset on, that fit into maxBytes. If atLeastOne is set, it includes the first batch
+// even if that is larger.
 func (e *extent) within(offset int64, maxBytes int, atLeastOne bool) window.Read {
 	first := e.index(offset)
 	rest := e.positions[first:]

@@ -31,7 +31,8 @@ func shortGroup(group string) string {
 	return strings.ToValidUTF8(group[:maxLetterGroup-len(suffix)], "") + suffix
 }
 
-// billRejections charges the next dead letters to a member's quota if its acknowledgements reject records.
+// billRejections charges the next dead letters to a member's quota if the member holds records and its acknowledgements
+// include a rejection.
 func (p *partition) billRejections(owner window.Owner, acks []window.Acknowledgement, quota Quota) {
 	rejects := func(ack window.Acknowledgement) bool { return slices.Contains(ack.Types, window.Reject) }
 	if slices.ContainsFunc(acks, rejects) && p.holds(owner) {

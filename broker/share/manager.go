@@ -37,7 +37,7 @@ type Options struct {
 	Now                func() time.Time     // the wall clock, for timestamps
 }
 
-// Manager holds the share sessions and share partitions of a broker. Without requests it has no goroutine or timer.
+// Manager holds the share sessions and share partitions of a broker. It starts goroutines and timers on demand.
 type Manager struct {
 	options    Options
 	started    time.Time

@@ -14,8 +14,8 @@ import (
 const (
 	// keepStats is how long a group's counters are kept after its last share partition on this broker has closed.
 	keepStats = time.Hour
-	// maxIdleStats is the number of tracked groups above which a group's counters are dropped as soon as its last share
-	// partition closes.
+	// maxIdleStats limits the counters kept for idle groups. While more groups than this are tracked, a group's counters
+	// are dropped as soon as its last share partition closes.
 	maxIdleStats = 1000
 )
 

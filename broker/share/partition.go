@@ -192,8 +192,8 @@ func (p *partition) acknowledge(owner window.Owner, acks []window.Acknowledgemen
 	return p.save(), nil
 }
 
-// release releases the records that a session has acquired. If this broker no longer leads the partition, it does
-// nothing, so their delivery counts do not rise.
+// release releases the records that a session has acquired. If this broker no longer leads the partition, it leaves
+// them alone, so their delivery counts do not rise.
 func (p *partition) release(owner window.Owner) {
 	rules := p.manager.options.Settings(p.group)
 	p.update(func() {

@@ -20,7 +20,7 @@ const (
 	FinalEpoch   int32 = -1
 )
 
-// maxUnknown limits how many partitions a session keeps that cannot be looked up, such as unknown ones. Further such
+// maxUnknown limits the partitions in a session whose lookup fails, for example because they do not exist. Further such
 // partitions get their error once, and are then dropped from the session.
 const maxUnknown = 1024
 
@@ -48,7 +48,7 @@ type entry struct {
 	id kafka.TopicIDPartition
 	// Whether the session fetches the partition; if not, the entry stays only while the member holds records.
 	fetched   bool
-	partition *partition // nil unless this broker leads the partition
+	partition *partition // the share partition that the session has joined; nil if there is none
 }
 
 // admit finds or opens the session of a request, and advances its epoch. The caller holds mu.
@@ -257,7 +257,8 @@ func (m *Manager) prune(s *session, left []*partition) {
 	m.leave(s, left)
 }
 
-// rotate makes the session's next fetch start with the partition after served, so that all partitions get their turn.
+// rotate makes the session's next fetch start with the partition that follows the entry served, so that all partitions
+// get their turn.
 func (m *Manager) rotate(s *session, served *entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// AppendWithEpochs calls appendAll, which must append the fetched batches in records, and takes the start offsets of
-// their epochs from leaders, the leader's epoch history. If compaction has removed an epoch's first batches, only the
-// leader knows its start offset. Recovery could not derive that offset from the batches, so it is written to the epoch
-// file before the append. A history that contradicts the batches is ignored.
+// AppendWithEpochs calls appendAll, which must append the fetched batches in records. It copies the start offsets of
+// their epochs from the leader's epoch history, passed as leaders. If compaction has removed an epoch's first batches,
+// only the leader knows its start offset. Recovery could not derive that offset from the batches, so it is written to
+// the epoch file before the append. A history that contradicts the batches is ignored.
 func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders epochs.History,
 	appendAll func() error,
 ) error {

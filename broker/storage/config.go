@@ -14,7 +14,7 @@ type Config struct {
 	SegmentMs          int64 // segment.ms, measured by record timestamps; 0 = Kafka's default of seven days
 	SegmentJitterMs    int64 // segment.jitter.ms: segments roll up to this much earlier
 	SegmentIndexBytes  int32 // segment.index.bytes; 0 = Kafka's default of 10 MiB
-	IndexIntervalBytes int32 // index.interval.bytes; 0 = an entry for every batch
+	IndexIntervalBytes int32 // index.interval.bytes; 0 = an entry for every batch but a segment's first
 	// FlushMessages is flush.messages: an append waits for a flush if it leaves at least this many records unflushed. 0
 	// disables it.
 	FlushMessages   int64
@@ -53,13 +53,13 @@ func (c Config) withDefaults() Config {
 type FlushPolicy int32
 
 const (
-	// FlushGroup is group commit: it flushes after at most 10 ms or 1 MiB, or as soon as a request waits. The high
-	// watermark never passes the flushed offset.
+	// FlushGroup is group commit: it requests a flush after 10 ms or 1 MiB, or as soon as a request waits. The high
+	// watermark does not advance past the flushed offset.
 	FlushGroup FlushPolicy = iota
 	// FlushOS leaves writeback to the operating system and relies on replication for durability, as Kafka does. Segments
 	// are still flushed when they are sealed, so that recovery at startup is limited to the active ones.
 	FlushOS
-	// FlushSoon flushes within a second. Commits do not wait for it, because other replicas have the records.
+	// FlushSoon requests a flush within a second. Commits do not wait for it, because other replicas have the records.
 	FlushSoon
 )
 

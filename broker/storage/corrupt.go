@@ -156,8 +156,8 @@ func (l *Log) noteDamage(s *segment, err error) bool {
 // unreadableAfter is how long I/O errors must persist before a segment counts as corrupt.
 const unreadableAfter = 10 * time.Second
 
-// staysUnreadable records an I/O error on the segment. It reports whether the first such error since the last scrub is
-// at least unreadableAfter old.
+// staysUnreadable records an I/O error on the segment. It reports whether the first such error since the last
+// successful scrub is at least unreadableAfter old.
 func (s *segment) staysUnreadable() bool {
 	now := int64(s.env.uptime()) + 1
 	s.unreadableSince.CompareAndSwap(0, now)

@@ -257,7 +257,8 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	if saved.FlushedOffset > start {
 		return &MissingError{PartitionDir: l.partitionDir().path(), Start: start, EndOffset: saved.FlushedOffset}
 	}
-	// Delete any state left by an earlier log of the partition, now stray or lost, because it describes that log's files.
+	// Delete the segment states and other keys left by an earlier log of the partition, because they describe that log's
+	// files. The kinds listed here are kept.
 	if err := deleteKeys(l.env.store, l.keys, checkpointKind, producerKind, homeKind, targetKind, moveKind); err != nil {
 		return err
 	}

@@ -126,8 +126,8 @@ func (d *directory) checkReserve(size int, now int64) error {
 }
 
 // RoomForLogs returns an error if there is too little disk space to create logs: the metadata directory or an online
-// log directory has less than a quarter of firn.log.dirs.reserve.bytes free. A log whose creation fails would be
-// offline until the next start.
+// log directory has less than a quarter of firn.log.dirs.reserve.bytes free. A partition whose log cannot be created
+// would be offline until a retry succeeds.
 func (m *Manager) RoomForLogs() error {
 	env := m.env
 	if env.reserve <= 0 {

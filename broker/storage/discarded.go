@@ -22,7 +22,8 @@ func (l *Log) NoteDiscard(from int64) {
 	}
 }
 
-// comparingDiscarded wraps recall to report a loss if the bucket lacks records that NoteDiscard has noted.
+// comparingDiscarded wraps recall, which reads a log's state from the bucket. The wrapper reports a loss if the bucket
+// lacks records that NoteDiscard has noted.
 func (m *Manager) comparingDiscarded(l *Log, recall Recall) Recall {
 	return func(ctx context.Context, id kafka.TopicIDPartition, endOffset int64) (*RestoredLog, error) {
 		restored, err := recall(ctx, id, endOffset)

@@ -18,7 +18,8 @@ import (
 // offsets both ascend. It is copy-on-write, so returned slices never change.
 type leaderEpochs struct {
 	entries epochs.History
-	// assigned is set if the last epoch has no records yet. That entry is left out of the epoch file.
+	// assigned is set if the last epoch has no records yet. That entry is normally left out of the epoch file; see
+	// Log.epochsToWrite.
 	assigned bool
 }
 

@@ -36,7 +36,7 @@ func (l *Log) Lead(epoch kafka.LeaderEpoch) {
 	l.beginEpoch()
 }
 
-// beginEpoch starts the leader's epoch at the log end offset, unless it already has records. It needs mu.
+// beginEpoch starts the leader's epoch at the log end offset, unless the epoch already has records. l.mu must be held.
 func (l *Log) beginEpoch() {
 	l.epochs.dropAssigned()
 	if l.epochs.assign(l.epoch, l.endOffset.Load()) {
@@ -60,7 +60,8 @@ func (l *Log) Follow(epoch kafka.LeaderEpoch) {
 	l.epochs.dropAssigned() // drop an epoch without records: the new leader may send records of older epochs
 }
 
-// checkLeading returns an error unless the log is the leader in this epoch. It needs mu.
+// checkLeading returns an error unless the log is the leader in this epoch and is not being truncated. l.mu must be
+// held.
 func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
 	if l.leads && epoch == l.epoch && epoch >= l.epochs.entries.Latest() && !l.truncating || breakage.NoFence {
 		return nil
@@ -69,7 +70,7 @@ func (l *Log) checkLeading(epoch kafka.LeaderEpoch) error {
 		l.topicPartition, epoch, kafka.NotLeaderOrFollower)
 }
 
-// checkFollowing returns an error unless the log is a follower in this epoch. It needs mu.
+// checkFollowing returns an error unless the log is a follower in this epoch. l.mu must be held.
 func (l *Log) checkFollowing(epoch kafka.LeaderEpoch) error {
 	if err := l.checkEpoch(epoch); err != nil || !l.leads {
 		return err
@@ -77,7 +78,7 @@ func (l *Log) checkFollowing(epoch kafka.LeaderEpoch) error {
 	return fmt.Errorf("%s is the leader in epoch %d, not a follower: %w", l.topicPartition, epoch, kafka.FencedLeaderEpoch)
 }
 
-// checkEpoch returns an error unless epoch is the log's current leader epoch. It needs mu.
+// checkEpoch returns an error unless epoch is the log's current leader epoch. l.mu must be held.
 func (l *Log) checkEpoch(epoch kafka.LeaderEpoch) error {
 	if epoch == l.epoch {
 		return nil

@@ -11,8 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// The longest delay between an append and its flush: under FlushGroup if nobody requests the flush, and under
-// FlushSoon.
+// The delays after which an append triggers a flush under FlushGroup and FlushSoon, unless one is requested earlier.
 const (
 	groupFlushDelay = 10 * time.Millisecond
 	soonFlushDelay  = time.Second
@@ -36,7 +35,7 @@ func (l *Log) RequestFlush() {
 	}
 }
 
-// scheduleFlush schedules the flush that the flush policy and flush.ms require after an append. It needs mu.
+// scheduleFlush schedules the flush that the flush policy and flush.ms require after an append. l.mu must be held.
 func (l *Log) scheduleFlush() {
 	l.unsaved.Store(true)
 	policy := l.Policy()
@@ -168,8 +167,8 @@ func (l *Log) planFlush() (flushWork, error) {
 	return work, nil
 }
 
-// epochsDue reports whether the epoch file must be written now, because it lacks epochs that recovery would not find
-// in the active segment. It needs mu.
+// epochsDue reports whether the epoch file must be written now, because it lacks epochs that recovery would not find in
+// the active segment. l.mu must be held.
 func (l *Log) epochsDue() bool {
 	return l.epochsStale < l.active().baseOffset
 }
@@ -274,7 +273,7 @@ func (l *Log) finishFlush(work flushWork) error {
 }
 
 // noteFlushed records how much of a segment's indexes is on disk. For a sealed segment, it also releases the file and
-// the in-memory indexes. It needs mu.
+// the in-memory indexes. l.mu must be held.
 func (l *Log) noteFlushed(part flushSegment) {
 	if part.writes && part.segment.indexes != nil {
 		part.segment.indexes.offsetsOnDisk = len(part.indexes.offsets)

@@ -19,10 +19,10 @@ const (
 	closeEnough = 1 << 20
 )
 
-// future is a file-by-file copy of a log that is moving to another log directory, like Kafka's future replica. Segment
-// files are append-only: truncation and compaction replace segments instead of modifying them. Copied bytes therefore
-// stay valid while the original segment is part of the log, and the log need not know about the copy. A future is not
-// safe for concurrent use.
+// future is a file-by-file copy of a log that is moving to another log directory, like Kafka's future replica. A
+// segment only grows while it is part of the log: truncation and compaction put a new *segment in its place. Copied
+// bytes therefore stay valid while the original segment is part of the log, and the log need not know about the copy. A
+// future is not safe for concurrent use.
 type future struct {
 	log      *Log
 	dir      *directory

@@ -9,21 +9,23 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Log is the local log of one partition: segments in order, of which the last is active and written to, and the state
-// that belongs to them. All methods may be called from any goroutine.
+// Log is the local log of one partition: its segments in offset order, of which the last is active, and their state. It
+// is safe for concurrent use.
 //
-// Its offsets are in this order, and only a truncation, RestoreLogStart or SetAttached moves one back:
+// Its offsets are ordered as follows. They normally only advance, but a truncation, RestoreLogStart or SetAttached can
+// lower them.
 //
 //	log start ≤ local log start ≤ last stable ≤ high watermark ≤ log end
 //
-// The flushed offset is at or below the log end; under FlushGroup the high watermark is at or below it.
+// The flushed offset is at or below the log end. Under FlushGroup, the high watermark does not advance past the flushed
+// offset.
 type Log struct {
 	topicPartition   kafka.TopicPartition
 	id               kafka.TopicID
 	keys             logKeys
 	env              *environment
 	at               atomic.Pointer[residence] // the log's location; changed only while holding swapping, flushing and mu
-	policy           atomic.Int32              // FlushPolicy
+	policy           atomic.Int32              // holds a FlushPolicy
 	onFlush          atomic.Pointer[func(flushedOffset int64)]
 	offline          atomic.Pointer[offlineError]
 	unsaved          atomic.Bool // something may have changed since the last saveCheckpoint
@@ -74,7 +76,8 @@ type Log struct {
 	segments   []*segment        // ascending; the last is active; empty only for NewAttached
 	newest     newestBatch
 	epochs     leaderEpochs
-	// The history for the epoch file, set while it is ahead of the epochs field: see adoptepochs.go.
+	// announcedEpochs is the history to write to the epoch file, while that history is ahead of the epochs field.
+	// Otherwise it is nil. See adoptepochs.go.
 	announcedEpochs      epochs.History
 	gap                  gap
 	producers            *producerState

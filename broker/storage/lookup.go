@@ -16,7 +16,7 @@ type TimestampOffset struct {
 	Epoch     kafka.LeaderEpoch // the record's leader epoch
 }
 
-// OffsetForTimestamp finds the first local record below upTo whose timestamp is at or after the one asked for. It skips
+// OffsetForTimestamp finds the first local record below offset upTo whose timestamp is at least timestamp. It skips
 // hidden records. It returns false and no error if there is no such record.
 func (l *Log) OffsetForTimestamp(timestamp, upTo int64) (TimestampOffset, bool, error) {
 	base := l.VisibleLocalStartOffset()
@@ -224,8 +224,8 @@ func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest Times
 	return v.segment.firstAtOrAfter(batch, largest.Timestamp, startOffset)
 }
 
-// largestFrom returns the record of a batch with the largest timestamp at or after startOffset, choosing the lowest
-// offset on a tie.
+// largestFrom returns the record with the largest timestamp among a batch's records from startOffset on, choosing the
+// lowest offset on a tie.
 func (v *segmentView) largestFrom(place batchPlace, startOffset int64) (TimestampOffset, error) {
 	largest := TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp}
 	batch, err := readBatch(v.file, place.position, int(place.size))

@@ -115,7 +115,7 @@ type Manager struct {
 	removal   []removal
 	moves     map[kafka.TopicIDPartition]*move
 	preferred map[kafka.TopicPartition]*directory // requested log directories of logs not yet created
-	// The log directory of each kept corrupt log, by the name it is kept under.
+	// damaged maps the directory name of each corrupt log that is being kept to its log directory.
 	damaged map[string]*directory
 	unkept  []kafka.TopicPartition // partitions whose lost records have no complete copy
 	lost    []string               // paths of the directories with lost records

@@ -7,17 +7,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are the counters of all local logs:
+// metrics holds the metrics that all local logs share. Their help texts are in newMetrics. registerSpace adds two
+// gauges:
 //
-//	firn_storage_flush_seconds            how long a flush of one log took
-//	firn_storage_segment_rolls_total      segments rolled
-//	firn_storage_recovery_cut_bytes_total bytes that recovery cut off after an unclean stop
-//	firn_storage_index_rebuilds_total     indexes rebuilt because they were missing or invalid
-//	firn_storage_offline_logs             logs that are offline because of corruption
-//	firn_storage_offline_directories      log directories that have failed
-//	firn_storage_reserve_refusals_total   appends rejected to keep the disk from filling up
-//	firn_storage_reserve_bytes            what must stay free in each directory
-//	firn_storage_free_bytes{directory}    what is free there: alert while it is still above the reserve
+//	firn_storage_reserve_bytes          the bytes that must stay free in each directory
+//	firn_storage_free_bytes{directory}  the free bytes; alert before they fall to the reserve
 type metrics struct {
 	flushSeconds       prometheus.Histogram
 	rolls              prometheus.Counter

@@ -296,7 +296,7 @@ func (m *Manager) carry(ctx context.Context, mv *move, f *future, name Naming) e
 	}
 	m.env.logger.Info("moved log to another directory", "partition", mv.topicPartition.String(),
 		"from", from.path, "to", f.dir.path, "bytes", f.log.Size(), "took", time.Since(begun))
-	// Charge the unthrottled bytes, which delays the next move; fails only if ctx has ended.
+	// Charge the bytes that were copied without throttling, which delays the next move. Spend fails only if ctx has ended.
 	_, _ = m.moveRate.Spend(ctx, f.unpaid)
 	return nil
 }

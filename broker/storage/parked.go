@@ -32,7 +32,7 @@ type Deletion struct {
 	// the log, because it may have to upload the remaining records.
 	Deleted, Park bool
 	// Index is the deletion's index in the metadata log. A broker epoch below Index shows that the broker has not
-	// restarted since the deletion, when it was counted as in sync.
+	// restarted since the deletion, so it cannot have lost records in a crash since then.
 	Index uint64
 	// FirstEpoch and FormerNames are set if a deletion was undone: they are the restored topic's first leader epoch and
 	// its earlier names. A log from before FirstEpoch, or under a former name, is outdated.

@@ -204,7 +204,8 @@ type reach struct {
 	offsets   []byte // the offset index, if it is in memory
 }
 
-// reach returns the segment's readable range. It needs Log.mu, unless the log is not in service yet.
+// reach returns the segment's readable range. The caller must hold Log.mu, unless the segment cannot change
+// concurrently, as during recovery.
 func (s *segment) reach() reach {
 	r := reach{segment: s, size: s.state.Size, endOffset: s.state.EndOffset}
 	if s.indexes != nil {

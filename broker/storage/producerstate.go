@@ -111,8 +111,8 @@ func newProducerState(endOffset int64, expireMs *atomic.Int64) *producerState {
 	}
 }
 
-// check validates a batch's producer epoch and sequence before an append, and detects duplicates. Batches from a
-// coordinator have no sequences, so they are never duplicates.
+// check validates a batch's producer epoch and sequence before an append. If the batch is a duplicate, known describes
+// the original. Batches from a coordinator have no sequences, so they are never duplicates.
 func (s *producerState) check(batch record.Batch, opts AppendOptions) (known producedBatch, duplicate bool, err error) {
 	p := s.producers[batch.ProducerID()]
 	if p != nil && s.expired(p, opts.AppendedAt) {

@@ -191,9 +191,9 @@ func (l *Log) recallPast(ctx context.Context, recall Recall) error {
 	return l.inherit(restored, start)
 }
 
-// recallNothing lets the log accept appends without reading state from the bucket, for when no remote records directly
-// precede start. It returns errBegunAgain if the log end offset has changed or a truncation is running. The truncation
-// requests another recall when it is done.
+// recallNothing lets the log accept appends without reading state from the bucket. It is used if no remote records
+// directly precede start. It returns errBegunAgain if the log end offset has changed or a truncation is running. The
+// truncation wakes RunRecalls again when it is done.
 func (l *Log) recallNothing(start int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

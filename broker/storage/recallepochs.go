@@ -43,8 +43,9 @@ func (l *Log) retryEpochs(ctx context.Context, recall Recall) error {
 	return err
 }
 
-// RecallEpochs reads the missing leader epochs from the bucket and the local segments. After it succeeds, AwaitsEpochs
-// is false. RunRecalls calls it for the logs in service, but not for parked logs.
+// RecallEpochs reads the missing leader epochs from the bucket and the local segments. After it succeeds on an open
+// log, AwaitsEpochs is false. RunRecalls calls it for the logs in service, but not for the logs of deleted topics that
+// are kept for upload.
 func (l *Log) RecallEpochs(ctx context.Context, recall Recall) error {
 	if !l.lacksEpochs.Load() {
 		return nil

@@ -7,10 +7,10 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// If a partition's log directory is lost, the controller may assign another one, where the log is recreated. The
-// state database records each log's log directory. That distinguishes a reassignment from a partition directory that
-// was removed by hand, which must not be mistaken for an empty log, even if the broker crashes before it recreates
-// the log.
+// If a partition's log directory is lost, the controller may assign another one, where the log is recreated. The state
+// database records each log's log directory. A reassignment can thus be told apart from a partition directory that was
+// removed by hand, even if the broker crashes before it recreates the log. A removed partition directory must not be
+// mistaken for an empty log.
 
 // GiveUp discards a log whose replica is now assigned to another log directory. from is the id of its old log
 // directory. The partition directory is renamed as a stray, which an erasure can remove. Files in a failed log

@@ -18,7 +18,7 @@ type segment struct {
 	env          *environment
 	// The log file's entry in env.files; the Log holds a reference while the file has unflushed data.
 	data     resource[vfs.File]
-	writable atomic.Bool // open the log file for writing too; set for the active segment
+	writable atomic.Bool // open the log file for writing too; stays set after the segment is sealed
 	// maps is the entry in env.maps for a sealed segment's memory-mapped indexes. It is replaced if they turn out to be
 	// invalid.
 	maps           atomic.Pointer[resource[*indexMaps]]

@@ -9,8 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// MoveLogStart advances the log start offset, at most to the high watermark, for DeleteRecords, retention or a new
-// remote start. The change is durable on return. MoveLocalStart deletes the files later.
+// MoveLogStart durably advances the log start offset, for DeleteRecords, retention or a new remote start. It returns a
+// *RangeError if offset is above the high watermark, and does nothing if offset is not above the current start.
+// MoveLocalStart deletes the files later.
 func (l *Log) MoveLogStart(offset int64) error {
 	if err := l.Err(); err != nil {
 		return err

@@ -8,20 +8,21 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// What the state database holds for a log. A key is the topic id (16 bytes), the partition (int32), a kind and, for
-// segments and producers, an offset (int64), all big-endian, so that a log's keys lie together in order.
+// The kinds of entries that the state database holds for a log. A key consists of the topic id (16 bytes), the
+// partition (int32), the kind and, for some kinds, an offset (int64). All are big-endian, so that a log's keys are
+// adjacent and sorted.
 //
-//	'c'          checkpoint: flushed offset, high watermark and where the log begins
-//	's' + base   a segment: its end, size, largest timestamp and append times
-//	'v' + base   the checksum of a segment's indexes, and when it was last scrubbed
-//	'p' + offset the producers as of that offset: at the base of each local segment, and the newest at a clean stop
-//	'e'          the leader epochs at a clean stop, if the epoch file lagged behind then; ignored after a crash
-//	'k'          how far the log cleaner has come with each copy of the log
-//	'd'          the first dirty offset, as older releases store it for the one copy that they compact
+//	'c'          checkpoint: the flushed offset, high watermark and start offsets
+//	's' + base   a segment's end offset, size, largest timestamp and append times
+//	'v' + base   a segment's checksums, and when it was last scrubbed
+//	'p' + offset producer state at a segment's base offset, or at the log end after a clean shutdown
+//	'e'          the leader epochs at a clean shutdown, if the epoch file was stale; ignored after a crash
+//	'k'          the progress of compaction in the local and the remote segments
+//	'd'          the first dirty offset, as older releases store it
 //	'h'          the id of the log directory to which the log belongs
 //	'f'          the id of the log directory to which the log is to move
-//	'm'          in which of two log directories the log is, while the metadata may name the other one
-//	'w' + base   a rewritten segment that is about to replace others
+//	'm'          the log's actual log directory, while the metadata may name a different one
+//	'w' + base   a rewritten segment that is about to replace existing segments
 //
 // Each value begins with a version byte. Segment and producer state that does not match the log is rebuilt.
 const (

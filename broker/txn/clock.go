@@ -224,7 +224,8 @@ type unusedID struct {
 	wanted chan struct{}
 }
 
-// use calls decide, with the spare id if t's epochs are exhausted. The id is consumed only if the decision is written.
+// use calls decide, with the spare id if t's epochs are exhausted, and otherwise with −1. A spare id that is passed is
+// consumed if the decision has Write set.
 func (u *unusedID) use(t Transaction, decide func(unused int64) Decision) Decision {
 	if !t.exhausted() {
 		return decide(NoProducer.ID)

@@ -29,7 +29,7 @@ type job struct {
 	transaction Transaction
 }
 
-// jobs is the queue of transactions whose markers must be written. It holds at most one job for each transactional id.
+// jobs is the queue of transactions whose markers must be written.
 type jobs struct {
 	mu     sync.Mutex // guards the fields below; no other lock is taken under it
 	queued []job

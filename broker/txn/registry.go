@@ -27,7 +27,8 @@ type entry struct {
 	committed atomic.Int64 // end offset of the id's newest committed record
 	touched   time.Time
 	account   memory.Account
-	// Charged for the memory: the first principal to initialize the id since it was loaded; may be empty.
+	// user is charged for the id's memory. It is the first principal to initialize the id since it was loaded, and may be
+	// empty.
 	user     string
 	deadline time.Time // when the ongoing transaction times out
 	parked   []*call   // calls that wait for the markers

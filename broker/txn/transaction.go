@@ -45,7 +45,7 @@ type Transaction struct {
 	TimeoutMs  int32
 	StartedMs  int64 // when the transaction started, in Unix ms; −1 in state Empty
 	UpdatedMs  int64 // when the record was last written, in Unix ms
-	// Version is the transaction protocol version of the last state change.
+	// Version is the transaction protocol version with which partitions were last added or a transaction was last ended.
 	Version int16
 }
 

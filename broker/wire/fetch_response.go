@@ -31,7 +31,7 @@ type FetchPartitionResponse struct {
 	HighWatermark    int64 // −1 if unknown, like the next two offsets
 	LastStableOffset int64
 	LogStartOffset   int64
-	// AbortedTransactions is nil for read_uncommitted, which is null on the wire, and non-nil for read_committed.
+	// AbortedTransactions lists the aborted transactions in Records, for a read_committed fetch. Nil is encoded as null.
 	AbortedTransactions []AbortedTransaction
 	// PreferredReadReplica is the replica to fetch from instead, or −1 (v11 and later).
 	PreferredReadReplica kafka.BrokerID
@@ -45,7 +45,8 @@ type FetchPartitionResponse struct {
 	Cleaned int64
 	// EpochStarts tell a follower of a compacted partition where leader epochs start (v12 and later).
 	EpochStarts epochs.History
-	// CurrentLeader is set with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH when the leader is known (v12 and later).
+	// CurrentLeader, if not nil, is the leader hint for NOT_LEADER_OR_FOLLOWER or FENCED_LEADER_EPOCH. It can be encoded
+	// from v12 on, but the Fetch handler sets it only from v16 on.
 	CurrentLeader *Leader
 }
 

@@ -10,8 +10,8 @@ type Size struct {
 	Dense   bool
 	// Outer counts the entries of the outermost lists, and Inner the entries of nested lists.
 	Outer, Inner int64
-	// Names is the sum, over all list entries, of the lengths of the names in the enclosing structures. A handler may
-	// copy a group's or topic's name into a key or an error message for each partition.
+	// Names is the sum, over all list entries, of the lengths of the entry's own strings and of the names in its enclosing
+	// structures. A handler may copy a group's or topic's name into a key or an error message for each partition.
 	Names int64
 	// Lossy counts the strings in the outermost lists that contain U+FFFD, the Unicode replacement character.
 	Lossy int64

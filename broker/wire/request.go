@@ -72,7 +72,7 @@ type Streak struct {
 // Anonymous is the principal of a client that has authenticated neither with SASL nor with a certificate.
 const Anonymous = "User:ANONYMOUS"
 
-// SetPrincipal sets the authenticated principal, such as "User:alice". Only ApiVersions may be handled before that.
+// SetPrincipal sets the authenticated principal, such as "User:alice". Until it is called, the principal is Anonymous.
 func (c *Conn) SetPrincipal(principal string) { c.principal.Store(&principal) }
 
 // Principal returns the client's principal, or Anonymous.

@@ -25,8 +25,8 @@ func (r *Response) RaiseThrottle(key, version int16, wait time.Duration) {
 	binary.BigEndian.PutUint32(field, uint32(r.throttleMs))
 }
 
-// throttlePosition returns the position of throttle_time_ms in the response frames of an API version, or 0 if the field
-// is absent or not at the start of the body.
+// throttlePosition returns the position of throttle_time_ms in the response frames of an API version. It returns 0
+// unless that field is the first in the body or, for OffsetDelete, follows the error code.
 func throttlePosition(key, version int16) int {
 	body := kmsg.ResponseForKey(key)
 	throttling, ok := body.(kmsg.SetThrottleResponse)

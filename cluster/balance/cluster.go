@@ -25,7 +25,7 @@ type Role uint8
 // The roles of brokers.
 const (
 	Open    Role = iota // can gain and lose replicas
-	Closed              // keeps its replicas and gains none; its partitions change only if they must
+	Closed              // gains no replicas, and loses one only if the replication factor is lowered
 	Leaving             // loses all its replicas
 )
 

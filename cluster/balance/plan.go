@@ -85,7 +85,7 @@ type broker struct {
 	index  int // the broker's index in planner.open
 	rack   int
 	role   Role
-	count  int64 // the number of replicas on the broker
+	count  int64 // number of replicas of the goal's topics on the broker
 	bytes  int64
 	beside int // number of replicas of topics outside Goal.Topics
 	// movable lists the partitions whose replica on this broker may move. They are indexes into planner.partitions, in

@@ -87,9 +87,9 @@ func (c Client) Status(ctx context.Context) ([]Status, error) {
 // maxAttemptPause is the longest wait between two attempts to promote.
 const maxAttemptPause = time.Second
 
-// Promote opens linked topics for writes, either all or none of them. It retries until the timeout, even across a
-// controller change, and then returns an error that lists what blocked the promotion. The last attempt may outlast the
-// timeout.
+// Promote opens linked topics for writes, either all or none of them. Unless the request is rejected outright, it
+// retries until the timeout, even across a controller change, and then returns an error that lists what blocked the
+// promotion. The last attempt may outlast the timeout.
 func (c Client) Promote(ctx context.Context, change Change) (Promotion, error) {
 	timeout := cmp.Or(change.Timeout, DefaultTimeout)
 	backoff, start := retry.Backoff{Min: maxAttemptPause / 16, Max: maxAttemptPause}, time.Now()

@@ -148,8 +148,8 @@ func describeTopic(topic image.TopicInfo, found logs, known *topicKnowledge, now
 	return s
 }
 
-// sourceEnds returns the source's end offsets for a topic, indexed by partition. For a partition whose leader reports
-// no end offset, it keeps the previous value from before.
+// sourceEnds returns the source's end offsets for a topic, indexed by partition. before holds the previous end offsets,
+// which are kept for the partitions whose leaders report none.
 func (l logs) sourceEnds(topic image.TopicInfo, before []int64) []int64 {
 	ends := make([]int64, topic.PartitionCount)
 	copy(ends, before)

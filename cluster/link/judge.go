@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The functions of this file are pure. Most return blockers: sentences that say why topics cannot be promoted yet.
+// The functions of this file do no I/O. Most return blockers: messages that explain why topics cannot be promoted yet.
 
 type offsets = map[kafka.TopicPartition]source.Result[source.Offset]
 

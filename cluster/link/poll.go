@@ -232,8 +232,9 @@ func (p *pass) missedTombstones(found logs) (again []image.TopicInfo) {
 	return again
 }
 
-// withoutUsed filters out the topics that consumer groups have read in this cluster. Replacing such a topic with a new
-// copy would reset those groups to their offsets at the source.
+// withoutUsed filters out the topics in which a group's offset was set in this cluster rather than copied. Replacing
+// such a topic with a new copy would reset the group to its offsets at the source. If the check fails, it returns no
+// topics.
 func (p *pass) withoutUsed(ctx context.Context, topics []image.TopicInfo) []image.TopicInfo {
 	if len(topics) == 0 {
 		return nil

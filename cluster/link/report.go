@@ -32,17 +32,18 @@ type Report struct {
 
 	CutEpoch  kafka.LeaderEpoch // the epoch of the last copied batch, if the partition is promoted
 	LastEpoch kafka.LeaderEpoch // the epoch of the last batch, or -1
-	Producers []int64           // the ids of the producers that have written transactions
+	Producers []int64           // the ids of the transactional producers in the log's producer state
 	Discard   string            // why the records written since the promotion cannot be discarded, if the topic is sealed
 	LastBatch Fingerprint       // zero if the log is empty or its end is not committed
 
-	// The fields below are set only while the partition is being copied.
+	// The fields below describe the progress of the copy, while the partition is being copied. Waiting is also set if
+	// ending the copied transactions fails during a promotion.
 	SourceEnd    int64         // the source's high watermark at the last contact, or -1
 	Verified     bool          // the source has confirmed in this leader epoch that the log does not diverge
 	CaughtUp     bool          // this leader has reached an end offset of the source at least once
 	Readable     bool          // the records copied by the time CaughtUp was set are committed
 	SinceContact time.Duration // the time since the source's last response, or since the copy began
-	Behind       time.Duration // the time since the log last had all records of the source; 0 if it has them
+	Behind       time.Duration // the time since the copy was last caught up, or has been stalled; 0 if it is current
 	Bytes        int64         // the bytes that this leader has copied
 	Throttled    time.Duration // the throttle time that the source last returned
 	Waiting      string        // why the copy is temporarily blocked; empty if it is not

@@ -49,7 +49,7 @@ type knowledge struct {
 
 type topicKnowledge struct {
 	configsAt      time.Time // when its settings were last read
-	retentionMs    int64     // retention.ms at the source; 0 if unknown
+	retentionMs    int64     // retention.ms at the source; -1 if unlimited or only compacted; 0 if unknown
 	warning        string
 	rejected       string  // why an existing topic cannot become a copy
 	sourceEnds     []int64 // the source's last known end offsets; never changed in place
@@ -159,7 +159,7 @@ func listed(reasons []string) string {
 // repairPause is the wait between two attempts to finish an interrupted change.
 const repairPause = 500 * time.Millisecond
 
-// runRepairs finishes the changes that a failure has interrupted, until ctx ends. It never waits for the source.
+// runRepairs finishes the changes that a failure has interrupted, until ctx ends. It does not contact the source.
 func (t *task) runRepairs(ctx context.Context) {
 	for t.turn.Enter(ctx) == nil {
 		blockers, err := t.repair(ctx)

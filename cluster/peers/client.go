@@ -32,7 +32,7 @@ type Options struct {
 type Client struct {
 	options   Options
 	formatter *kmsg.RequestFormatter
-	work      chan struct{} // wakes Run when a connection is added to start
+	work      chan struct{} // wakes Run when a connection is appended to the start field
 
 	mu          sync.Mutex // guards the fields below
 	connections map[kafka.BrokerID]*connection
@@ -50,7 +50,7 @@ func New(options Options) *Client {
 	}
 }
 
-// Run opens the connections and reads from them until ctx ends. Nothing is sent before it runs.
+// Run opens the shared connections and reads from them until ctx ends. Client.Send depends on it, but a Line does not.
 func (c *Client) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -248,7 +248,8 @@ func (q *Questions) take(to target, once bool) *Line {
 	return nil
 }
 
-// keep returns a connection to the idle pool, and frees its buffers if they are large.
+// keep returns a connection to the idle pool, and frees its buffers if they are large. If the pool is full or Stop has
+// been called, it closes the connection instead.
 func (q *Questions) keep(broker kafka.BrokerID, line *Line) {
 	if line.in.Cap() > keptResponseBytes || cap(line.out) > keptResponseBytes {
 		line.in, line.out = bytes.Buffer{}, nil

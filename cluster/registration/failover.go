@@ -51,8 +51,8 @@ func (r *Registrar) failOver(img *image.Image) command.Command {
 	return cmd
 }
 
-// noteReturn passes a heartbeat to the failure detector. It counts and logs a false alarm if the broker was considered
-// lost.
+// noteReturn passes a heartbeat to the failure detector. It counts and logs a false alarm if a broker that was
+// considered lost has returned within its session, in the same broker epoch.
 func (r *Registrar) noteReturn(heartbeat controller.Heartbeat) {
 	if !r.detector.Beat(r.sessions, heartbeat) {
 		return

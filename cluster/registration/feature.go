@@ -12,8 +12,8 @@ const (
 // Features returns the features that this release supports, with their ranges of levels.
 func Features() []command.FeatureRange { return FeaturesUpTo(NewestLevel) }
 
-// FeaturesUpTo is like Features, but with level as the highest supported level. Tests use it to simulate an older
-// release.
+// FeaturesUpTo is like Features, but with level as the highest supported feature level. Tests use it to simulate an
+// older release.
 func FeaturesUpTo(level int16) []command.FeatureRange {
 	return []command.FeatureRange{{Name: Feature, Min: 0, Max: level}}
 }

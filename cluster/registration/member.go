@@ -47,8 +47,8 @@ type MemberOptions struct {
 	HeartbeatInterval time.Duration
 	// Registered, if set, is called with the broker epoch of each registration.
 	Registered func(epoch int64)
-	// LogEnd returns the leader epoch of a partition's last record, and its log end offset. It is nil on a node
-	// without logs.
+	// LogEnd returns the leader epoch of a partition's last record, and its log end offset. If LogEnd is nil, the broker
+	// reports no log end offsets.
 	LogEnd func(kafka.TopicPartition) (epoch kafka.LeaderEpoch, offset int64, found bool)
 }
 

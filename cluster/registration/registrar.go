@@ -183,7 +183,7 @@ func (r *Registrar) attend(ctx context.Context) (time.Duration, bool) {
 		}
 	}
 	if len(due) > 0 {
-		return 0, true // the new image may require more commands
+		return 0, true // run again at once, because the new image may require more commands
 	}
 	if !r.options.ControllerOnly && r.sessions.Awaits(r.options.NodeID) {
 		return retryPause, true // poll, because the local broker sends no heartbeats

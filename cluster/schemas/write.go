@@ -25,7 +25,8 @@ type changeResponse struct {
 	Retry    string // if not empty, the reason why nothing was appended; the caller should retry
 }
 
-// Write sends a change to the leader of _schemas, and returns once it is committed or rejected.
+// Write sends a change to the leader of _schemas, and waits up to requestTimeout until it is committed or rejected. It
+// answers a registration itself if the schema is already registered.
 func (s *Service) Write(ctx context.Context, change registry.Change) (result registry.Result, err error) {
 	err = retryRequest(ctx, func(ctx context.Context) error {
 		at, err := s.catchUp(ctx)

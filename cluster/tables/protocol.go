@@ -98,8 +98,7 @@ type Report struct {
 // applied to it.
 type Misfits struct {
 	Count int64
-	// Advice describes the misfits and what to do about them. It is empty if Count is within the number that the user has
-	// accepted.
+	// Advice describes the misfits and what to do about them. It is empty if the table's options tolerate them.
 	Advice []string
 }
 

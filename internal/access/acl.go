@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Resource is a topic, a group, a transactional id or the cluster.
+// Resource is the object of an ACL, such as a topic, a group, a transactional id or the cluster.
 type Resource struct {
 	Type ResourceType
 	Name string

@@ -10,8 +10,8 @@ const Release = "0.6"
 
 const modulePath = "github.com/firnlog/firn"
 
-// releaseVersion and releaseRevision are set at link time by packaging/release.sh and the Dockerfile. The revision ends
-// in -dirty if the working tree had uncommitted changes.
+// releaseVersion and releaseRevision are set at link time: both by packaging/release.sh, and the version also by the
+// Dockerfile. The revision ends in -dirty if the working tree had uncommitted changes.
 var releaseVersion, releaseRevision string
 
 // Build identifies a binary.
@@ -52,8 +52,8 @@ func buildOf(info *debug.BuildInfo) Build {
 	return build
 }
 
-// versionOf returns the version to report for a Go module version. For a development build or an untagged commit, it
-// derives the version from Release.
+// versionOf returns the version to report for a Go module version. For a development build or a v0.0.0 pseudo-version,
+// it derives the version from Release.
 func versionOf(module string) string {
 	const release = "v" + Release + ".0"
 	if module == "" || module == "(devel)" {

@@ -11,7 +11,8 @@ func MemoryLimit(files fs.FS) (bytes int64, found bool) {
 	return controller{"memory", limitV1, limitV2}.least(files)
 }
 
-// limitV2 returns the lower of memory.max and memory.high, above which the kernel throttles a group severely.
+// limitV2 returns the lower of memory.max and memory.high. memory.high counts as a limit because the kernel severely
+// throttles a group that exceeds it.
 func limitV2(files fs.FS, folder string) int64 {
 	return min(readLimit(files, folder, "memory.max"), readLimit(files, folder, "memory.high"))
 }

@@ -31,7 +31,7 @@ func readCAs(location string) ([]byte, error) {
 			continue
 		}
 		data, err := readFile(file)
-		// Skip unreadable files, such as a private key in the same directory.
+		// Skip files that lack read permission, such as a private key in the same directory.
 		if err != nil && !errors.Is(err, fs.ErrPermission) {
 			return nil, err
 		}

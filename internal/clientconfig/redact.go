@@ -16,8 +16,8 @@ type redactedError struct {
 func (e redactedError) Error() string { return e.text }
 func (e redactedError) Unwrap() error { return e.cause }
 
-// redact replaces each property value in err's text with <NAME>. It leaves keywords such as SASL_SSL and very short
-// values, because the error's own advice may contain the same words.
+// redact replaces property values in err's text with <NAME>. It skips credentials, keywords such as SASL_SSL, and very
+// short values, because the error's own advice may contain the same words.
 func (p clientProperties) redact(err error) error {
 	const shortest = 6
 	var pairs []string

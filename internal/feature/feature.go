@@ -3,55 +3,55 @@ package feature
 // Name is the name of the Kafka feature (KIP-584) whose value is firn's feature level.
 const Name = "firn.version"
 
-// Level 1.
+// The features that feature level 1 enables.
 const (
 	Cluster = 1 // the formats and RPCs of a cluster with more than one node
 )
 
-// Level 2.
+// The features that feature level 2 enables.
 const (
 	BrokerStatus      = 2 // brokers report their health, and unhealthy ones give up leadership
-	PublishedSettings = 2 // brokers that support this level publish their static settings in the metadata
-	NoDowngrade       = 2 // the level can no longer be lowered
+	PublishedSettings = 2 // brokers that support this feature level publish their static settings in the metadata
+	NoDowngrade       = 2 // the feature level can no longer be lowered
 )
 
-// Level 3.
+// The features that feature level 3 enables.
 const (
 	Undo            = 3 // deleted topics and records can be brought back
 	LegalHold       = 3 // a topic can be protected from everything that removes records
 	Packing         = 3 // the chunks of remote segments are compressed
-	SingleNodeFixes = 3 // the first level whose safety fixes also concern a single node
+	SingleNodeFixes = 3 // the first feature level whose safety fixes also concern a single node
 )
 
-// Level 4.
+// The features that feature level 4 enables.
 const (
 	ManagedTables = 4 // the cluster maintains Iceberg tables
 )
 
-// Level 5.
+// The features that feature level 5 enables.
 const (
 	SchemaRegistry = 5 // the schema registry accepts writes
 )
 
-// Level 6.
+// The features that feature level 6 enables.
 const (
 	ReadReplicas = 6 // a cluster can attach the bucket of another
 	Erasure      = 6 // the records of given keys can be erased
 )
 
-// Level 7.
+// The features that feature level 7 enables.
 const (
 	Kafka44APIs   = 7 // the API versions and features of Kafka 4.4 are advertised
 	ShareGroups   = 7 // the records and APIs of share groups
 	StreamsGroups = 7 // the records and APIs of streams groups
 )
 
-// Level 8.
+// The features that feature level 8 enables.
 const (
 	ClusterLinks = 8 // topics are copied from another cluster
 )
 
-// Level 9.
+// The features that feature level 9 enables.
 const (
 	CompactionHoldCheck  = 9 // a legal hold also rejects a compaction that is about to commit
 	UndoFence            = 9 // a delayed deletion request cannot delete a topic again after an undo
@@ -68,10 +68,10 @@ const (
 	LinkGaps             = 9 // a link with hidden records continues after a gap in its source
 	// A link commits a group's offsets only after it has copied the records that the group produced.
 	LinkOffsetOrder = 9
-	TableOptions    = 9 // managed tables support all options of `firn export`
+	TableOptions    = 9 // managed tables accept more options, such as column types and compression
 )
 
-// Level 10, which is not released yet.
+// The features of feature level 10, which is not released yet.
 const (
 	Backup               = 10 // the continuous backup
 	GuardedRestore       = 10 // a restore detects a running cluster, and can be undone

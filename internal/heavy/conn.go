@@ -22,7 +22,7 @@ func (b *Budget) Conn(conn net.Conn) net.Conn {
 type steppedConn struct {
 	net.Conn
 	budget *Budget
-	socket syscall.RawConn // nil for a connection in memory
+	socket syscall.RawConn // nil unless Conn is a syscall.Conn, as a plain TCP connection is
 }
 
 // Read reads at most one step. Under live traffic, it waits for data before it yields. If it yielded first, all

@@ -20,7 +20,7 @@ import (
 // a tunnel or a port mapping, a different cluster may be listening there.
 const ClusterHeader = "Firn-Cluster"
 
-// Listener is the HTTP listener of a node.
+// Listener describes a node's HTTP listener or the listener of its schema registry.
 type Listener struct {
 	Host       string // as in firn.http.listener
 	Port       int    // the bound port

@@ -56,8 +56,8 @@ func skipValue(text []byte, at, depth int) int {
 	return SkipNumber(text, at)
 }
 
-// ByteAt returns text[at], or 0 if at is out of range. Since 0 starts no JSON token, callers can pass on the position
-// Invalid without checking it.
+// ByteAt returns text[at], or 0 if at is out of range. Since 0 starts no JSON token, callers need not check at for
+// Invalid first.
 func ByteAt(text []byte, at int) byte {
 	if uint(at) < uint(len(text)) {
 		return text[at]

@@ -7,11 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Errno is a Kafka protocol error code. It reaches the client unchanged: wrap it to add context, and CodeOf extracts it
-// for the response.
+// Errno is a Kafka protocol error code. It can be wrapped to add context, and CodeOf extracts it for the response.
 type Errno int16
 
-// The error codes that firn returns, named as in the protocol.
+// Error codes of the Kafka protocol.
 const (
 	None                               Errno = 0
 	UnknownServerError                 Errno = -1

@@ -142,7 +142,7 @@ func identity(key any, others []*x509.Certificate) (*tls.Certificate, error) {
 	return found, nil
 }
 
-// decodeTrusted reads a trust store. The warnings name certificates in it that are not trusted.
+// decodeTrusted returns the trusted certificates of a trust store, and warnings about the certificates that it ignores.
 func decodeTrusted(data []byte, password string) (trusted []*x509.Certificate, warnings []string, err error) {
 	var (
 		encoded  [][]byte

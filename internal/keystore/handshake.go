@@ -20,8 +20,9 @@ var ErrSilent = errors.New("the client did not start a TLS handshake")
 
 var errCrowded = errors.New("too many handshakes are in progress")
 
-// Accept performs the server side of a TLS handshake. It also returns the client's SNI name, for information only. The
-// same failure always gives the same error text. CheckServer must have succeeded.
+// Accept performs the server side of a TLS handshake. It also returns the client's SNI name, for information only.
+// Errors for common failures omit details that vary between connections, such as ports. CheckServer must have
+// succeeded.
 func (s *Store) Accept(ctx context.Context, conn net.Conn) (_ *tls.Conn, serverName string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()

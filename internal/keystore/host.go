@@ -13,7 +13,7 @@ import (
 
 // ForHost returns a copy of a client configuration that verifies the server as host, or as config.ServerName if that is
 // set. As in Java and OpenSSL, a certificate without DNS subject alternative names may match by its common name.
-// ForHost returns nil if config is nil.
+// ForHost adds no verification if config.InsecureSkipVerify is set, and returns nil if config is nil.
 func ForHost(config *tls.Config, host string) *tls.Config {
 	if config == nil {
 		return nil

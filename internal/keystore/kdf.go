@@ -106,7 +106,7 @@ func (t twoStep) key(password string, size int) ([]byte, error) {
 }
 
 // widePasswords returns the 16-bit encodings of a password to try. The first is big-endian UTF-16, as Java uses. If it
-// differs, the second widens each UTF-8 byte to two bytes, as OpenSSL 1.0 and Go's libraries do.
+// differs, the second widens each UTF-8 byte to two bytes, as OpenSSL 1.0 and the keystore-go library do.
 func widePasswords(password string) [][]byte {
 	var java, bytewise []byte
 	for _, unit := range utf16.Encode([]rune(password)) {

@@ -112,7 +112,8 @@ func (m macData) verify(content []byte, password string) error {
 	return errStorePassword
 }
 
-// keys derives a MAC key for each encoding of the password that tools use. See pkcs12Passwords.
+// keys returns the MAC's hash function and the keys to try: a single key for PBMAC1, and otherwise one for each
+// encoding of the password from pkcs12Passwords.
 func (m macData) keys(password string) (digest func() hash.Hash, keys [][]byte, err error) {
 	algorithm := m.Digest.Algorithm
 	if algorithm.Algorithm.String() == oidPBMAC1 {

@@ -10,7 +10,7 @@ type Gate struct {
 	mu     sync.Mutex // guards the fields below
 	width  int
 	inside int
-	opened chan struct{} // closed to wake the waiters; nil if there are none
+	opened chan struct{} // created when a caller finds no free slot; closed and cleared to wake the waiters
 }
 
 // NewGate returns a gate with width slots.

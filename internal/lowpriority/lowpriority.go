@@ -50,7 +50,7 @@ func (e *extraProcessors) add() {
 	if e.running == 0 {
 		e.ordinary = runtime.GOMAXPROCS(0)
 		runtime.SetDefaultGOMAXPROCS()
-		e.automatic = runtime.GOMAXPROCS(0) == e.ordinary // GOMAXPROCS was not set explicitly
+		e.automatic = runtime.GOMAXPROCS(0) == e.ordinary // if equal, assume that GOMAXPROCS was not set explicitly
 	}
 	e.running++
 	e.set()

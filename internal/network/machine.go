@@ -99,7 +99,7 @@ func (p *pipe) vanish(side int) {
 }
 
 // comeBack handles the power-on of host, which lost this connection when it was powered off. The peer's side is reset:
-// at once if the peer has unacknowledged data, and otherwise at its next keep-alive probe.
+// at once if the peer has unacknowledged data, and otherwise at its next write or keep-alive probe.
 func (p *pipe) comeBack(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

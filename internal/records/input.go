@@ -25,8 +25,8 @@ type Input interface {
 }
 
 // NewInput returns an Input that parses records from in. format is one of the Format constants or a kgo percent layout.
-// Input that seems to have the wrong encoding or line endings is passed on unchanged, and note is called with a
-// warning.
+// With FormatText or a layout, note may be called to warn of a suspicious encoding or line ending; the record is still
+// returned. The JSON formats reject invalid UTF-8.
 func NewInput(in io.Reader, format string, form TextForm, note func(text string)) (Input, error) {
 	switch format {
 	case FormatText:

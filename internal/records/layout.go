@@ -70,8 +70,9 @@ func (l *layoutInput) Next() (*kgo.Record, error) {
 	return record, nil
 }
 
-// NewLayoutOutput returns an Output that formats records with a kgo percent layout. A null key or value is printed as
-// the placeholder null. Length verbs then print len(null), so that length-prefixed output stays parseable.
+// NewLayoutOutput returns an Output that formats records with a kgo percent layout. The parameter null is the
+// placeholder to print for a null key or value. Length verbs then print the placeholder's length, so that
+// length-prefixed output stays parseable.
 func NewLayoutOutput(layout string, null []byte) (Output, error) {
 	formatter, err := kgo.NewRecordFormatter(layout)
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 	MinBatchBytes = 512
 	// MaxBatchBytes is the highest batch size limit that is passed to kgo. A batch of this size still fits in a request.
 	MaxBatchBytes = 96 << 20
-	// BatchOverhead is the minimum overhead of a batch with one record.
+	// BatchOverhead is a lower bound on the bytes that a batch with one record needs in addition to the record's content.
 	BatchOverhead = 61 + 6
 )
 
@@ -34,7 +34,7 @@ type TopicLimits struct {
 // TopicLimit holds the limits of one topic.
 type TopicLimit struct {
 	Partitions int32
-	MaxBytes   int32 // max.message.bytes
+	MaxBytes   int32 // max.message.bytes clamped to [MinBatchBytes, MaxBatchBytes], or a default if it is unknown
 	Rules      TopicRules
 }
 

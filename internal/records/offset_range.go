@@ -139,7 +139,8 @@ func (r OffsetRange) Resolve(b PartitionBounds) Span {
 	return resolved
 }
 
-// expired reports whether all records of the range have been deleted: it ends at or before a nonzero log start offset.
+// expired reports whether all records of the range have been deleted: its end was given as an offset or a timestamp,
+// and is at or before a nonzero log start offset.
 func (r OffsetRange) expired(b PartitionBounds, end int64) bool {
 	return b.LogStart > 0 && end <= b.LogStart && (r.To.Kind == AtOffset || r.To.Kind == AtTimestamp)
 }

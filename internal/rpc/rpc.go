@@ -34,9 +34,9 @@ var (
 	ErrTooLarge = fmt.Errorf("it is too large to go between brokers: %w", kafka.MessageTooLarge)
 )
 
-// Handler serves the requests of one RPC kind. Its context ends at the caller's deadline, or when the node stops. A
-// request may arrive twice, unless it was sent with CallOnce. If the handler fails, the caller receives the error's
-// text and Kafka error code.
+// Handler serves the requests of one RPC kind. In a call between brokers, its context ends at the caller's deadline,
+// after MaxTimeout, or when the node stops. A request may arrive twice, unless it was sent with CallOnce. If the
+// handler fails, the caller receives the error's text and Kafka error code.
 type Handler = func(ctx context.Context, from kafka.BrokerID, request []byte) (response []byte, err error)
 
 // Result is one broker's response or error in a call to several brokers.

@@ -121,9 +121,9 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 	return cmp.Or(t.named[strings.TrimPrefix(node.Type, ".")], node)
 }
 
-// toJSON converts an Avro value to at most limit bytes of JSON. Unlike Avro's own JSON encoding, it omits most union
-// tags, and prints decimals, UUIDs and durations in readable form. It builds no tree of the value, so limit also bounds
-// memory and time.
+// toJSON converts an Avro value to JSON, and fails if the JSON exceeds limit bytes while values remain to be converted.
+// Unlike Avro's own JSON encoding, it omits most union tags, and prints decimals, UUIDs and durations in readable form.
+// It builds no tree of the value, so limit also bounds memory and time.
 func (t *avroTypes) toJSON(data []byte, limit int64) (Decoded, error) {
 	c := avroConversion{avroTypes: t, rest: data, limit: limit}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {

@@ -72,7 +72,8 @@ func appendSized[Text string | []byte](dst []byte, text Text) []byte {
 	return append(binary.AppendVarint(dst, int64(len(text))), text...)
 }
 
-// numberText returns the text of a number, and "" for other values.
+// numberText returns the text of a number, including the strings "NaN", "Infinity" and "-Infinity". It returns "" for
+// other values.
 func numberText(value any) string {
 	switch value := value.(type) {
 	case json.Number:

@@ -13,8 +13,9 @@ import (
 	"github.com/firnlog/firn/internal/schema/format"
 )
 
-// maxUnknownIDs is the number of unknown schema ids after which a Comparison stops checking keys, or values. It limits
-// the lookups for binary data, such as numbers, that only appears to start with a schema id.
+// maxUnknownIDs is the number of unknown schema ids in record keys after which a Comparison stops checking keys. The
+// same limit applies separately to values. It bounds the lookups for binary data, such as numbers, that only appears to
+// start with a schema id.
 const maxUnknownIDs = 1000
 
 // Comparison checks, for records that are copied between clusters, that each schema id refers to the same schema in the

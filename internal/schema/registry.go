@@ -54,7 +54,7 @@ type Registry struct {
 	source     Source
 	reversible bool
 	turn       chan struct{} // a lock held during a schema lookup, so that concurrent callers do not repeat it
-	charged    int64         // the cache's peak size in bytes, as charged to the Budget; guarded by turn
+	charged    int64         // the cache's peak size in bytes, as charged to the Budget; guarded by r.turn
 
 	mu           sync.Mutex // guards the fields below; no other lock is taken while it is held
 	known        map[ID]knownSchema

@@ -79,7 +79,8 @@ func brokerRows() []row {
 		brokerTLSRows())
 }
 
-// readAtStart reports whether a setting is dynamic in Kafka but static in firn, which opens its listeners only once.
+// readAtStart reports whether name is one of the two settings that define the listeners. They are dynamic in Kafka but
+// static in firn, which opens its listeners only once.
 func readAtStart(name string) bool {
 	switch name {
 	case "listeners", "listener.security.protocol.map":
@@ -172,7 +173,7 @@ func ofMetadataTopic(name string) bool {
 	}, func(start string) bool { return strings.HasPrefix(rest, start) })
 }
 
-// internalBrokerSettings returns Kafka's undocumented settings. They are never suggested for a typo.
+// internalBrokerSettings returns the names of Kafka's undocumented broker settings. See Setting.Internal.
 func internalBrokerSettings() []string {
 	return []string{
 		"controller.performance.always.log.threshold.ms", "controller.performance.sample.period.ms",

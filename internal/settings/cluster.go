@@ -161,7 +161,7 @@ func safest(values []string, safer func(a, b string) bool) string {
 // less safe than the node's own.
 //
 // broker is false on a dedicated controller. Such a node validates and describes topics that only brokers serve, so for
-// the settings that take effect on brokers it uses the startup values of the first broker.
+// the remaining cluster-wide settings that take effect on brokers it uses the startup values of the first broker.
 func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 	incomplete := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Static == nil })
 	rules, layers := agreed(), own

@@ -67,7 +67,7 @@ func optionRow(option tableoption.Option) row {
 }
 
 // LevelIn returns the feature level that the named topic setting requires. Unlike LevelOf, it considers the values in
-// overrides, because some combinations of ExportPartitionBy and ExportMode need a higher level.
+// overrides, because some combinations of ExportPartitionBy and ExportMode need a higher feature level.
 func LevelIn(overrides map[string]string, name string) int16 {
 	if name != ExportPartitionBy && name != ExportMode {
 		return LevelOf(name)

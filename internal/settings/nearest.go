@@ -20,8 +20,8 @@ func NearestTopic(name string) string { return nearest(name, topicIndex) }
 // maxTypoEdits is the largest edit distance at which UnsafeTypo treats a name as a misspelled setting.
 const maxTypoEdits = 3
 
-// UnsafeTypo returns the broker setting that an unknown name probably misspells, if ignoring that setting could leave
-// the broker unsecured or lose records. All firn.* settings are treated as such. Otherwise it returns "".
+// UnsafeTypo returns the broker setting that an unknown name probably misspells, if that is a firn.* setting or one
+// whose omission could leave the broker unsecured or lose records. Otherwise it returns "".
 func UnsafeTypo(name string) string {
 	name = strings.ToLower(name)
 	// An environment variable of Kafka's Docker images was written in a properties file.

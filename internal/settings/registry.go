@@ -37,8 +37,8 @@ func RegistryID(overrides map[string]string, name string) int64 {
 	return id
 }
 
-// SkipRegistryIDs returns the overrides for a restored _schemas topic. It raises RegistryLastID above every id that the
-// lost cluster may have assigned.
+// SkipRegistryIDs returns the overrides for a restored _schemas topic. If RegistryLastID is set, it adds RegistryIDGap
+// to it, to skip the ids that the lost cluster may have assigned.
 func SkipRegistryIDs(overrides map[string]string) map[string]string {
 	last := RegistryID(overrides, RegistryLastID)
 	if last == 0 {

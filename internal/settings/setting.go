@@ -40,8 +40,8 @@ const (
 	Later
 	// NoEffect means that the setting does not apply to firn. It is accepted and listed at startup.
 	NoEffect
-	// Refused means that firn does not support the setting and that ignoring it would be insecure. Any value but the
-	// default prevents startup.
+	// Refused means that firn does not support the setting and that ignoring it would be insecure. Setting it prevents
+	// startup, unless the value is known to be harmless, such as an empty value or Kafka's default.
 	Refused
 	// Removed means that Kafka 4.4 no longer has the setting. It is accepted at startup, with a message that says what
 	// replaced it.
@@ -73,7 +73,7 @@ const (
 	ReadOnly Update = iota
 	// PerBroker settings may be altered at run time for individual brokers, but not cluster-wide.
 	PerBroker
-	// ClusterWide settings may be altered at run time, for one broker or for all.
+	// ClusterWide settings may be altered at run time for all brokers and, unless OfTheCluster is true, for one broker.
 	ClusterWide
 )
 
@@ -115,7 +115,7 @@ type Setting struct {
 	Level int16
 }
 
-// LevelOf returns the Level of a topic or broker setting, or 0 for an unknown name.
+// LevelOf returns the feature level that a topic or broker setting requires, or 0 for an unknown name.
 func LevelOf(name string) int16 {
 	setting, ok := topicIndex.lookup(name)
 	if !ok {

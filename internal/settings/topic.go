@@ -61,8 +61,8 @@ type TopicConfig struct {
 	Hold bool
 	// RegistryManaged is true if only the schema registry may write to the topic.
 	RegistryManaged bool
-	// RemoteCopyLagMs and RemoteCopyLagBytes delay the upload of a sealed segment. 0 is no delay, and −1 means the
-	// local retention.
+	// RemoteCopyLagMs and RemoteCopyLagBytes delay the upload of a sealed segment. There is no delay if one of them is 0,
+	// and −1 means the local retention.
 	RemoteCopyLagMs, RemoteCopyLagBytes int64
 	// UncleanLeaderElection allows a replica that may lack acknowledged records to become the leader.
 	UncleanLeaderElection bool

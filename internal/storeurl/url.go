@@ -61,8 +61,8 @@ func Forms() string {
 // URL is the URL of an object store.
 type URL struct{ url.URL }
 
-// Parse parses an object store URL. It checks the scheme, and that the URL names a bucket or directory and contains no
-// credentials. Most parameter values are left for the store to check. Azure locations such as abfss:// are converted to
+// Parse parses an object store URL. It checks the scheme, and that the URL names a bucket or directory and has no user
+// name or password. Most parameters are left for the store to check. Azure locations such as abfss:// are converted to
 // azure:// URLs.
 func Parse(text string) (URL, error) {
 	parsed, err := url.Parse(text)

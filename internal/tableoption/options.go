@@ -28,7 +28,8 @@ const (
 )
 
 // Option is an option of an exported table, available both as a `firn export` flag and as a topic setting. If it is not
-// set, an existing table keeps its current value.
+// set, an existing table keeps its current value, except that the topic settings for Schema and Mode default to
+// Initial.
 type Option struct {
 	Name    string
 	Initial string // the default for a new table; may be empty

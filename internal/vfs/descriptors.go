@@ -3,7 +3,7 @@ package vfs
 import "golang.org/x/sys/unix"
 
 // MaxDescriptors returns the process's soft limit on file descriptors, capped at 1<<20, or 1024 if it is unknown. Go
-// raises the soft limit to the hard limit at startup.
+// raises the soft limit to about the hard limit at startup.
 func MaxDescriptors() int {
 	const usual = 1024
 	var limit unix.Rlimit

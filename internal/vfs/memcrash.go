@@ -223,7 +223,7 @@ func (c *content) sizeAfterCrash(d *dice, wasCut, cutKept bool) int64 {
 	}
 }
 
-// mix returns the content of one block after a crash: the synced version before, the unsynced version after, or a
+// mix returns the content of one block after a crash: before (the synced version), after (the unsynced version), or a
 // random mix of their sectors.
 func (d *dice) mix(before, after *[blockSize]byte) *[blockSize]byte {
 	switch d.forData() {

@@ -78,8 +78,8 @@ func (f osFile) residentAt(position int64) bool {
 	}
 }
 
-// readNow calls preadv2 with RWF_NOWAIT and one non-empty buffer. It runs for every fetch, so it avoids the wrapper in
-// package unix, which allocates.
+// readNow calls preadv2 with RWF_NOWAIT and one non-empty buffer. It is on the hot path of fetches, so it avoids the
+// wrapper in package unix, which allocates.
 func (f osFile) readNow(p []byte, off int64) (int, error) {
 	vector := unix.Iovec{Base: &p[0]}
 	vector.SetLen(len(p))

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// Shortage reports whether an operation failed for lack of file descriptors or memory. Such an operation had no effect,
-// and can be retried. A failed sync never counts, because the kernel may have dropped the data.
+// Shortage reports whether an operation failed for lack of file descriptors or memory, and can be retried. A failed
+// sync never counts, because the kernel may have dropped the data.
 func Shortage(err error) bool {
 	return err != nil && (errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM)) &&
 		!ofSync(err)
@@ -31,10 +31,12 @@ func ofSync(err error) bool {
 
 // Arguments for LeaveDescriptors. A value of n keeps 1/n of all file descriptors in reserve.
 const (
-	// ShareOfFiles applies to new connections, which must leave a quarter of the descriptors free for files.
+	// ShareOfFiles applies to new connections on Kafka listeners, which must leave a quarter of the descriptors free for
+	// files.
 	ShareOfFiles = 4
-	// ShareOfFlushes applies to new files, which must leave an eighth of the descriptors free for work in progress. That
-	// is mainly flushes, which must finish before other files can be closed.
+	// ShareOfFlushes applies to new files, and to connections on a server.RetryingListener. They must leave an eighth of
+	// the descriptors free for work in progress. That is mainly flushes, which must finish before other files can be
+	// closed.
 	ShareOfFlushes = 8
 )
 

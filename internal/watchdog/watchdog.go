@@ -61,7 +61,7 @@ func (c *timeoutContext) Err() error {
 // AfterFunc lets package context propagate cancellation to child contexts without starting a goroutine for each.
 func (c *timeoutContext) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.inner, f) }
 
-// pollInterval is how often Poll checks for progress. It is well below every transfer timeout.
+// pollInterval is how often Poll checks for progress. It must be well below the timeouts that the progress extends.
 const pollInterval = time.Second
 
 // Poll calls advanced every second until stop is called, and calls Progress(ctx) whenever it returns true. It is for

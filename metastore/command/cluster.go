@@ -24,8 +24,9 @@ type Endpoint struct {
 	Protocol string // Kafka's security protocol, such as PLAINTEXT
 }
 
-// RegisterBroker registers a broker at startup, or when its online log directories change. The broker stops leading the
-// partitions in its offline directories (KIP-858). The result is a BrokerRegistration.
+// RegisterBroker registers a broker at startup, or when its online log directories change. It is used on a standalone
+// node and at feature level 0; otherwise the controller uses AdmitBroker. The broker stops leading the partitions in
+// its offline directories (KIP-858). The result is a BrokerRegistration.
 type RegisterBroker struct {
 	ID          kafka.BrokerID
 	Incarnation kafka.UUID // random, new for each process start

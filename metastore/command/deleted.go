@@ -117,7 +117,7 @@ type SaveOffsets struct {
 // SavedGroup holds a consumer group's committed offsets for one topic.
 type SavedGroup struct {
 	Name    string
-	Offsets []SavedOffset // by partition
+	Offsets []SavedOffset // sorted by partition once stored
 }
 
 // SavedOffset is a committed offset.

@@ -112,8 +112,8 @@ type DeletedTopic struct {
 	ID         kafka.TopicID
 	Name       string
 	Partitions int32
-	ElapsedMs  int64        // the cluster's elapsed time at the deletion
-	Index      uint64       // the metadata log index of the deletion
+	ElapsedMs  int64        // the cluster's elapsed time at the deletion, or at a later update such as a last upload
+	Index      uint64       // the metadata log index of the deletion, or of the command that made it final
 	Origins    []kafka.UUID // the clusters that wrote the topic's objects; empty means only this cluster
 	Kept       bool         // its objects are not garbage: they stay forever or until DropDeleted
 }

@@ -26,7 +26,7 @@ type Summary struct {
 	Level       int   // 0 for a segment, 1 for a leaf (a list of segments), 2 for a manifest node (a list of leaves)
 	BaseOffset  int64 // the range is [BaseOffset, EndOffset)
 	EndOffset   int64
-	LeaderEpoch kafka.LeaderEpoch // the epoch of the leader that uploaded the object
+	LeaderEpoch kafka.LeaderEpoch // the leader epoch in the object's key; see SegmentEntry.LeaderEpoch
 	UploadID    kafka.UUID
 	Flags       SegmentFlags
 	Segments    int64
@@ -79,7 +79,7 @@ type Reference struct {
 	Level              int               // LevelLeaf or LevelNode
 	BaseOffset         int64             // the range is [BaseOffset, EndOffset)
 	EndOffset          int64             // exclusive
-	LeaderEpoch        kafka.LeaderEpoch // the epoch of the leader that uploaded the sealed object
+	LeaderEpoch        kafka.LeaderEpoch // the leader epoch in the sealed object's key
 	UploadID           kafka.UUID        // part of the sealed object's key, never used twice
 	Segments           int64             // number of segments in the whole subtree
 	DataBytes          int64             // total size of the batches in the subtree

@@ -28,7 +28,7 @@ const (
 	Level10
 )
 
-// RaiseCommand returns the command line that raises a cluster to a level. Errors and health findings quote it.
+// RaiseCommand returns the command line that raises a cluster to a feature level. Errors and health findings quote it.
 func RaiseCommand(level int16) string {
 	return fmt.Sprintf("firn cluster feature-level -b HOST:PORT --raise %d", level)
 }

@@ -90,7 +90,8 @@ type ReplaceRange struct {
 	Discarded   []Garbage    // Partition, ElapsedMs and Index are filled in by the state machine
 	Below       Below        // set if the log start offset is inside an added reference
 	ElapsedMs   int64
-	// Compacted is set if the new segments omit records of the old ones. A legal hold then rejects the command.
+	// Compacted is set if log compaction wrote the new segments, so that a legal hold rejects the command. It requires
+	// feature.CompactionHoldCheck.
 	Compacted bool
 }
 

@@ -6,11 +6,13 @@ import "github.com/firnlog/firn/internal/feature"
 // cluster's feature level reaches Level.
 type SafetyFix struct {
 	Level int16
-	// Risk says what can happen below the level. It continues the sentence "Until the level is raised, ...".
+	// Risk describes what can happen while the feature level is below Level. It continues the sentence "Until the level is
+	// raised, ...".
 	Risk string
 }
 
-// SafetyFixes lists every fix that depends on a feature level. The health report names those that are still off.
+// SafetyFixes returns the safeguards that the health report names while the cluster's feature level is too low for
+// them.
 func SafetyFixes() []SafetyFix {
 	return []SafetyFix{
 		{feature.BrokerStatus, "a broker whose disk hangs or is full, or that its followers cannot reach, keeps leading " +

@@ -9,7 +9,7 @@ type termKey struct{}
 // decision, such as heartbeat times, is stale once another controller is elected.
 //
 // Take the term from the image that the decision is based on, or read it before that image. No command is valid in term
-// 0.
+// 0. A standalone store ignores the term, since no other node can become its controller.
 func InTerm(ctx context.Context, term uint64) context.Context {
 	return context.WithValue(ctx, termKey{}, term)
 }

@@ -52,7 +52,7 @@ type ReserveUploads struct {
 	ElapsedMs   int64
 	DeadlineMs  int64 // when the reservations expire unless renewed, in the cluster's elapsed time
 	// Rewrite is set for the ids of sealed manifest objects and rewritten segments, which start at From or later. Other
-	// uploads start at the remote end.
+	// uploads start at or after the current remote end.
 	Rewrite bool
 	From    int64
 }

@@ -75,8 +75,8 @@ type Contact struct {
 // FirstContact returns the Contact for a broker's first check. predecessor is true if the broker's node was the
 // previous controller.
 func FirstContact(first Sighting, predecessor bool) Contact {
-	// If the election took longer than this, the voters were probably cut off from each other too, and the previous
-	// controller may return soon.
+	// Deposed applies only after a quick election. After a slow one, the voters were probably cut off from each other too,
+	// and the previous controller may return soon.
 	deposed := predecessor && first.At < first.Heard+2*minSilence
 	return Contact{SilentSince: first.At, RefusedSince: first.At, Deposed: deposed}.with(first)
 }

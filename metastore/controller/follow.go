@@ -56,9 +56,10 @@ func (s *situation) follow(
 }
 
 // decide returns the change that matches a partition's leader and ISR to the state of the brokers, or false if none is
-// needed. It keeps the leader if possible, and otherwise elects the first available in-sync replica, or else the first
-// eligible one. Offline and stopping replicas leave the ISR unless it would become empty: the last members have the
-// acknowledged records, and one of them leads again when it returns.
+// needed. It keeps the leader if possible, and otherwise elects an available in-sync replica, or else an eligible one,
+// preferring healthy brokers. Offline and stopping replicas normally leave the ISR (see elect for the exceptions), but
+// not if it would become empty: the last members have the acknowledged records, and one of them leads again when it
+// returns.
 func (s *situation) decide(before *image.Partition) (command.PartitionChange, bool) {
 	before = withoutStaleMarks(before)
 	p := s.withdraw(before)
@@ -82,9 +83,9 @@ func (s *situation) decide(before *image.Partition) (command.PartitionChange, bo
 	return change, true
 }
 
-// elect chooses the leader, the ISR and the eligible replicas. It never elects a replica in p.Restarted, which can lead
-// only after ElectWitnesses has compared the logs. Such a replica stays in the ISR until another replica leads, as a
-// record that it has missed no commit.
+// elect chooses the leader, the ISR and the eligible replicas. It never elects a replica in p.Restarted, because a
+// clean election of such a replica requires ElectWitnesses to compare the logs. The replica stays in the ISR until
+// another replica leads, as a record that it has missed no commit.
 func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	change := command.PartitionChange{PartitionEpoch: p.PartitionEpoch, Leader: kafka.NoBroker, LeaderEpoch: p.Epoch}
 	change.ISR = p.ISR

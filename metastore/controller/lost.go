@@ -31,8 +31,8 @@ func Replace(img *image.Image, only ...kafka.TopicIDPartition) []command.Partiti
 	return changes
 }
 
-// replaceable returns a running, out-of-sync follower whose log directory for p is offline, or kafka.NoBroker if there
-// is none.
+// replaceable returns a running, out-of-sync follower whose log directory for p is offline. It returns kafka.NoBroker
+// if there is none, or if p has no leader.
 func replaceable(img *image.Image, p *image.Partition) kafka.BrokerID {
 	if p.Leader == kafka.NoBroker || len(p.ISR) == len(p.Replicas) {
 		return kafka.NoBroker
@@ -45,9 +45,10 @@ func replaceable(img *image.Image, p *image.Partition) kafka.BrokerID {
 	return kafka.NoBroker
 }
 
-// resign returns the change that removes a replica that cannot use its log from the ISR and the eligible replicas. The
-// change bumps the leader epoch even if the replica is in neither, so that the leader forgets the replica's progress.
-// resign fails for the last in-sync or eligible replica, whose log may yet be repaired.
+// resign returns the change that takes broker, which cannot use its log, out of a partition's ISR and eligible
+// replicas. If the partition has a leader, the change bumps the leader epoch even if broker is in neither set, so that
+// the leader forgets the replica's progress. resign fails for the last in-sync or eligible replica, whose log may yet
+// be repaired.
 func resign(img *image.Image, broker kafka.BrokerID, tp kafka.TopicIDPartition) (command.PartitionChange, error) {
 	p, found := img.PartitionByID(tp)
 	if found && p.Leader != kafka.NoBroker && !p.CountsOn(broker) && slices.Contains(p.Replicas, broker) {

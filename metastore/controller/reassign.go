@@ -13,8 +13,8 @@ import (
 // A reassignment has two steps. First the new replicas are added to the current ones. Once they are in sync, the old
 // ones are removed.
 
-// Reassign completes the reassignments that are ready. It also adds replicas to partitions below their topic's
-// replication factor, once there are enough brokers.
+// Reassign returns changes that complete the reassignments that are ready. The changes also add replicas to partitions
+// below their topic's replication factor, once there are enough brokers.
 func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition) []command.PartitionChange {
 	if !img.Supports(feature.Cluster) {
 		return nil

@@ -9,9 +9,10 @@ import (
 )
 
 // After a power loss, a broker may lack records that it has acknowledged. A broker that cannot prove that its logs are
-// complete leaves the ISR and the eligible replicas. If both sets become empty, the leader is chosen from the
-// witnesses: the replicas that were in either set when a leader was last heard from. Once all witnesses are back, the
-// one with the longest log is elected. Two witnesses can be enough if their machines did not reboot; see vouched.
+// complete is therefore not trusted as an in-sync or eligible replica; see withdraw. If no trusted replica remains, the
+// leader is chosen from the witnesses: the replicas that were in sync or eligible when a leader was last heard from.
+// Once all witnesses are back, the one with the longest log is elected. Two witnesses can be enough if their machines
+// did not reboot; see vouched.
 
 // evidence is how certain it is that a registering broker has lost no records.
 type evidence uint8

@@ -97,5 +97,6 @@ type AccessVersion struct {
 	quotas      table[access.Quota]
 }
 
-// AccessVersion returns a value that changes only when ACLs, credentials or quotas change.
+// AccessVersion returns a value that changes whenever ACLs, credentials or quotas change. Setting a credential or quota
+// to its current value also changes it.
 func (i *Image) AccessVersion() AccessVersion { return AccessVersion{i.acls, i.credentials, i.quotas} }

@@ -11,8 +11,8 @@ import (
 // DeletedTopic is a deleted topic that can still be brought back. Clients do not see it, and its name is free.
 type DeletedTopic struct {
 	// Topic is the topic as of its deletion. Its partitions have no leader, and all have a tier state. Each ISR lists the
-	// brokers that had every acknowledged record, the former leader first. One of them uploads the records that are not
-	// yet in the bucket.
+	// brokers that may upload the records that are not yet in the bucket, the former leader first. These brokers had every
+	// acknowledged record, unless the partition's LastUpload is Unsure.
 	Topic   *Topic
 	Uploads []LastUpload // by partition
 	Index   uint64       // the metadata log index of the deletion
@@ -32,7 +32,7 @@ type LastUpload struct {
 	Done bool
 	// Unsure reports that records from the remote end offset on may be missing even though the upload is done.
 	Unsure bool
-	// Aborted is the number of transactions that were open at the deletion.
+	// Aborted is the number of transactions that were open at the deletion, and that the upload aborted.
 	Aborted int32
 }
 

@@ -179,7 +179,7 @@ func (p *Partition) Minimum() int {
 	return int(p.MinISR)
 }
 
-// CountsOn reports whether a replica is in the ISR or eligible, and so can be elected without losing committed records.
+// CountsOn reports whether a replica is in the ISR or eligible, and so is expected to have every committed record.
 func (p *Partition) CountsOn(broker kafka.BrokerID) bool {
 	return slices.Contains(p.ISR, broker) || slices.Contains(p.Eligible, broker)
 }
@@ -204,12 +204,13 @@ type TierState struct {
 	Start       int64
 	End         int64
 	LeaderEpoch kafka.LeaderEpoch // the leader epoch of the last command that changed the state
-	Version     int64             // incremented by every change, except those of TierCleaned and DelayCleaner
-	Bytes       int64             // total size of the remote segments that are part of the log
-	Segments    int64
-	Cleaned     Cleaned // compaction progress; zero at feature level 0, and until it is first reported
-	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at level 0 and after a restore,
-	// unless EndsInEpochZero is set: see HasEndEpoch.
+	// Increases with changes of the manifest, its offsets or the hidden ranges; TierCleaned and DelayCleaner keep it.
+	Version  int64
+	Bytes    int64 // total size of the remote segments that are part of the log
+	Segments int64
+	Cleaned  Cleaned // compaction progress; zero at feature level 0, and until it is first reported
+	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at feature level 0 and after a
+	// restore, unless EndsInEpochZero is set: see HasEndEpoch.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 	Undo            Undo

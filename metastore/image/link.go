@@ -42,7 +42,7 @@ type LinkState uint8
 const (
 	LinkNone    LinkState = iota // the topic has no link
 	LinkCopying                  // the only state in which batches of the source are appended
-	LinkPaused                   // paused by an operator or a restore
+	LinkPaused                   // paused, for example by an operator or a restore
 	LinkStopped                  // stopped; TopicLink.Reason says why
 	LinkSealed                   // nothing is appended while the controller examines the logs
 	LinkEnding                   // the promotion is decided, and leaders end the open transactions
@@ -78,7 +78,8 @@ type TopicLink struct {
 	Configs map[string]string
 
 	// PromotedAt is the time of the last promotion in Unix milliseconds. Cuts records where that promotion ended the copy
-	// of each partition. Both are kept if copying later resumes.
+	// of each partition. If copying later resumes, PromotedAt is kept, and Cuts is cleared unless records were written in
+	// this cluster since the promotion.
 	PromotedAt int64
 	Forced     bool // the promotion did not wait for the source
 	Cuts       []LinkCut

@@ -33,7 +33,7 @@ type Operation uint8
 // The operations. Their values are not persisted.
 const (
 	Produce Operation = iota
-	Append            // append any records, including the broker's own
+	Append            // append data records, including the broker's own
 	JoinTransaction
 	EndTransaction
 	AddPartitions
@@ -41,7 +41,7 @@ const (
 	DeleteTopic
 	DeleteKeepingObjects // delete the topic with no undo, but leave its objects in the bucket
 	DeleteRecords        // a client's DeleteRecords request
-	RemoveRecords        // by retention, compaction, a running erasure or any move of the log start offset
+	RemoveRecords        // by retention, compaction, a running erasure or a deletion of records
 	BringBack            // undo the deletion of a topic or of hidden records
 	DropDeleted
 	DropHidden

@@ -38,7 +38,8 @@ const (
 	maxCalls = 256
 	// maxCallTime caps the timeout that a caller can request for a call.
 	maxCallTime = 10 * time.Minute
-	// writeTimeout bounds the time for writing a request or a response.
+	// writeTimeout bounds the time for writing a request or a response. It also bounds the wait for the rest of a partly
+	// received message, and for raft to accept a message.
 	writeTimeout = 10 * time.Second
 	// silence is how long a connection may receive nothing before a waiting call pings the other node, and before an
 	// abandoned call closes the connection.

@@ -12,7 +12,7 @@ type Acks struct {
 	mu      sync.Mutex // guards the fields below
 	round   uint64
 	last    map[raft.ServerAddress]ack
-	changed chan struct{} // closed at the next ack; nil while nobody waits
+	changed chan struct{} // closed when a node acknowledges a newer term or round; nil until Count needs it
 }
 
 // ack records the term and the round (see Acks.NewRound) in which an acknowledged request was sent.

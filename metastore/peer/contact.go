@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Contact describes the liveness of another node, as seen on its connections. The leader of the quorum exchanges a
-// heartbeat with every node five to ten times a second.
+// Contact describes the liveness of another node, as seen on its connections. The leader of the quorum exchanges
+// frequent heartbeats with every node.
 type Contact struct {
 	// Heard is when the node last sent something; zero if it never has.
 	Heard time.Time

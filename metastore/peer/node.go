@@ -16,8 +16,8 @@ import (
 const (
 	// greetingTimeout bounds the handshake of a new connection.
 	greetingTimeout = 5 * time.Second
-	// maxConnections limits the open connections. It allows a few each for a hundred nodes, and as many again for dead
-	// ones that are not detected yet.
+	// maxConnections is the number of open connections at which a node rejects incoming connections and new outgoing call
+	// connections. It allows a few each for a hundred nodes, and as many again for dead ones that are not detected yet.
 	maxConnections = 1024
 )
 
@@ -153,8 +153,8 @@ func (n *Node) drop(conn net.Conn) {
 	_ = conn.Close()
 }
 
-// owned wraps a connection that the Node tracks, and closes at shutdown if it is still open. Each read records that the
-// other node was heard from.
+// owned wraps a connection that the Node tracks, so that the Node can close it at shutdown. Unless other is nil,
+// reading data records that the other node was heard from.
 type owned struct {
 	net.Conn
 	node  *Node

@@ -9,9 +9,9 @@ import (
 // text, which must not change.
 var errSuspended = errors.New("the metadata disk of the node hangs")
 
-// Suspend sets whether raft messages to and from this node are rejected. It is used while the metadata disk hangs. Raft
-// sends heartbeats without touching the disk, so a leader in that state would otherwise never be replaced, and incoming
-// messages would pile up.
+// Suspend sets whether raft messages to and from this node, except outgoing snapshots, are rejected. It is used while
+// the metadata disk hangs. Raft sends heartbeats without touching the disk, so a leader in that state would otherwise
+// never be replaced, and incoming messages would pile up.
 func (t *Transport) Suspend(suspended bool) { t.suspended.Store(suspended) }
 
 // unreachableIfSuspended wraps errSuspended in errUnreachable, so that AppendEntries waits for a suspended node as it

@@ -34,8 +34,8 @@ type Transport struct {
 	requests chan raft.RPC // incoming requests, which raft reads through Consumer
 	sending  chan struct{} // semaphore of size maxSending
 	closed   chan struct{}
-	beating  chan struct{} // capacity 1; held while raft handles a heartbeat
-	turn     chan struct{} // capacity 1; held while raft handles any other message
+	beating  chan struct{} // capacity 1; held while raft handles a heartbeat outside its main loop
+	turn     chan struct{} // capacity 1; held while raft's main loop handles a message
 	acks     Acks
 
 	suspended atomic.Bool

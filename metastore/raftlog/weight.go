@@ -8,7 +8,7 @@ const (
 	EntryWeight = 512
 	// guessedWeight is assumed for entries written before startup, whose sizes are not tracked.
 	guessedWeight = 2 * EntryWeight
-	// maxMarks limits the samples in weights.marks. In a log of 128 MiB, they are about 64 KiB apart.
+	// maxMarks limits the samples in weights.marks. In a log of 128 MiB, they are roughly 32 to 64 KiB apart.
 	maxMarks = 4096
 )
 

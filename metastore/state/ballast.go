@@ -14,8 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// BallastBytes is the size of the ballast file. It covers the memtables and write-ahead logs that the state and raft
-// databases may write before a node with a full disk stops accepting work.
+// BallastBytes is the size of the ballast file, unless the node's disk reserve is too small for it. It covers the
+// memtables and write-ahead logs that the state and raft databases may write before a node with a full disk stops
+// accepting work.
 const BallastBytes = 32 << 20
 
 const (

@@ -3,7 +3,7 @@ package state
 // Space is the first byte of every key, and identifies its owner. The values never change.
 type Space byte
 
-// The key spaces of the state database. Only the metadata state machine owns those in ReplicatedSpaces. They are
+// The key spaces of the state database. Those in ReplicatedSpaces belong to the metadata state machine. They are
 // identical on all nodes at the same applied index, and are the only spaces that a raft snapshot contains or replaces.
 const (
 	// SpaceApplied holds the index of the last applied command, under the empty key. It is written in the same batch as

@@ -148,7 +148,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 		return nil, err
 	}
 	m.warnOfIdleACLs()
-	m.Follow(m.Meta.Image()) // ignore the warnings: they are logged later, when the node applies the settings
+	m.Follow(m.Meta.Image()) // ignore the warnings: Node.applySettings logs them later
 	return m, nil
 }
 

@@ -175,8 +175,8 @@ func (r *reader) bitnamiSASL(cfg *Config, secured []Listener) {
 }
 
 // implyLogins generates a listener's sasl.jaas.config for PLAIN and SCRAM, unless that setting or a JAAS file is
-// configured. own is the account with which this node logs in to other nodes, and users are the additional PLAIN
-// accounts.
+// configured, or there are no accounts. own is the account with which this node logs in to other nodes, and users are
+// the additional PLAIN accounts.
 func (r *reader) implyLogins(listener string, own account, users []account) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
 	var options string

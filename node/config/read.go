@@ -16,7 +16,7 @@ import (
 )
 
 // reader converts settings to the typed fields of a Config, and records which settings it has read. It must read every
-// setting whose Effect is settings.Acts.
+// setting whose Effect is settings.Acts, except those that can be set per listener.
 type reader struct {
 	settings *Settings
 	read     map[string]bool

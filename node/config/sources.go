@@ -58,7 +58,7 @@ type sourceKind int
 
 const (
 	fromFlag sourceKind = iota // an unknown name is an error
-	// May contain plug-in settings, so only dangerous typos and unknown firn.* names are errors.
+	// A file may contain plug-in settings, so of its unknown names only dangerous typos and firn.* names are errors.
 	fromFile
 	fromEnvironment // contains unrelated variables, so an unknown name is never an error
 )

@@ -26,7 +26,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// Options configure Coordinators. All fields are required.
+// Options configure Coordinators.
 type Options struct {
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -37,7 +37,7 @@ type Options struct {
 	Links      group.Links
 	Peers      Peers
 	Memory     *memory.Budget
-	// Hosts the internal topic partitions, and the partitions to which transaction markers are written.
+	// Replicas hosts the internal topic partitions, and the partitions to which transaction markers are written.
 	Replicas *replica.Manager
 	Views    *state.Keyspace // stores the coordinator state materialized from the internal topics
 	// Intervals returns the default timing settings of consumer groups, and their bounds, as of an image.
@@ -46,7 +46,8 @@ type Options struct {
 	GroupCodec record.Codec // compresses __consumer_offsets (offsets.topic.compression.codec)
 	// ShareIntervals holds the default timing settings of share groups, and their bounds.
 	ShareIntervals config.GroupIntervals
-	// Checkpoint reads the cluster's newest checkpoint. It returns nil, nil if there is none.
+	// Checkpoint reads the cluster's newest checkpoint. It returns nil, nil if there is none, or if the cluster has a
+	// single node.
 	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
 	// Recommitted is called after the saved offsets of an undeleted topic were committed again, so that a checkpoint
 	// can store them soon.

@@ -105,10 +105,10 @@ func (j joiner) ask(ctx context.Context, leader kafka.BrokerID, journal kafka.To
 	return errs, nil
 }
 
-// joinError converts a remote coordinator's error code for a partition into the error for the client. This broker leads
-// the partition, so UNKNOWN_TOPIC_OR_PARTITION means that the coordinator's metadata is stale, and the other partitions
-// then get OPERATION_NOT_ATTEMPTED. Both become COORDINATOR_NOT_AVAILABLE. So does NOT_COORDINATOR, which would
-// redirect the client away from this broker.
+// joinError converts a remote coordinator's error code for a partition into the result of AddPartitions. This broker
+// leads the partition, so UNKNOWN_TOPIC_OR_PARTITION means that the coordinator's metadata is stale, and the other
+// partitions then get OPERATION_NOT_ATTEMPTED. Both become COORDINATOR_NOT_AVAILABLE. So does NOT_COORDINATOR, which
+// refers to the remote broker and not to this one.
 func joinError(code kafka.Errno) error {
 	switch code {
 	case kafka.None:

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Parts tracks a node's running components and open resources. Call Run, OnStop and OnClose only during startup,
-// sequentially, and before Stop.
+// Parts tracks a node's running components and open resources. Call Run, OnStop and OnClose sequentially, and before
+// Stop.
 type Parts struct {
 	logger  *slog.Logger
 	running []*part
@@ -40,7 +40,8 @@ type closer struct {
 // New returns an empty Parts.
 func New(logger *slog.Logger) *Parts { return &Parts{logger: logger, failed: make(chan struct{})} }
 
-// Run starts a component on its own goroutine. If it returns before it is told to stop, that is a failure.
+// Run starts a component on its own goroutine. The component has failed if it returns an error other than
+// context.Canceled, or if it returns nil before it is told to stop.
 func (p *Parts) Run(name string, run func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	started := &part{name: name, cancel: cancel, done: make(chan struct{})}

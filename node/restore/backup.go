@@ -119,7 +119,8 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 	}
 	folder := backup.Location{Bucket: r.bucket, Cluster: whole.Cluster}
 	err = folder.WriteRestored(ctx, backup.Restored{Point: b.Point, Groups: b.Groups})
-	if err := errors.Join(err, r.revertIfTakenBack(ctx)); err != nil { // a take-back may have missed that record
+	// A concurrent --take-back may have missed the object just written.
+	if err := errors.Join(err, r.revertIfTakenBack(ctx)); err != nil {
 		return err
 	}
 	r.converted = b

@@ -50,7 +50,7 @@ func kinds() []kind {
 		{name: "lost shards", fields: fields{"LostShards", "LostWatermarks"}, unused: "a recovery takes whole checkpoints"},
 		{name: "static settings", fields: fields{"Root.StaticConfigs"}, unused: "the survivors keep their files"},
 		{name: "addresses", fields: fields{"Root.Addresses"}, unused: "brokers register again"},
-		// The feature level is applied first, because it decides what the later rows can store.
+		// The feature level is applied first, because it decides what the remaining kinds of metadata can store.
 		{
 			name: "feature level", fields: fields{"Root.FeatureLevel"},
 			shared: takeLevel, step: settingsStep, always: true,

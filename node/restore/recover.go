@@ -29,8 +29,8 @@ import (
 type RecoverOptions struct {
 	// Execute makes the node the only voter; without it nothing is changed.
 	Execute bool
-	// Lost are the nodes that are permanently lost with their disks. They must include a majority of the voters.
-	// Partitions that had replicas only on them are reassigned.
+	// Lost are the nodes that are permanently lost with their disks. With Execute, they must include at least half of the
+	// voters. Partitions that had replicas only on them are reassigned.
 	Lost []kafka.BrokerID
 	// Others are the metadata log positions (TERM:INDEX) of other surviving nodes. The recovery is rejected if any of them
 	// is ahead of this node's.

@@ -13,7 +13,7 @@ import (
 
 // takeOffsets caps the surviving committed offsets at the remaining end of each log. If a group's __consumer_offsets
 // partition is lost or behind, the group gets the offsets that it lacks from the checkpoint. Both changes are stored in
-// the same metadata that the undo of a topic deletion uses.
+// the same metadata that the undo of a topic deletion uses, so below feature.Undo, takeOffsets only adds warnings.
 func (c *recovery) takeOffsets() error {
 	stored := c.image().Supports(feature.Undo)
 	ends, byTopic := map[kafka.TopicID][]int64{}, map[kafka.TopicID][]command.SavedGroup{}

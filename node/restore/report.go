@@ -47,7 +47,7 @@ type RestoreReport struct {
 	DeletedTopics []RestoredTopic `json:"deleted_topics"`
 
 	// OffsetsReused is the reason why new records reuse the offsets of lost ones: "requested", or "feature_level" if the
-	// cluster is below level 9. It is "" if offsets are not reused.
+	// cluster is below feature level 9. It is "" if offsets are not reused.
 	OffsetsReused string `json:"offsets_reused"`
 	// OffsetGapWarning describes the risk of offset reuse if any partition skips fewer offsets than it would by default.
 	// OffsetGap is the smallest such gap.

@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// CatchUp tracks whether each of a broker's replicas has been in sync at some time since the broker started, which is a
-// condition for readiness. It ignores partitions without a leader. Once the broker has caught up, the result never
+// CatchUp tracks whether each of a broker's replicas has been in sync at some time since the broker started, which a
+// readiness probe can require. It ignores partitions without a leader. Once the broker has caught up, the result never
 // changes, so that follower lag cannot remove brokers from a load balancer.
 type CatchUp struct {
 	node       kafka.BrokerID

@@ -58,7 +58,7 @@ type Options struct {
 	// ReportSilence makes the broker tell the controller about peers whose fetches or fetch responses are overdue, for
 	// early failover.
 	ReportSilence bool
-	// Overdue returns the leaders from which this broker has awaited a fetch response for at least the given time.
+	// Overdue returns the leaders whose fetch response to this broker has been overdue for at least the given time.
 	Overdue func(atLeast time.Duration) []kafka.BrokerID
 	// Ping sends a request to a broker over a new connection.
 	Ping       func(ctx context.Context, broker kafka.BrokerID) error

@@ -119,9 +119,9 @@ func (m *Monitor) silentPeers(found *findings) []kafka.BrokerID {
 	return slices.Compact(silent)
 }
 
-// isolate makes the partitions whose in-sync followers have stopped fetching reject acks=all, and returns their
-// presumed new leaders. If lostController is false, it lifts the rejection instead: a reachable controller removes
-// either the followers or this broker from the ISR.
+// isolate makes partitions reject acks=all if all their in-sync followers have stopped fetching, and returns their
+// presumed new leaders. Internal topics are exempt. If lostController is false, it lifts the rejection instead: a
+// reachable controller removes either the followers or this broker from the ISR.
 func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka.BrokerID {
 	if !lostController && c.rejecting == 0 {
 		return nil

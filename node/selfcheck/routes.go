@@ -15,10 +15,10 @@ type routes struct {
 	likely *image.Image
 }
 
-// Routes returns the image from which to report partition leaders to a client, or nil if the broker's own image is
-// current. Set rejected for a producer whose write was rejected because the broker is cut off: it is directed to
-// another replica, which is the leader or knows who is. Other clients are not redirected on such a guess, because the
-// rest of the cluster may be down.
+// Routes returns the image from which to report partition leaders to a client, or nil if the broker's own image can be
+// used. Set rejected for a producer whose write was rejected because the broker is cut off: it is directed to another
+// replica, which is presumed to be the leader or to know who is. Other clients are not redirected on such a guess,
+// because the rest of the cluster may be down.
 func (m *Monitor) Routes(rejected bool) *image.Image {
 	switch current := m.routes.Load(); {
 	case current == nil:

@@ -25,9 +25,10 @@ type Partitions struct {
 	// Disowned reports whether the bucket has failed the ownership check, in which case it may lack segments that the
 	// metadata lists as uploaded.
 	Disowned func() bool
-	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
+	// Evictable returns the offset below which local segments may be deleted, because the bucket is confirmed to have
+	// their records. If the disk is short of space and the object store is failing, it does not require the confirmation.
 	Evictable func(repair.Eviction) int64
-	// DiskShort reports whether a log directory is about to reject writes.
+	// DiskShort reports whether a log directory is low on free space.
 	DiskShort func(dir string) bool
 	// Wake makes retention run on a partition soon.
 	Wake func(kafka.TopicPartition)
@@ -69,8 +70,9 @@ func (p *Partitions) list(wanted func(*replica.Partition) bool) []kafka.TopicPar
 	return all
 }
 
-// Copies returns the copies of a partition's log for the cleaner to compact: the local log and, if the topic is tiered,
-// its remote segments. It returns nil if the partition is not compacted or has no log here.
+// Copies returns the copies of a partition's log for the cleaner to compact: the local log and, if the topic is tiered
+// and this broker leads the partition, its remote segments. It returns nil if the partition is not compacted or has no
+// log here.
 func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 	partition, err := p.Replicas.Partition(tp)
 	if err != nil || !isCompacted(partition) {
@@ -90,7 +92,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 		return []compaction.Log{local}
 	}
 	remote, err := p.Rewriter.Log(partition.ID())
-	if err != nil { // nothing is remote yet
+	if err != nil { // this broker is not the leader, or the partition has no tier state
 		return []compaction.Log{local}
 	}
 	return []compaction.Log{local, &compactedTier{

@@ -179,8 +179,7 @@ func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 // MoveLocalStart implements retention.Log.
 func (r *retainedLog) MoveLocalStart(offset int64) error {
 	return r.withLog(func(log *storage.Log) error {
-		// MoveLogStart may only have hidden the records, in which case the local copies must stay until the bucket is
-		// confirmed to hold them.
+		// MoveLogStart may only have hidden the records, in which case the local copies from confirmedEnd on must stay.
 		end := r.confirmedEnd(log, offset, func() { r.all.Wake(r.partition.TopicPartition()) })
 		if err := log.ApplyRetention(offset, end); err != nil {
 			return fmt.Errorf("remove local segments of %s: %w", r.partition.TopicPartition(), err)
@@ -190,8 +189,9 @@ func (r *retainedLog) MoveLocalStart(offset int64) error {
 }
 
 // confirmedEnd returns the offset, at most the given one, below which the bucket is confirmed to hold the local
-// records. It does not wait for the object store, so the caller's settings cannot go stale meanwhile. Instead, retry is
-// called when further confirmations arrive.
+// records. If the disk is short of space and the object store is failing, it trusts the metadata instead. It does not
+// wait for the store, so the caller's settings cannot go stale meanwhile. retry is called when further confirmations
+// arrive.
 func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64, retry func()) int64 {
 	from, to := log.LocalLogStartOffset(), min(offset, r.uploadedEnd(log))
 	if from >= to || breakage.RetentionTrustsUpload {

@@ -122,8 +122,8 @@ func (c *client) get(ctx context.Context, path string, into any) error {
 	return retry.Do(ctx, while(isTemporary), func() error { return c.call(ctx, http.MethodGet, path, nil, into) })
 }
 
-// post sends document as JSON in a POST request. It retries only once, with a new token, after a 401 or 419 response,
-// which means that the request was not processed.
+// post sends document as JSON in a POST request. It retries only after a 401 or 419 response, which means that the
+// request was not processed: once, and with a new token, if the token can be renewed.
 func (c *client) post(ctx context.Context, path string, document, into any) error {
 	body, err := json.Marshal(document)
 	if err != nil {

@@ -158,9 +158,9 @@ func (t Type) isParsed() bool {
 	return t == Decimal || t == UUID || t == Date || t == TimeOfDay || t == Timestamp || t == LocalTimestamp
 }
 
-// widen changes a column to the wider type given by both or, if the table does not allow that, returns an additional
-// column of that type. If the column is Owned or one of several for its field, or the new type is JSON, it does so only
-// if the column has rejected values.
+// widen changes column to the type of the argument both, which is wider. If the table does not allow that, it returns
+// an additional column of that type. If the column is Owned or one of several for its field, or the new type is JSON,
+// widen acts only if the column has rejected values.
 func (f *follower) widen(column *Column, both Column, at spot) (added *Column) {
 	if (column.Owned || at.shared || both.Type == JSON) && (!f.hasRejected(at.path) || f.changed[at.path]) {
 		return nil

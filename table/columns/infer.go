@@ -72,8 +72,8 @@ func (s *shape) grow(column Column, room *int) Column {
 	return column
 }
 
-// column infers an unnamed column from the sampled values. typed is false if the leaf budget in *room is used up, or if
-// only null, [] or {} were seen.
+// column infers an unnamed column from the sampled values. Unless the type was declared, typed is false if the leaf
+// budget in *room is used up, or if only null, [] or {} were seen.
 func (s *shape) column(room *int) (column Column, typed bool) {
 	if s.declared == "" && (len(s.seen) == 0 || *room <= 0) {
 		return column, false

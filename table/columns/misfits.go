@@ -14,8 +14,8 @@ const (
 	// maxMisfits limits the fields whose misfits are counted separately, because JSON can have any number of distinct
 	// member names.
 	maxMisfits = 100
-	// OtherFields is the Misfit.Field of a catch-all count, used for example for further fields once maxMisfits is
-	// reached.
+	// OtherFields is the Misfit.Field under which misfits are counted that are not attributed to a field, for example
+	// because maxMisfits fields are already tracked.
 	OtherFields = "*"
 )
 

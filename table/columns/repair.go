@@ -32,7 +32,8 @@ const (
 func (c *Column) Freeze() { c.doubt = doubtAll }
 
 // WithFields returns a copy of s, the columns of an Iceberg table, annotated with the record fields that feed them. It
-// takes that information from the columns of export with the same ids. A column that export lacks matches no field.
+// takes that information from the columns with the same ids in export, the export's own schema. A column that is not in
+// export matches no field.
 func (s Schema) WithFields(export Schema) Schema {
 	s = slices.Clone(s)
 	for i := range s {

@@ -64,7 +64,7 @@ type Rows struct {
 	scanner scanner
 	scanned int    // bytes of JSON parsed
 	other   []byte // the current record's value for "other"
-	name    []byte // buffer for unescaping a member name
+	name    []byte // scratch buffer for unescaping member names and converting values
 	marks   []int  // stack of leaf lengths, for rewind
 	visits  uint64 // number of objects read
 	partial bool   // true if the column took only part of the value just read, so "other" must store all of it

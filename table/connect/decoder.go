@@ -127,7 +127,8 @@ func (d *Decoder) DecodeJSON(record *columns.Record, s *Schema) (*Event, error) 
 	return d.decodePayload(s, record.Value)
 }
 
-// decodePayload fills d.event from payload, which must be valid JSON, and its schema s, which may be nil.
+// decodePayload fills d.event from payload and its schema s, which may be nil. payload must not be empty, and must be
+// valid JSON unless d.Debezium is set.
 func (d *Decoder) decodePayload(s *Schema, payload []byte) (_ *Event, err error) {
 	e := &d.event
 	switch e.row = s; {

@@ -89,7 +89,9 @@ func (e *Export) note(format string, args ...any) {
 // commits a new plan. It gets the request's offsets from topic. For a table, it then repairs misfits and runs
 // maintenance. A run that committed nothing does maintenance at most once an hour.
 func (e *Export) All(ctx context.Context, topic Topic, request Request) (result Result, err error) {
-	if e.Table != nil { // lock a table per plan, in finish: the lock is stored in its location, which may not exist yet
+	// For a table, finish takes the lock for each plan: the lock is stored in the table's location, which may not exist
+	// yet.
+	if e.Table != nil {
 		if err = e.all(ctx, topic, request, &result); err != nil {
 			return result, err
 		}

@@ -18,7 +18,7 @@ import (
 const maxCountedBytes = 1 << 30
 
 // countedOnly is the value of repairMark.basis after misfits were counted but not repaired. A later repair must still
-// read all files.
+// examine the whole table.
 const countedOnly = 1
 
 // countOther counts the misfits that an earlier release stored in the "other" column without counting them. It is used

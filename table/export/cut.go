@@ -52,8 +52,8 @@ func splitBytesFor(partitions [][]Range, jobs int) int64 {
 	return min(max(sumBytes(slices.Concat(partitions...))/int64(max(jobs, 1))+1, leastSplitBytes), usualSplitBytes)
 }
 
-// limitRows divides each partition's ranges into consecutive groups whose estimated record counts do not exceed the
-// limit in most. A file never spans two groups. The estimate assumes at least one offset and one byte per record.
+// limitRows divides each partition's ranges into consecutive groups of up to about most records each. A file never
+// spans two groups. Records are estimated by assuming that each takes at least one offset and one byte.
 func limitRows(partitions [][]Range, most int64) (runs [][]Range, _ error) {
 	for _, parts := range partitions {
 		room := int64(0)

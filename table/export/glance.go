@@ -36,7 +36,7 @@ type glance struct {
 	records         []columns.Record // keys, values and the headers that name schemas
 	stored, offsets int64
 	window          records.Window
-	anyFound        *atomic.Bool // whether any glance of the sample has found a record
+	anyFound        *atomic.Bool // true once any read of the same sample has found a record
 }
 
 var errEnough = errors.New("enough records have been read")

@@ -106,7 +106,7 @@ func (l *Layout) Set(option, value string) (err error) {
 	return err
 }
 
-// or returns the layout with its unset options taken from before.
+// or returns the layout with its unset options, except Properties, taken from before. The Types of both are merged.
 func (l Layout) or(before Layout) Layout {
 	earlier := before.words()
 	for option, word := range l.words() {

@@ -37,8 +37,8 @@ var ErrSuperseded = errors.New("another cluster was restored from this one and h
 // must be run again.
 var errLogChanged = errors.New("a leader has changed meanwhile, so run the command again")
 
-// planNext makes the plan that follows a committed one, which may be nil. If the log has lost exported records, the
-// plan starts at the point of divergence.
+// planNext makes the plan that follows last, which is the newest committed plan or nil. If the log has lost exported
+// records, the plan starts at the point of divergence.
 func (e *Export) planNext(ctx context.Context, topic Topic, last *Plan, request Request) (*Plan, error) {
 	plannedMs, id := time.Now().UnixMilli(), request.TopicID.Hex()
 	// Read the leader epochs before the offsets. If a leader changes afterwards, verify rejects the plan.

@@ -195,7 +195,8 @@ type Totals struct {
 	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
 	// Removed is the number of table rows that upserts have replaced or deleted.
 	Removed int64 `json:"removed,omitempty"`
-	// Misfits are the values that are only in the column "other".
+	// Misfits counts the values that are only in the column "other" and, for upserts, the placeholders and unapplied
+	// changes.
 	Misfits []columns.Misfit `json:"misfits,omitzero"`
 }
 

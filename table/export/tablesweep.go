@@ -29,7 +29,8 @@ const (
 // dataPrefix returns the key prefix of the data files written for the plan with the given id.
 func dataPrefix(plan string) string { return "data/" + plan + "-" }
 
-// drop abandons a plan, and records that under droppedPrefix, so that its files are deleted later.
+// drop abandons an open plan. Unless the plan was ever committed, it writes a marker under droppedPrefix, so that the
+// plan's files are deleted later.
 func (t *Table) drop(ctx context.Context, plan *Plan) error {
 	if wasCommitted(t.loaded, plan.ID) { // the plan's run may have been killed between the commit and its cleanup
 		t.deleteUnused(ctx, plan, 0)

@@ -61,7 +61,7 @@ type upsertJob struct {
 	totals  Totals
 	history *historyFile
 	records int64   // the number of records read from the current range
-	sparse  []Range // ranges that had fewer records than offsets
+	sparse  []Range // ranges that had fewer records than offsets, but no gaps from deletion
 
 	repartitioned bool // true if the topic has more partitions than at the last commit
 

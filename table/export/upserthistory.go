@@ -38,8 +38,8 @@ func (f *historyFile) read(ctx context.Context) (h upsert.History, err error) {
 	return h, err
 }
 
-// write stores the history. It fails if another run or an erasure has changed the file since it was read, which may be
-// hours ago.
+// write stores the history, unless it is unchanged. It fails if another run or an erasure has changed the file since it
+// was read, which may be hours ago.
 func (f *historyFile) write(ctx context.Context, h upsert.History) error {
 	text, err := json.Marshal(h)
 	if err != nil || bytes.Equal(text, f.stored) {

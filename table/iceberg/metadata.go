@@ -33,7 +33,7 @@ type Metadata struct {
 
 	snapshotLog []snapshotLogEntry
 	metadataLog []metadataLogEntry
-	rawSpecs    json.RawMessage // Specs as they were read
+	rawSpecs    json.RawMessage // the JSON of Specs, which is written back as it was read unless a spec changes
 	unknown     object
 	byID        map[int64]*Snapshot
 }

@@ -44,7 +44,8 @@ type decoded struct {
 	weight  int
 }
 
-// Files returns the live data and delete files of a snapshot, which may be nil. Their maps must not be modified.
+// Files returns the live data and delete files of snapshot, or none if snapshot is nil. The files' maps must not be
+// modified.
 func (t *Table) Files(ctx context.Context, snapshot *Snapshot) ([]DataFile, error) {
 	list, err := t.Storage.Manifests(ctx, snapshot)
 	if err != nil {

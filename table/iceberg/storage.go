@@ -104,7 +104,7 @@ func (s *Storage) Delete(ctx context.Context, paths ...string) error {
 	return s.Bucket.Delete(ctx, keys...)
 }
 
-// Manifests returns the manifest list of a snapshot, which may be nil. The result must not be modified.
+// Manifests returns the manifest list of snapshot, or nil if snapshot is nil. The result must not be modified.
 func (s *Storage) Manifests(ctx context.Context, snapshot *Snapshot) ([]Manifest, error) {
 	if snapshot == nil {
 		return nil, nil

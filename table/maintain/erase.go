@@ -32,8 +32,9 @@ type Erasure struct {
 	// OtherRows is the number of rows outside the data files, such as dead letters, that the caller removes afterwards. It
 	// is included in the total that Erase returns, once for all attempts with the same ID.
 	OtherRows int64
-	// Filter returns how many rows of a data file are to be erased, including rows that deletes already hides. If there
-	// are any, it writes the remaining live rows to new files and returns them as rest. It is called concurrently.
+	// Filter returns how many rows of a data file are to be erased, including rows that the given delete files already
+	// hide. If there are any, it writes the remaining live rows to new files and returns them as rest. It is called
+	// concurrently.
 	Filter func(ctx context.Context, table *iceberg.Table, file iceberg.DataFile, deletes []iceberg.DataFile) (
 		erased int64, rest []iceberg.DataFile, err error)
 	// Abandon returns the paths of all files that may be orphans. It must ensure that no writer other than maintenance

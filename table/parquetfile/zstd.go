@@ -9,7 +9,7 @@ const (
 	// zstdBlockBytes is zstd's maximum block size. A page that fits in one block compresses faster, because the encoder
 	// keeps no history.
 	zstdBlockBytes = 128 << 10
-	// zstdWindowBytes is the zstd window size. It covers a page with one record of the default maximum size.
+	// zstdWindowBytes is the zstd window size. It is about the size of a page with one record of the default maximum size.
 	zstdWindowBytes = 1 << 20
 )
 
@@ -22,8 +22,8 @@ type zstdCodec struct {
 // Encode implements compress.Codec.
 func (c *zstdCodec) Encode(dst, src []byte) (_ []byte, err error) {
 	if c.encoder == nil {
-		// SpeedFastest halves the block size unless the window size is set first. Parquet pages have their own
-		// checksums.
+		// Set the window size first, or SpeedFastest halves the block size. Skip zstd's checksum, because Parquet pages have
+		// their own.
 		c.encoder, err = zstd.NewWriter(nil, zstd.WithWindowSize(zstdWindowBytes), zstd.WithEncoderLevel(zstd.SpeedFastest),
 			zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false))
 		if err != nil {

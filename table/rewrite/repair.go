@@ -30,7 +30,7 @@ type Repair struct {
 // Leftover is a row with values that stay in "other".
 type Leftover struct {
 	Other     []byte // the row's "other" value; valid only during the callback
-	Kinds     uint64 // the same for rows with the same kinds of misfits
+	Kinds     uint64 // a hash of the fields and types of the row's misfits
 	Partition int32
 	Offset    int64
 }

@@ -49,8 +49,9 @@ func (r Replaced) Has(id int) bool {
 	return false
 }
 
-// Replace calls iceberg.Table.Replace with the ids and types of the wider columns. It also records the old columns in
-// the result's KeyReplaced property, so that a Rewriter converts their values.
+// Replace calls iceberg.Table.Replace to change the types of columns; each element of wider gives a column's id and its
+// new type. It also records the old columns in the result's KeyReplaced property, so that a Rewriter converts their
+// values.
 func Replace(table *iceberg.Table, wider ...columns.Column) (next *iceberg.Table, ids map[int]int, err error) {
 	replaced, err := ReplacedIn(table)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // Constant is a field that all rows of a file have, because the file is in a directory such as country=NO.
 type Constant struct {
 	Name string
-	Text []byte // nil is null
+	Text []byte // the field's value; nil means null
 	Type Type
 }
 

@@ -176,7 +176,7 @@ func (t *table) watchQuotes() {
 	}
 }
 
-// countQuotes counts the needlessly quoted cells of the current row as a doubt, since their quotes may be part of the
+// countQuotes reports the needlessly quoted cells of the current row as a Doubt, since their quotes may be part of the
 // value.
 func (t *table) countQuotes(p *Piece, raw *rawRow) {
 	if t.quotes.reason == "" {

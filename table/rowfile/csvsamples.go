@@ -102,7 +102,8 @@ func (s *columnSample) addNumber(text []byte) {
 	}
 }
 
-// chooseTypes gives each column a type that all sampled values have, unless the options name one.
+// chooseTypes sets each column's type to the one given in the options, or else to Number or Boolean if all sampled
+// values clearly have that type, or else to Text.
 func (t *table) chooseTypes(sample *tableSample) {
 	guessMark := t.reader.options.Decimal == 0
 	t.reader.typeNotes, t.watchCommas = nil, false

@@ -54,7 +54,8 @@ func (d dialect) split(text []byte, whole bool) cut {
 	return next
 }
 
-// content returns a row without its line ending, or nil if all its cells are blank.
+// content returns a row without its line ending and byte order mark. It returns nil if all its cells are blank, or if
+// it is a Markdown code fence.
 func (d dialect) content(row []byte) []byte {
 	const endOfFile = 0x1a // the DOS end-of-file marker
 	for len(row) > 0 && (row[len(row)-1] == '\n' || row[len(row)-1] == '\r') {

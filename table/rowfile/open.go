@@ -26,7 +26,7 @@ const (
 )
 
 // Open reads the start of in and detects its format. The caller must close in after closing the Reader. Parquet and zip
-// need random access, so they are copied to a temporary file unless in is a regular file.
+// need random access, so they are copied to a temporary file unless in is a regular file with no outer compression.
 func Open(in io.Reader, options Options) (*Reader, error) {
 	r := &Reader{options: options}
 	if err := r.open(in); err != nil {

@@ -103,7 +103,8 @@ type Reader struct {
 	// indicates invalid input bytes.
 	marksFaults bool
 
-	mu        sync.Mutex // guards the fields below
+	// Guards the fields below, except that chooseTypes sets typeNotes without it, before rows are read.
+	mu        sync.Mutex
 	notes     []string
 	typeNotes []string // notes about column types, which Samples may change before the first row is read
 	unnoted   int      // the number of notes dropped because of maxNotes

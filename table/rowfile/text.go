@@ -242,5 +242,6 @@ func isFence(line []byte) bool {
 	return found && len(bytes.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz")) == 0
 }
 
-// byteOrderMark is stripped from the start of every row, because it also appears in the middle of concatenated files.
+// byteOrderMark is also stripped from the start of JSON Lines rows and of CSV rows (except with EscapePostgres),
+// because it appears in the middle of concatenated files.
 const byteOrderMark = "\ufeff"

@@ -51,8 +51,8 @@ func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err
 	return epochs, nil
 }
 
-// LogEpochs implements export.Lineage. On a read replica or the destination of a link, a log contains the leader epochs
-// of the source cluster, so they are looked up instead of taken from leaders.
+// LogEpochs implements export.Lineage. It normally returns the argument leaders unchanged. On a read replica or the
+// destination of a link, a log contains the leader epochs of the source cluster, so it looks them up.
 func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error) {
 	if !b.linked && !b.attached {
 		return leaders, nil

@@ -20,7 +20,7 @@ const (
 	// That is enough to keep one export job busy with little memory.
 	requestBytes  = 2 << 20
 	requestsAhead = 8
-	// glanceBytes is the request size used when sampling records.
+	// glanceBytes is the request size for reads that need only the first records (export.Reading.Glance).
 	glanceBytes = 256 << 10
 )
 
@@ -37,7 +37,8 @@ type Topic struct {
 	Detour func(reason error)
 	// BadObject, if not nil, is called each time a read falls back to the brokers because an object is missing or corrupt.
 	BadObject func(key string, corrupt bool)
-	// BucketBytes and BrokerBytes count the bytes of the batches read from the bucket and from brokers, excluding samples.
+	// BucketBytes and BrokerBytes count the bytes of the batches read from the bucket and from brokers, excluding reads
+	// with export.Reading.Glance set.
 	BucketBytes, BrokerBytes atomic.Int64
 
 	history  atomic.Pointer[history]
@@ -57,7 +58,8 @@ type history struct {
 	whole, glances *bulk.Reader
 }
 
-// Limit sets a rate limit for all reads except samples; 0 means none. Call it before the first read.
+// Limit sets a rate limit for reads; 0 means none. Reads with export.Reading.Glance set are exempt. Call it before the
+// first read.
 func (t *Topic) Limit(bytesPerSecond int64) {
 	const stepsPerSecond = 20 // throttle in steps, because sleeping for each small batch would oversleep
 	if bytesPerSecond > 0 {
@@ -103,7 +105,7 @@ func (h *history) has(partition int32) (start, end int64) {
 	return h.held[partition].From, h.held[partition].To
 }
 
-// Objects implements export.Source. Offsets that the window skips count as zero bytes.
+// Objects implements export.Source. Offset ranges that are skipped because of t.Window count as zero bytes.
 func (t *Topic) Objects(ctx context.Context, r export.Range) (objects []export.Range, err error) {
 	skips, err := t.skipsOf(ctx, r.Partition)
 	if err != nil {

@@ -185,8 +185,8 @@ func (c *avroCompiler) union(node *avro.SchemaNode, namespace string) *avroType 
 	return t
 }
 
-// tagRecords tags each record branch of a union with its type name if the union has several, because their fields alone
-// may not tell them apart.
+// tagRecords tags each record branch of a union with its type name if the union has several record branches, because
+// their fields alone may not tell them apart.
 func (c *avroCompiler) tagRecords(union *avroType) {
 	var records []int
 	for i, branch := range union.children {

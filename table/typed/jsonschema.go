@@ -29,7 +29,7 @@ func plain(kind columns.Type) *connect.Schema {
 
 func isAny(s *connect.Schema) bool { return s.Plain.Type == columns.JSON }
 
-// compile translates a JSON Schema to a Connect schema. It returns nil if the schema allows only null.
+// compile translates a JSON Schema to a Connect schema. A nil result means that the schema allows only null.
 func (c *jsonCompiler) compile(value any) *connect.Schema {
 	node, _ := value.(*jsontree.Object)
 	if c.steps++; node == nil || c.steps > maxJSONSteps || len(c.parents) > maxJSONDepth ||
@@ -51,7 +51,8 @@ func (c *jsonCompiler) compile(value any) *connect.Schema {
 	return intersect(append(parts, c.own(node)))
 }
 
-// intersect returns the type of values that match all parts: a struct of all their fields, or else the first type.
+// intersect returns the type of values that match all parts. If any part is a struct, that is a struct of all their
+// fields, and otherwise the first part that is not untyped JSON. It returns nil if any part is nil.
 func intersect(parts []*connect.Schema) *connect.Schema {
 	all, places := plain(columns.JSON), map[string]int{}
 	for _, part := range parts {
@@ -111,7 +112,8 @@ func (c *jsonCompiler) own(node *jsontree.Object) *connect.Schema {
 	return withConnectType(s, node)
 }
 
-// typeOf returns the only type other than null that a schema allows, or "".
+// typeOf returns the name of the single type that a schema allows, or "" if it cannot name one. It ignores null in a
+// list of types or values, but returns "null" for "type": "null".
 func (c *jsonCompiler) typeOf(node *jsontree.Object) string {
 	if name := node.String("type"); name != "" {
 		return name

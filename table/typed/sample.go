@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/table/connect"
 )
 
-// maxVersions limits the schema versions that a plan reads in addition to those in its sample. Each takes a request.
+// maxVersions limits the schema versions that are read from the registry in addition to those of the sampled records.
+// Each takes a request.
 const maxVersions = 1000
 
 // Sample decodes sampled records and remembers their schemas, from which it derives a table's columns.

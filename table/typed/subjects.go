@@ -55,7 +55,7 @@ func (s *Sample) subjectOf(topic string, t *usedType) (string, error) {
 		return "", nil
 	}
 	// The schema's only subject is not named after the topic, as when the topic was copied or renamed. Use it, unless the
-	// topic does have its own subject, from which the schema was then deleted.
+	// topic has a subject of its own; in that case the schema was presumably deleted from the topic's subject.
 	for _, name := range own {
 		if versions, err := source.Versions(ctx, name); len(versions) > 0 || EndsRun(err) {
 			return "", err

@@ -72,7 +72,8 @@ type Changes struct {
 	incomplete int64 // the number of events in which Debezium omitted unchanged large values
 	inherited  []int // the leaf columns to read from old rows, to fill in unavailable fields
 	moves      moves
-	// True if the source is PostgreSQL, for which Debezium never sends the unavailable-value placeholder for a null.
+	// True if the source is known to be PostgreSQL, where Debezium's placeholder for an unavailable value never stands for
+	// a null.
 	postgres bool
 
 	holeEnds             map[int32]int64

@@ -60,8 +60,9 @@ func (c *Changes) Witness(record *columns.Record) (reason, err error) {
 }
 
 // RemoveVanished declares that Witness has seen every record of the topic, so rows whose keys have vanished are
-// removed. Compaction replaces a record only with a later one of its key. If the log has neither, a tombstone deleted
-// the key and has since expired.
+// removed. Compaction replaces a record only with a later one of its key. So if the log has neither a row's record nor
+// a later one with its key, a tombstone deleted the key and has since expired. Rows below Options.LostEnds are kept,
+// because their records may have been lost instead.
 func (c *Changes) RemoveVanished() { c.witnessed = true }
 
 // MayMissVanished reports, after Prepare, whether RemoveVanished may have kept the row of a deleted key. A tombstone

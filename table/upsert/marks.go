@@ -119,8 +119,8 @@ func (a *attempt) unmarkFound(marks []absent) {
 	}
 }
 
-// ClearedBy returns the negative misfit counts, as in Result.Cleared, for removing the rows of file that removes
-// selects. It counts their firn.placeholder and firn.uncertain headers.
+// ClearedBy counts the firn.placeholder and firn.uncertain headers in the rows of file for which removes returns true.
+// It returns them as negative misfit counts, as in Result.Cleared.
 func ClearedBy(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile, headers columns.Column,
 	removes func(row int64) bool,
 ) (cleared []columns.Misfit, _ error) {
@@ -146,8 +146,7 @@ func ClearedBy(ctx context.Context, table *iceberg.Table, file *iceberg.DataFile
 	return cleared, nil
 }
 
-// countMarks adjusts the misfit counts in list by values, which may be negative, for each of fields that is not in the
-// state found.
+// countMarks adds values, which may be negative, to the misfit count in list of each field whose state is not "found".
 func countMarks(list []columns.Misfit, fields []absent, values int64) []columns.Misfit {
 	for _, a := range fields {
 		m := columns.Misfit{Field: a.field, Values: values, Kind: columns.Unapplied, Advice: uncertainAdvice}

@@ -46,8 +46,8 @@ func isTruncated(truncations []place, p place) bool {
 	return slices.ContainsFunc(truncations, func(t place) bool { return t.compareEvents(p) > 0 })
 }
 
-// truncates reports whether a TRUNCATE in this run certainly removes an old row. perhaps is true if it cannot tell
-// whether the row is from the truncated table.
+// truncates reports whether a TRUNCATE in this run certainly removes an old row. The second result is true if the row
+// may or may not be from the truncated table.
 func (c *Changes) truncates(old *oldRow) (certainly, perhaps bool) {
 	for _, t := range c.truncations {
 		if t.Partition != old.Partition && t.Timestamp < old.Timestamp {

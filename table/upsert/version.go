@@ -109,8 +109,8 @@ func (v *version) inherit(l *layout, earlier *version, rival bool) {
 	})
 }
 
-// take fills in each field in v.absent from the version from, if accept allows it and from is not still seeking that
-// value itself. If doubtful is true, the copied values are marked as uncertain.
+// take copies the fields in v.absent from another version of the row. It skips a field if accept rejects it, or if the
+// other version is itself still seeking the value. If doubtful is true, the copied values are marked as uncertain.
 func (v *version) take(l *layout, from *version, doubtful bool, accept func(own, theirs absent) bool) {
 	var fields []string
 	for i, own := range v.absent {

@@ -42,7 +42,7 @@ func (c *Configured) Start(ctx context.Context, urls []string) error {
 	defer cancel()
 	var all []Status
 	for _, url := range urls {
-		// Pending would expose the credentials.
+		// Reject credentials in a URL here, because Configured.Pending would expose them.
 		if scheme, rest, _ := strings.Cut(url, ":"); scheme != "file" && hasUserInfo(rest) {
 			return errors.New("a URL must not contain credentials: use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
 				"AWS_PROFILE, or the machine's role")

@@ -19,8 +19,8 @@ const (
 	// maxTailBytes bounds the total size of the segment tails that a pass reads concurrently to get their leader epochs. A
 	// larger tail is read alone.
 	maxTailBytes = 32 << 20
-	// maxTails limits how many segment tails are read for their leader epochs each time a checkpoint is applied. If
-	// partitions are being added, the constant workers is the limit instead. Later polls read the rest.
+	// maxTails limits how many segment tails are read for their leader epochs each time a checkpoint is applied. While
+	// partitions are being added, only one tail per worker (see workers) is read. Later polls read the rest.
 	maxTails = 1024
 	// maxEpochs bounds the leader epochs of a partition in the metadata. The oldest are dropped.
 	maxEpochs = 256

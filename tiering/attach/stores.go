@@ -48,7 +48,8 @@ func NewStores(own segment.Getter, controller Controller, opener Opener) *Stores
 }
 
 // Get implements segment.Getter. If an object is missing from a source's store, Get asks the controller to apply the
-// newest checkpoint before it returns the error, so that a retry sees the updated manifest.
+// newest checkpoint before it returns the error, so that a retry sees the updated manifest. It asks at most once per
+// refreshInterval.
 func (s *Stores) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
 	a, attached := attachmentOf(s.client.Controller.Image(), key)
 	if !attached {

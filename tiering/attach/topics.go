@@ -12,8 +12,8 @@ import (
 )
 
 // gone returns the command that detaches the topics that are no longer wanted or whose local name has changed. A topic
-// is suspended rather than removed if the source still has it or can undelete it, or if the source's successor has not
-// restored it yet.
+// is suspended rather than removed if the source still has it or can undelete it, or if the cluster that has taken over
+// the source has not restored it yet.
 func (p *pass) gone(img *image.Image) (cmd command.FollowSource) {
 	names := map[kafka.TopicID]string{} // the local name of each of the source's topics; empty if the topic is not wanted
 	for i := range p.read.Topics {

@@ -245,7 +245,8 @@ func (b *broker) open(l *ledLog) (err error) {
 			return err
 		}
 	}
-	// A log that has diverged must be copied again, because its uploads may never reach the end of the old backup.
+	// Skip a stalled partition only if its log still matches its backup. A log that has diverged must be copied again,
+	// because its uploads may never reach the end of the old backup.
 	if l.Stalled && !b.round.last && l.continues(l.log.HighWatermark()) {
 		return fmt.Errorf("its segments have not been uploaded for %s", stalledAfter)
 	}

@@ -98,7 +98,7 @@ func (c *controller) handleDamage(damaged []string) (v verdict) {
 type check struct {
 	Location
 	codec  *segment.Codec
-	pace   func(context.Context, int64) error // nil unless the objects are read
+	pace   func(context.Context, int64) error // throttles reads; if nil, only sizes are checked
 	damage map[string]error
 }
 

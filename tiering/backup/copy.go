@@ -316,7 +316,8 @@ func isBehind(segments []storage.SegmentInfo, remoteEnd, from, stable, nowMs int
 		if !s.Sealed || s.EndOffset <= remoteEnd || s.EndOffset > stable {
 			continue
 		}
-		// If this is not the first waiting segment, the previous one has been sealed since before s.LastAppendedAt.
+		// A segment's last append time is not when it was sealed. But if an earlier segment is waiting too, that one was
+		// sealed before s.LastAppendedAt, and so has waited at least this long.
 		if waiting++; nowMs-s.LastAppendedAt > maxPointWait.Milliseconds() && (waiting > 1 || s.EndOffset > from) {
 			return true
 		}

@@ -20,7 +20,8 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 	if !s.mayHaveObjects() {
 		return "", nil
 	}
-	// The versions that Discard leaves may have any index. While the backup is on, the sweeper purges them.
+	// While the backup is off, treat every backup object as old: the object versions that Discard leaves in a versioned
+	// bucket may have any metadata log index. While it is on, the sweeper purges those versions.
 	off := s.interval.Load() == 0
 	ctx, cancel := watchdog.WithTimeout(ctx, sweepTimeout)
 	defer cancel()

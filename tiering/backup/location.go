@@ -171,7 +171,7 @@ type Choice struct {
 
 // Choose returns the newest restore point whose objects all exist, or else the newest readable restore point.
 func (f Location) Choose(ctx context.Context) (choice Choice, err error) {
-	// list the restore points first, so that the second listing includes their objects.
+	// List the restore points first, so that the second listing includes their objects.
 	points, err := f.list(ctx, pointsPrefix)
 	if err != nil || len(points) == 0 {
 		return choice, err

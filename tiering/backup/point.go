@@ -64,8 +64,8 @@ type Entry struct {
 	// Snapshot is the object that contains the group coordinator's state at offset From. It is zero if the partition has
 	// no snapshot.
 	Snapshot Object
-	Stable   int64 // the last stable offset, or the remote end if that is higher
-	Start    int64 // the log start offset that clients saw
+	Stable   int64 // for kind Records: the last stable offset, or the remote end if that is higher
+	Start    int64 // for kind Records: the log start offset that clients saw
 	// Problem is the reason why the partition is not up to date in this restore point, or "". If it is set, At is the time
 	// of the last restore point in which the partition was up to date, or 0.
 	Problem string

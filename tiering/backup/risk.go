@@ -74,8 +74,8 @@ type exposed struct {
 	protection     protection
 }
 
-// Risks returns the Risk of each partition that this broker leads and for whose topic HasRisk is true. A nonzero only
-// restricts the result to that topic.
+// Risks returns the Risk of each partition that this broker leads and for whose topic HasRisk is true. If the given
+// topic id is not zero, the result is restricted to that topic.
 func (s *Service) Risks(ctx context.Context, only kafka.TopicID) []Risk {
 	img, on := s.options.Metadata.Image(), s.interval.Load() > 0
 	leads := func(p *image.Partition) bool { return p.Leader == s.options.NodeID }

@@ -81,7 +81,8 @@ type Options struct {
 	Gate         *Gate
 	Heavy        *heavy.Budget
 	Layers       func(*image.Image) settings.BrokerLayers
-	// Interval returns firn.backup.interval.ms as of an image, or 0 if the nodes share no bucket.
+	// Interval returns firn.backup.interval.ms, or 0 if the backup must not run, for example because the image shows that
+	// the nodes share no bucket.
 	Interval func(*image.Image) time.Duration
 	// Checkpointed blocks until a metadata checkpoint in the bucket reflects all topic creations, deletions and setting
 	// changes so far.

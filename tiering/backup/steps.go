@@ -24,7 +24,7 @@ const (
 	actionCheck   action = iota + 1 // report whether a log has changed since the last committed round
 	actionPrepare                   // look up the logs, and roll or snapshot them if due
 	actionPause                     // freeze the high watermarks and sample the offsets
-	actionResume                    // end the pause, then confirm and return the sampled offsets
+	actionResume                    // confirm the sampled offsets, end the pause, and return the offsets
 	actionCopy                      // upload the batches up to the sampled high watermarks
 	actionCommit                    // let segment uploads and removals proceed up to the sampled offsets
 )

@@ -29,7 +29,8 @@ func (e *GoneError) Error() string {
 // Unwrap returns the object store's error.
 func (e *GoneError) Unwrap() error { return e.Err }
 
-// DamagedError reports a corrupt object. The partition's records were delivered up to, but not including, Next.
+// DamagedError reports a corrupt object, or offsets whose records were lost (segment.LostError). The partition's
+// records were delivered up to, but not including, Next.
 type DamagedError struct {
 	Partition int32
 	Next      int64 // first undelivered offset

@@ -35,8 +35,8 @@ const (
 	// memory less efficiently, and smaller ones need more concurrent requests than the scheduler allows.
 	defaultSplitBytes  = 2 << 20
 	defaultMemoryBytes = objectstore.MaxRequests * defaultSplitBytes
-	// manifestBytes is the cache size for sealed parts of manifests. Each is read once, and needed until its last
-	// object is planned.
+	// manifestBytes is the cache size for the parts of manifests that are stored in the bucket. A part is needed only
+	// until all the remote segments in it have been listed.
 	manifestBytes = 16 << 20
 	// maxAttempts limits the attempts to read data that fails its checksum. One retry handles corruption in transit, and
 	// more would not help if the stored object is corrupt.

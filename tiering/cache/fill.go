@@ -89,7 +89,7 @@ func (c *Cache) capacity() (capacity, used int64) {
 }
 
 // makeRoom reserves bytes and returns the files to evict, in LRU order. It evicts only files that are not in use and
-// whose last use precedes the logical time before.
+// whose lastUse is less than the argument "before".
 func (c *Cache) makeRoom(id ID, bytes, before, capacity int64) (displaced []*entry, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

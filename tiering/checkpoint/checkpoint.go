@@ -140,9 +140,10 @@ type Partition struct {
 
 // Watermark is the last reported high watermark of a tiered partition. It needs feature level 9.
 type Watermark struct {
-	Known      bool
-	Offset     int64 // the high watermark
-	Margin     int64 // how far the log may grow past Offset before a checkpoint records a new high watermark
+	Known  bool
+	Offset int64 // the high watermark
+	// How far the log is assumed to grow past Offset, at most, before a checkpoint records a new high watermark.
+	Margin     int64
 	ReportedAt int64 // Unix ms at which the high watermark was still Offset
 	// GapStart is the first skipped offset if, after a data loss, the log skipped ahead to avoid reusing offsets and the
 	// records after the gap are not uploaded yet. Otherwise it is 0.
@@ -159,8 +160,9 @@ const (
 // commit any number, but no log grows this much between two high watermark reports.
 const maxLead = 1 << 52
 
-// Ceiling returns the first offset that no client can have seen. reached is an offset that the log is known to have
-// reached. claimed is the highest unverified offset, such as a group's committed offset.
+// Ceiling returns the first offset that no client can have seen, provided that the log did not grow by more than its
+// margin (see Outrun). reached is an offset that the log is known to have reached. claimed is the highest unverified
+// offset, such as a group's committed offset.
 func (w Watermark) Ceiling(reached, claimed int64) int64 {
 	reached = max(w.Offset, reached)
 	return reached + min(max(claimed, reached)-reached, maxLead) + w.margin()

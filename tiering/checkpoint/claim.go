@@ -91,7 +91,7 @@ func Owner(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (
 	return cluster, err
 }
 
-// Take writes a claim that transfers cluster's prefix in the bucket to the successor cluster by. Among competing
+// Take writes a claim that transfers cluster's prefix in the bucket to a successor cluster (by). Among competing
 // successors one wins, and the others get a *TakenError. It is idempotent for the winner.
 func Take(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID, now time.Time) error {
 	return take(ctx, bucket, cluster, by, encodeClaim(cluster, by, now, false))
@@ -131,8 +131,8 @@ func Replace(ctx context.Context, bucket objectstore.Bucket, cluster, from, by k
 	return confirm(ctx, bucket, cluster, by)
 }
 
-// confirm reads the claim back and checks that it names by as the successor. The PUT's result is not sufficient: the
-// store may ignore conditional PUTs, and a response may have been lost.
+// confirm reads the claim back and checks that it names the expected successor (by). The PUT's result is not
+// sufficient: the store may ignore conditional PUTs, and a response may have been lost.
 func confirm(ctx context.Context, bucket objectstore.Bucket, cluster, by kafka.UUID) error {
 	taken, err := successor(ctx, bucket, cluster)
 	switch {

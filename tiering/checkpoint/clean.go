@@ -178,7 +178,7 @@ func (w *Writer) clean(ctx context.Context) error {
 	staying, surplus := w.thin()
 	used := named(staying)
 	for _, root := range surplus {
-		keys = append(keys, root.Key()) // delete the root first, so that it never outlives its shards
+		keys = append(keys, root.Key()) // the root comes first, so that it is not deleted in a later batch than its shards
 		for _, ref := range root.shards {
 			if !used[ref.id] {
 				used[ref.id] = true

@@ -13,10 +13,11 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// requestVersion is the first byte of an rpc.Checkpoint request, which Writer.HandleRequest handles on the controller:
+// requestVersion is the first byte of an rpc.Checkpoint request that asks for a checkpoint or reports shards of
+// committed offsets. Writer.HandleRequest handles it on the controller. The layout is:
 //
-//	version 1, index of the metadata log that a checkpoint has to reach (uvarint; 0: none has to),
-//	list of (leader epoch of a journal, its shard as in a root)
+//	version (1 byte), metadata log index that a checkpoint must cover (uvarint; 0 requests no checkpoint),
+//	list of (leader epoch of a __consumer_offsets partition, its shard reference as in a root)
 const requestVersion = 1
 
 // follow does the Writer's work on a node that is not the controller. It looks up the newest checkpoint, and reports

@@ -17,15 +17,17 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// A checkpoint is a root and shards. All are immutable, have keys that are never used twice, and end in the trailer of
-// segment objects (of no data and a tail that is everything), with kind 4 (root) or 5 (shard). Fields are those of
-// package command: uvarints for counts, varints for numbers, 16 bytes for ids, a length before each string.
+// A checkpoint consists of a root object and shard objects. All are immutable, and their keys are never reused. Each
+// ends in a segment.Trailer of kind 4 (root) or 5 (shard), which describes the whole content as the tail. Fields are
+// encoded as in package command: uvarints for counts, varints for numbers, 16 bytes for ids, and a length before each
+// string. Below, a 1 after a flag (as in "tiered 1") is its size in bytes, and a journal is a partition of
+// __consumer_offsets.
 //
 //	root:   cluster id, index (uvarint), id, written at, next producer id, settings of all brokers, list of (broker,
 //	        its settings), feature level, static settings, list of (broker, listener, protocol, host, port),
 //	        list of shards:
-//	        kind 1, number (uvarint), id, bytes of the object, checksum of the object 4, digest of the contents 16
-//	shard:  kind 1, number (uvarint), cluster id, and then
+//	        kind (1 byte), number (uvarint), id, object size, object checksum (4 bytes), digest (16 bytes)
+//	shard:  kind (1 byte), number (uvarint), cluster id, and then
 //	  kind 1, topics: list of (id, name, settings, origins, number of partitions, replication factor),
 //	          list of (topic id, partition, leader epoch, tiered 1, and if it is: start, end, version, segments,
 //	          bytes, list of items in the form of the manifest, undo, ceiling)
@@ -42,24 +44,25 @@ import (
 //	  kind 9, links: list of links, list of (topic id, its link state)
 //	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at, gap start)
 //
-// Version 1 is without the settings of single brokers and the times at which offsets expire. Feature level and
-// replication factors are there from version 3 on, which is written from feature level 1 on; before, it is version 2.
-// A root may reference unchanged shards of earlier versions.
+// Version 1 lacks the per-broker settings and the expiry times of offsets. Version 2 is written at feature level 0.
+// Version 3, from feature level 1, adds the feature level and the replication factors. A root may reference unchanged
+// shards of earlier versions.
 //
-// Topics and partitions are spread over the shards of topics by the hash of their ids, so that one large topic fills no
-// shard of its own. From feature level 10, their number follows the partitions (spread.go).
+// Topics and partitions are spread over the topic shards by the hash of their ids, so that a large topic does not make
+// one shard large. From feature level 10, the number of topic shards depends on the partition count (spread.go).
 //
-// Up to version 2 the shards of kind 2 have all groups, spread by the hash of their names. From version 3 on the
-// coordinator of each journal, a partition of __consumer_offsets, writes a shard of kind 3 with the journal's number.
-// One shard of kind 4, number 0, has the settings. Those of kind 2 stay until each journal has a shard of kind 3.
-// Meanwhile they count for the groups of the other journals only, and their settings do not count.
+// Up to version 2, the shards of kind 2 hold all groups, spread by the hash of their names. From version 3 on, the
+// coordinator of each journal writes a shard of kind 3 with the journal's number, and one shard of kind 4, number 0,
+// holds the group settings. The shards of kind 2 stay until each journal has a shard of kind 3. Meanwhile they supply
+// the offsets for the journals that have no such shard yet, and their settings are ignored.
 //
-// Shards of kind 5, and roots that name one, have version 4 at every feature level. Its fields are those of version 3.
+// Shards of kind 5 have version 4 at every feature level, and roots that reference one have at least version 4. Version
+// 4 has the same fields as version 3.
 //
-// Version 5, from feature level 3, adds the undo. Version 6, from level 9, adds static settings, ceilings and kind 10.
-// No two roots share a shard of kind 10. Version 7, from level 10, adds the addresses.
+// Version 5, from feature level 3, adds the undo state. Version 6, from feature level 9, adds static settings, ceilings
+// and kind 10. No two roots share a shard of kind 10. Version 7, from feature level 10, adds the addresses.
 //
-// An empty shard of kind 1, 2 or 5 to 9 is left out.
+// An empty shard of kind 1, 2 or 5 to 9 is omitted. The object keys are:
 //
 //	<cluster id>/meta/ckpt/<index, 20 digits>-<id>.ckpt
 //	<cluster id>/meta/shard/<id>.shard
@@ -159,8 +162,8 @@ func seal(kind segment.Kind, version int, contents []byte) []byte {
 	return trailer.AppendTo(contents)
 }
 
-// CorruptError reports a checkpoint object that is missing, corrupt or inconsistent with its key. Retrying does not
-// help.
+// CorruptError reports a checkpoint object that is missing, corrupt, inconsistent with its key, or in a newer format
+// (ErrNewerFormat). Retrying does not help.
 type CorruptError struct {
 	Key string
 	Err error

@@ -95,9 +95,9 @@ func (l *ledger) save(saved *savedMarks) {
 	l.saved = saved
 }
 
-// following returns the watermark to store when later replaces earlier. It raises later's margin to at least earlier's
-// decayed margin, because a new leader has not measured the produce rate yet. If the log has become shorter, the margin
-// also covers the lost offsets above the partition's ceiling.
+// following returns the watermark to store when a later report replaces an earlier one. It raises the new margin to at
+// least the decayed old margin, because a new leader has not measured the produce rate yet. If the log has become
+// shorter, the margin also covers the lost offsets above the partition's ceiling.
 func (l *ledger) following(img *image.Image, earlier, later mark) mark {
 	// Decay by at most one interval: a gap in the reports does not mean that traffic dropped.
 	ageMs := min(max(later.ReportedAt-earlier.ReportedAt, 0), l.interval.Milliseconds())
@@ -170,11 +170,12 @@ func (w *Writer) hear(from kafka.BrokerID, marks []mark) (*savedMarks, error) {
 	return w.ledger.savedIn(term), nil
 }
 
-// watermarksVersion is that of the rpc.Checkpoint request with which a leader reports, from feature level 9:
+// watermarksVersion is the first byte of the rpc.Checkpoint request with which a leader reports its high watermarks,
+// from feature level 9 on:
 //
-//	request:  version 2, list of watermarks as in a shard
-//	response: list of (known 1, offset, margin, pending ceiling) as in the newest checkpoint, in the order of the
-//	          request; empty if this controller has not written one
+//	request:  version (1 byte), list of watermarks as in a shard
+//	response: list of (known (1 byte), offset, margin, pending ceiling) as in the newest checkpoint, in request
+//	          order; empty if this controller has not written a checkpoint
 const watermarksVersion = 2
 
 func encodeWatermarks(marks []mark) []byte {

@@ -82,7 +82,7 @@ type Options struct {
 	// Internal reports whether a restore recreates a topic, in which case checkpoints omit it.
 	Internal func(topic string) bool
 	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, no checkpoints are
-	// written. It is nil on a single node.
+	// written. If it is nil, the bucket counts as shared.
 	Shared   func(*image.Image) bool
 	Interval time.Duration // the time between two checkpoints, if anything changes
 	NewID    func() kafka.UUID

@@ -72,7 +72,7 @@ type ledLog struct {
 
 // advance records a sample, and returns the watermark to report. weight is the decay factor for the previous samples.
 func (l *ledLog) advance(tier *image.TierState, highWatermark, end int64, weight float64) Watermark {
-	ceiling := l.ceiling // the metadata clears a ceiling once the log has passed it
+	ceiling := l.ceiling // keep the previous ceiling, which the metadata clears once the remote end has reached it
 	if tier != nil {
 		l.remoteEnd = cmp.Or(uploadedEnd(*tier), l.remoteEnd)
 		l.ceiling, ceiling = tier.Ceiling, max(ceiling, tier.Ceiling)

@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// putBytes limits the total size of the shards being uploaded concurrently. A larger shard is uploaded alone.
+// putBytes limits the total size of the shards being uploaded, or read back, concurrently. A larger shard is uploaded
+// alone.
 const putBytes = 16 << 20
 
 // shardPuts uploads shards in parallel. The first failure cancels the remaining uploads.

@@ -255,8 +255,8 @@ func longestRun(objects []found, start int64) (run []found) {
 }
 
 // rebuildManifest builds a partition's manifest from its longest contiguous run of segments. If one is damaged, the
-// manifest starts after it. The earlier objects stay in the bucket, because garbage collection never looks below a
-// manifest's first segment.
+// manifest starts after it. The earlier objects stay in the bucket, because retention does not look below a manifest's
+// first segment.
 func (s *salvage) rebuildManifest(ctx context.Context, p *Partition, origins []kafka.UUID, objects []found) error {
 	run, start := longestRun(objects, p.Start), p.Start
 	p.Tiered, p.Version, p.End, p.Items, p.Bytes = true, p.Version+1, p.Start, nil, 0

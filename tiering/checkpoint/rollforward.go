@@ -126,8 +126,8 @@ type tailRead struct {
 	err  error
 }
 
-// tailsAhead is the number of tails of one partition that are read at a time. Each takes 256 KiB or more, and many
-// partitions are rolled forward in parallel.
+// tailsAhead is the number of segment tails of one partition that are read at a time. It is small because a read can
+// take 256 KiB or more, and many partitions are rolled forward in parallel.
 const tailsAhead = 8
 
 // readAhead prefetches, in parallel, the tails of the objects that are expected to continue the log.

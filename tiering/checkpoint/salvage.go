@@ -18,8 +18,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Salvage is like Read, but uses the newest checkpoint whose root is intact, even if shards are unreadable. It recovers
-// their contents from older checkpoints and from the remote segments, and lists the consequences in LostShards.
+// Salvage is like Read, but uses the newest checkpoint whose root is intact, even if shards are corrupt or missing. It
+// recovers as much of their contents as it can from older checkpoints and from the remote segments, and lists the
+// consequences in LostShards.
 func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
 	whole, failure := Read(ctx, bucket, cluster)
 	if failure == nil && len(whole.Damaged) == 0 || failure != nil && !errors.Is(failure, ErrNone) {
@@ -155,7 +156,8 @@ func (s *salvage) replace(ctx context.Context, id shardID) (string, error) {
 	return "which are not restored", nil
 }
 
-// keepRecords turns retention off for a topic whose settings may be wrong, and adds further NAME=VALUE settings.
+// keepRecords turns retention off for a topic whose settings may be wrong. It also applies the NAME=VALUE settings in
+// further.
 func (s *salvage) keepRecords(topic *Topic, reason string, further ...string) {
 	configs := map[string]string{}
 	maps.Copy(configs, topic.Configs)

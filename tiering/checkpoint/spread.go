@@ -16,9 +16,10 @@ const (
 	// maxTopicShards caps the number of topic shards. That limits the root, which every checkpoint rewrites, to about 700
 	// KB, and bounds the requests needed to read a checkpoint.
 	maxTopicShards = 1 << 14
-	// shardsPerPartition is the minimum number of topic shards per partition with remote segments. Empty shards are not
-	// stored. At this ratio, a change rewrites at most 1.5 manifests on average, whose top levels have up to 41 KB each. A
-	// segment causes up to three changes: when it is uploaded, hidden and removed.
+	// shardsPerPartition is the minimum number of topic shards per partition with remote segments, until maxTopicShards is
+	// reached. Empty shards are not stored. At this ratio, the shard that a change rewrites holds the top levels of at
+	// most 1.5 manifests on average, of up to 41 KB each. A segment causes up to three changes: when it is uploaded,
+	// hidden and removed.
 	shardsPerPartition = 2
 )
 

@@ -21,10 +21,11 @@ type tracker struct {
 	dirty map[shardID]struct{}     // shards that may have changed; topic shards are numbered modulo maxTopicShards
 	needs map[kafka.TopicID]uint64 // per topic, the metadata log index that a checkpoint must reach before uploads
 	// needsAll is like needs, for all topics. It covers the unknown changes from before the node started.
-	needsAll         uint64
-	others           uint64            // index of the last deletion of a topic, or change of settings or the feature level
-	covered          uint64            // index up to which all changes are checkpointed
-	awaited          uint64            // highest index that an upload of this broker has waited for
+	needsAll uint64
+	others   uint64 // index of the last deletion of a topic, or change of settings or the feature level
+	covered  uint64 // index up to which all changes are checkpointed
+	// Highest metadata log index for which a caller on this broker has awaited or requested a checkpoint.
+	awaited          uint64
 	ordered          uint64            // highest metadata log index for which another broker has requested a checkpoint
 	urgent           uint64            // index of the last change that must not wait for the interval
 	flushesRequested int               // number of flush calls
@@ -264,7 +265,7 @@ func (t *tracker) notifyWaiters() {
 	t.changed = make(chan struct{})
 }
 
-// await waits until a checkpoint includes the latest changes to a topic.
+// await waits until a checkpoint includes a topic's latest definition; see Writer.Await.
 func (t *tracker) await(ctx context.Context, topic kafka.TopicID) error {
 	t.mu.Lock()
 	index := max(t.needs[topic], t.needsAll)
@@ -273,7 +274,8 @@ func (t *tracker) await(ctx context.Context, topic kafka.TopicID) error {
 	return t.until(ctx, func() bool { return t.covered >= index })
 }
 
-// awaitAll waits until a checkpoint includes the latest changes to all topics.
+// awaitAll is like await for all topics. It also waits for topic deletions, and for changes to settings and the feature
+// level.
 func (t *tracker) awaitAll(ctx context.Context) error {
 	t.mu.Lock()
 	index := max(t.needsAll, t.others)

@@ -41,7 +41,7 @@ type Writer struct {
 	// Only Run's goroutine uses the fields below.
 
 	journals Journals
-	loaded   bool    // roots has been read from the bucket
+	loaded   bool    // true if the field roots has been loaded from the bucket
 	roots    []*Root // the checkpoint roots in the bucket, oldest first
 	orphans  []string
 	lost     bool // the bucket lacks the last recorded checkpoint, or an operator has adopted the bucket
@@ -108,7 +108,8 @@ func (w *Writer) Await(ctx context.Context, topic kafka.TopicID) error {
 // level.
 func (w *Writer) AwaitAll(ctx context.Context) error { return w.tracker.awaitAll(ctx) }
 
-// Flush blocks until a checkpoint reflects the state at the time of the call, or a later state.
+// Flush blocks until a checkpoint reflects the state at the time of the call, or a later state. It succeeds only on the
+// controller.
 func (w *Writer) Flush(ctx context.Context) error { return w.tracker.flush(ctx) }
 
 // Request asks for a new checkpoint without waiting for the interval, on any broker. It returns at once.
@@ -334,7 +335,7 @@ func (w *Writer) fillDraft(ctx context.Context, d *draft, img *image.Image, dirt
 	return w.writeOffsets(ctx, d, offsets)
 }
 
-// writeTopics writes the shards of topics that may have changed.
+// writeTopics writes those shards of topics, deleted topics and erasures that are in dirty and have changed.
 func (w *Writer) writeTopics(d *draft, img *image.Image, dirty map[shardID]struct{}) error {
 	gathered := w.gatherTopics(img, dirty)
 	for id := range dirty {

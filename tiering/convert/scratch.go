@@ -53,7 +53,8 @@ func newScratch(c restore.Conversion, layers settings.BrokerLayers) (*scratch, s
 // continues reports whether the scratch log starts exactly where the partition's existing remote segments end.
 func (s *scratch) continues() bool { return s.From == s.RemoteEnd && s.partition.Segments > 0 }
 
-// append appends the batches of a part that lie above the remote end. After a gap, it ignores all further parts.
+// append appends the batches of a backup.Part from s.From on. It ignores all further parts after a gap, or after a
+// batch that contradicts the remote segments.
 func (s *scratch) append(part backup.Part, data []byte) error {
 	if s.diverges || part.From > s.reached {
 		return nil

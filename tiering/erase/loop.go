@@ -40,8 +40,8 @@ func isWait(err error) bool {
 		errors.Is(err, kafka.NotLeaderOrFollower) || errors.Is(err, kafka.FencedLeaderEpoch)
 }
 
-// worse returns the more serious error: a failure outranks a wait (see isWait), which outranks nil. A tie returns
-// first.
+// worse returns the more serious error: a failure outranks a wait (see isWait), which outranks nil. On a tie, it
+// returns the first argument.
 func worse(first, second error) error {
 	if first == nil || second != nil && isWait(first) && !isWait(second) {
 		return second

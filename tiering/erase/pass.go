@@ -36,7 +36,8 @@ type pass struct {
 
 	leader  Leader
 	covered image.ErasedPartition // the offset range to erase; covered.Next is the progress recorded in the metadata
-	damage  error                 // the first unreadable object; progress is not recorded past it
+	// The error for the first unreadable object; once it is set, no more progress is recorded.
+	damage error
 }
 
 func (p *pass) run(ctx context.Context) (err error) {

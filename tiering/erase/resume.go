@@ -13,8 +13,8 @@ import (
 // ErrOtherFile means that a request to resume matches no existing erasure.
 var ErrOtherFile = errors.New("no erasure of this topic was ordered with this file and salt: use the unchanged file")
 
-// Resume finds the existing erasure whose input digest matches the request's, and uploads its key list again if the
-// list is missing or corrupt.
+// Resume finds the existing erasure whose input digest matches the request's. If that erasure still needs its key list,
+// and the list is missing or corrupt, Resume uploads it again.
 func (r *Eraser) Resume(ctx context.Context, request Request) (Status, error) {
 	img, topic, err := r.erasable(ctx, request.Topic)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *Eraser) replaceList(ctx context.Context, e *image.Erasure, list *keylis
 		return fmt.Errorf("store the key list: %w", err)
 	}
 	img, err := r.current(ctx)
-	// The erasure no longer needs the key list.
+	// Delete the key list again if the erasure has stopped needing it during the upload.
 	if now, found := img.Erasure(e.ID); !found || now.Stage >= image.ErasureFinishing {
 		return r.deleteList(ctx, e.KeyList)
 	}

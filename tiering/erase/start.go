@@ -19,7 +19,7 @@ type Request struct {
 	Topic     string
 	List      *keylist.List
 	Principal string
-	Digest    string // keylist.Proof.Digest
+	Digest    string // the salted digest of the input file; see keylist.Proof
 	// Unreached describes copies of the records that the erasure may miss. The receipt lists them.
 	Unreached []string
 }

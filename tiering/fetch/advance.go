@@ -44,8 +44,8 @@ func (at cursor) hasPassed(k *chunk) bool {
 	return k.end() <= at.position
 }
 
-// handOver passes a chunk that its stream has finished to another stream positioned in it, or else retires the chunk.
-// The caller must hold mu.
+// handOver passes a chunk that its stream has finished to another active stream positioned in it, if memory allows.
+// Otherwise it retires the chunk. The caller must hold mu.
 func (c *chunks) handOver(old *chunk) {
 	for _, s := range c.streams[old.origin.Partition] {
 		if s != old.owner && s.flow != nil && s.remainder == nil && old.id.kind != remainderChunk &&

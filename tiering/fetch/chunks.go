@@ -86,7 +86,7 @@ type chunk struct {
 	arrived      time.Time
 	loaded       bool
 	ahead        bool // read ahead, and not requested yet
-	holders      int  // references held by reads, responses and disk cache writes
+	holders      int  // references held by downloads, reads, responses and disk cache writes
 	responseRefs int  // how many of the holders are responses that alias data
 }
 

@@ -38,8 +38,8 @@ const (
 	// withinShare is the default priority, used for read-ahead and non-urgent reads. It is limited to the flow's memory
 	// share.
 	withinShare priority = iota
-	// urgent is the priority of the one read that will unblock a consumer with no records. It may exceed the flow's memory
-	// share and use the reserve above sharedBytes.
+	// urgent is the priority of the one read that will unblock a consumer with no records, and of some look-ups that do
+	// not qualify for lookingUp. It may exceed the flow's memory share and use the reserve above sharedBytes.
 	urgent
 	// lookingUp is the priority of timestamp look-ups whose flow uses less than 1/lookUpShare of the memory. They may
 	// evict chunks that consumers need.
@@ -73,8 +73,8 @@ func (c candidate) goesBefore(other candidate) bool {
 // share returns the memory to which each flow is entitled. The caller must hold mu.
 func (c *chunks) share() int64 { return sharedBytes(c.limit) / int64(max(len(c.flows), 1)) }
 
-// kindFor returns the kind of chunk that an active stream downloads. With several streams, large chunks require a
-// memory share that fits two of them. The caller must hold mu.
+// kindFor returns the kind of chunk that an active stream should download. A look-up, or the only active stream, gets
+// large chunks. Any other stream gets them if its memory share fits two. The caller must hold mu.
 func (c *chunks) kindFor(s *stream) kind {
 	if s.lookUp || c.active.Len() == 1 || c.share()/int64(s.flow.streams) >= 2*maxChunkBytes {
 		return largeChunk

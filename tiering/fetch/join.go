@@ -55,7 +55,8 @@ func (r *Reader) join(ctx context.Context, at segmentAt, parts []part, req stora
 func (o *object) isPlain() bool { return len(o.tail.Lost) == 0 && len(o.tail.AbortedTransactions) == 0 }
 
 // continuation returns a small object's batches from offset on, for appending to a response. It returns false if the
-// object is not in memory or needs special handling. The consumer's next read then reports any error or lost offsets.
+// object is not in memory, has lost offsets or aborted transactions, or cannot be read, or if the first batch is not
+// within [offset, req.UpTo). The response then ends before this object, and the consumer's next read handles it.
 func (o *object) continuation(ctx context.Context, offset int64, req storage.RemoteReadRequest) (part, bool) {
 	if !o.openInMemory() || !o.isPlain() || !o.has(0, o.tail.DataBytes) {
 		return part{}, false

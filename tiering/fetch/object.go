@@ -16,7 +16,7 @@ type object struct {
 	remoteSegment
 	*visit
 	reader *Reader
-	tail   *segment.Tail // nil before open and after an error
+	tail   *segment.Tail // nil before open, and after await has failed
 	held   []*chunk
 
 	window   []byte // buffered data from a cache file, starting at windowAt

@@ -25,8 +25,8 @@ const (
 	congestedAfter = 1500 * time.Millisecond
 	// congestedWindow is a read-ahead window that is large enough to keep a saturated network busy.
 	congestedWindow = 4 * maxChunkBytes
-	// maxWindow is the default limit on the total read-ahead of all streams. At two requests per chunk, it uses all of a
-	// store's request slots.
+	// maxWindow is the default read-ahead budget that all streams share, although a stream's window is not cut below one
+	// chunk. At two requests per chunk, it uses all of a store's request slots.
 	maxWindow = 32 * maxChunkBytes
 	// If a consumer still waits although its read-ahead window is at its limit and at least halvesFromWindow, its next
 	// halvesFor chunks are each downloaded with two parallel requests. This applies only while downloads take less than

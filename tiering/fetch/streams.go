@@ -19,8 +19,8 @@ const (
 	minSilence      = time.Second
 	silentIntervals = 3
 	maxSilence      = 5 * time.Minute
-	// intervalHalfLife is the minimum time before stream.interval may be halved. An interval longer than this is not
-	// halved until the interval itself has elapsed.
+	// intervalHalfLife controls the decay of stream.interval, which is halved at most once per intervalHalfLife or per
+	// stream.interval, whichever is longer.
 	intervalHalfLife = 10 * time.Second
 	// sweepEvery is how often sweep checks for idle streams.
 	sweepEvery = 250 * time.Millisecond
@@ -122,8 +122,8 @@ func (c *chunks) newStream(tp kafka.TopicIDPartition, consumer any, offset int64
 	return s
 }
 
-// forgetStreams removes a partition's oldest stopped streams while its stream count exceeds the limit most. The caller
-// must hold mu.
+// forgetStreams removes a partition's oldest stopped streams until its stream count is within the given limit, or none
+// can be removed. The caller must hold mu.
 func (c *chunks) forgetStreams(tp kafka.TopicIDPartition, most int) {
 	excess := len(c.streams[tp]) - most
 	c.streams[tp] = slices.DeleteFunc(c.streams[tp], func(s *stream) bool {

@@ -57,7 +57,7 @@ type Options struct {
 	Has           func(ctx context.Context, key segment.Key) (bool, error)
 	ObjectDeleted func(key string) // called for each deleted object, possibly concurrently; may be nil
 
-	Interval time.Duration // maximum time between rounds
+	Interval time.Duration // maximum wait after a successful round
 	Grace    time.Duration // how long readers may still use a removed object
 	// CheckpointsNeeded is how many durable checkpoints must omit an object before it is deleted. It is normally two, so
 	// that a restore can fall back if the newest is damaged.
@@ -66,7 +66,7 @@ type Options struct {
 	Reservation       time.Duration // how long an upload id is reserved
 }
 
-// flow is the objectstore.WithFlow key of the collector's requests, so that they do not delay uploads and reads.
+// flow is the objectstore.WithFlow key of the collector's requests, so that they do not crowd out uploads and reads.
 type flow struct{}
 
 // Collector deletes garbage. It lists several prefixes at a time, and deletes what it finds in batches.
@@ -249,7 +249,8 @@ func (c *Collector) checkControllerTerm() error {
 	return nil
 }
 
-// checkClaim verifies, once per round, that the cluster still owns the bucket.
+// checkClaim verifies that the cluster still owns the bucket. A success is remembered until the next round, or until
+// allFail repeats the check.
 func (c *Collector) checkClaim(ctx context.Context) error {
 	if c.claimed.Load() || c.options.Claim == nil {
 		return nil

@@ -58,8 +58,8 @@ func (r *rule) topicPinned(id kafka.TopicID) bool {
 type Waits struct {
 	Grace       int // readers may still use it, or a PUT may still complete
 	Checkpoints int // a restore from one of the newest checkpoints would look for it
-	Pins        int // a bulk read has pinned it
-	Due         int // not delayed; the next round deletes it
+	Pins        int // a bulk read or an export has pinned it
+	Due         int // nothing delays its deletion
 }
 
 func (w Waits) plus(other Waits) Waits {

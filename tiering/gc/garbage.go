@@ -109,7 +109,7 @@ func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, 
 
 // deleteExpired deletes the objects of expired manifest subtrees. It finds them by listing the bucket instead of
 // reading the subtrees, so that a damaged manifest object cannot block deletion. That is safe because every object
-// below the log start offset is garbage.
+// below logStart is garbage, and confirmExpired checks the other objects against the manifest.
 func (c *Collector) deleteExpired(ctx context.Context, pieces ...command.Garbage) error {
 	window := limit.Window[expiredRange]{
 		Items: objectstore.MaxRequests, Bytes: listingsBytes,
@@ -240,7 +240,7 @@ func (c *Collector) confirmExpired(ctx context.Context, listed expiredListing) (
 	return listed.found, nil
 }
 
-// logStart returns a partition's log start offset, or 0 if it is unknown.
+// logStart returns the start of a partition's remote offset range, including hidden records, or 0 if it is unknown.
 func (c *Collector) logStart(tp kafka.TopicIDPartition) int64 {
 	partition, found := c.options.Metadata.Image().PartitionByID(tp)
 	if !found || partition.Tier == nil {

@@ -59,7 +59,8 @@ func (c *Collector) dropDuring(ctx context.Context, backoff time.Duration) (rest
 	return time.Until(end)
 }
 
-// collectTopics deletes the objects of deleted topics whose grace period is over, and returns when the next one ends.
+// collectTopics deletes the objects of deleted topics that are due, and returns the cluster's elapsed time at which the
+// next topic's wait ends.
 func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, err error) {
 	topics, err := c.options.Source.DeletedTopics()
 	if err != nil {

@@ -250,8 +250,8 @@ func (m *Manifests) load(ctx context.Context, key segment.Key, reference command
 	}
 }
 
-// fetchInBackground runs fetch in the background, so that it outlives the request. A consumer's fetch waits only half a
-// second, and each retry would otherwise restart the load. The caller must hold mu.
+// fetchInBackground runs fetch in the background, so that it outlives the request. By default a consumer's fetch waits
+// only half a second, and each retry would otherwise restart the load. The caller must hold mu.
 func (m *Manifests) fetchInBackground(flow any, under *loading, key segment.Key, reference command.Reference) {
 	base := objectstore.WithFlow(m.base, flow)
 	m.work.Go(func() {

@@ -12,8 +12,8 @@ import (
 // scanItems is how many items of each level a scan loads ahead: about 2,000 segments, or 300 KiB.
 const scanItems = 32
 
-// Scan is like Walk, but prefetches up to scanItems sealed manifest objects from the start. Use it when reading most of
-// the range.
+// Scan is like Walk, but immediately loads up to scanItems sealed manifest objects per tree level in parallel, instead
+// of ramping up. Use it when reading most of the range.
 func (t *Tree) Scan(ctx context.Context, from, to int64) iter.Seq2[command.Item, error] {
 	return func(yield func(command.Item, error) bool) { t.scan(ctx, t.items, from, to, yield) }
 }

@@ -255,8 +255,9 @@ func (t *Tree) maxTimestamp(ctx context.Context, items []command.Item, from int6
 	return best, nil
 }
 
-// Straddling returns the segment that contains from, if its record with the largest timestamp is before from. The
-// manifest then does not know the largest timestamp of the segment's remaining records.
+// Straddling returns the segment that contains from, if the record with the largest timestamp lies before from both in
+// that segment and in its top-level item. The segment's remaining records may then have a larger timestamp than
+// MaxTimestamp reports.
 func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry, bool, error) {
 	// If the item's record with the largest timestamp is at or after from, the item's maximum is still valid, and no
 	// manifest object needs loading.

@@ -67,8 +67,9 @@ const (
 	controllerTimeout = 30 * time.Second
 )
 
-// Verify blocks until the node is known to use the cluster's object store, or neither has one. It asks the controller,
-// with retries, only at the first start and after a change of URL. ErrOtherStore means that the node must not join.
+// Verify blocks until the node is known to use the cluster's object store, or the controller has none. It asks the
+// controller, with retries, unless p.URL was verified earlier or this is a single-node cluster. ErrOtherStore means
+// that the node must not join.
 func (p *Proof) Verify(ctx context.Context) error {
 	begun, reason := time.Now(), error(nil)
 	for {

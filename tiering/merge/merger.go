@@ -55,7 +55,8 @@ type Options struct {
 const (
 	// maxRest caps a partition's exponential backoff after failed merges.
 	maxRest = time.Hour
-	// lookTimeout bounds the planning of a merge, so that one partition does not hold up the others for ever.
+	// lookTimeout is how long the planning of a merge may make no progress, so that one partition does not hold up the
+	// others forever.
 	lookTimeout = 5 * time.Minute
 )
 
@@ -74,7 +75,8 @@ type Merger struct {
 // flow is the objectstore.WithFlow key of the requests of merges.
 type flow struct{}
 
-// task caches a partition's merge state while its leader epoch and limits are unchanged. It is only an optimization.
+// task holds a partition's merge state in memory while its leader epoch and limits are unchanged. It is safe to
+// discard.
 type task struct {
 	partition Partition
 	epoch     kafka.LeaderEpoch

@@ -17,8 +17,8 @@ const (
 	// the largest. A byte is thus rewritten at most once each time its object quadruples, and not every hour.
 	fanIn  = 8
 	growth = 4
-	// maxRun is the maximum number of objects in one merge. It limits the metadata command, which lists each object, to
-	// about 60 KiB.
+	// maxRun is the maximum number of objects in one merge. It limits the size of the metadata command, which lists each
+	// object.
 	maxRun = 1024
 )
 

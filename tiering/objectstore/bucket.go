@@ -10,18 +10,17 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 )
 
-// Bucket is a flat, ordered map from keys to byte strings. These six methods are all that firn requires of an object
-// store, and objectstoretest checks their contract. Keys obey CheckKey. Errors are *Error, except those of List's
-// visit; test their kind with errors.Is. An implementation whose transfers can be slow reports their progress with
-// watchdog.Progress.
+// Bucket is a flat, ordered map from keys to byte strings. Package objectstoretest checks the contract of its methods.
+// Keys obey CheckKey. Errors are *Error, except those of List's visit; test their kind with errors.Is. An
+// implementation whose transfers can be slow reports their progress with watchdog.Progress.
 type Bucket interface {
 	// Put stores an object of exactly size bytes, replacing one that exists. It is atomic: readers see the old object
 	// or the new one. When it returns nil the object is durable; when it fails, the outcome is unknown. size is never
 	// 0. body is read at most a few times, from several goroutines, and never after Put has returned.
 	Put(ctx context.Context, key string, body io.ReaderAt, size int64, options PutOptions) error
 	// PutIfAbsent stores a small object unless the key exists, and reports whether it did. Of any number of concurrent
-	// calls, only one creates the object. data should identify its writer, because a retry compares the contents to
-	// recognize its own earlier success.
+	// calls, only one creates the object, provided that the store has Traits.CreatesAtomically. data should identify its
+	// writer, because a retry compares the contents to recognize its own earlier success.
 	PutIfAbsent(ctx context.Context, key string, data []byte) (created bool, err error)
 	// Get fills dst from the given offset of the object. If it returns fewer bytes, it also returns an error, which
 	// matches io.ErrUnexpectedEOF if the object ends inside the range. The bytes read are valid even on error. An empty

@@ -54,7 +54,7 @@ func Parents(key string) []string {
 	return dirs
 }
 
-// CheckPut validates the key and size of a write. Every implementation calls it first.
+// CheckPut validates the key and size of a write. Backends call it before they write.
 func CheckPut(operation Operation, bucket, key string, size int64) error {
 	err := CheckKey(key)
 	kind := ErrInvalidKey
@@ -68,7 +68,7 @@ func CheckPut(operation Operation, bucket, key string, size int64) error {
 	return &Error{Operation: operation, Bucket: bucket, Key: key, Status: "invalid", Kind: kind, Err: err}
 }
 
-// CheckGet validates the key and offset of a read. Every implementation calls it first.
+// CheckGet validates the key and offset of a read. Backends also use it, with offset 0, for Stat and Delete.
 func CheckGet(operation Operation, bucket, key string, offset int64) error {
 	err := CheckKey(key)
 	kind := ErrInvalidKey
@@ -81,8 +81,7 @@ func CheckGet(operation Operation, bucket, key string, offset int64) error {
 	return &Error{Operation: operation, Bucket: bucket, Key: key, Status: "invalid", Kind: kind, Err: err}
 }
 
-// Below returns the listing prefix for the keys in folder: folder plus a slash, or "" (the whole bucket) if folder is
-// empty.
+// Below returns the listing prefix for the keys in dir: dir plus a slash, or "" (the whole bucket) if dir is empty.
 func Below(dir string) string {
 	if dir == "" {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// Memory is an in-memory Bucket for tests and simulations. Wrap it in objectstoretest.Faulty to inject faults.
+// Memory is an in-memory Bucket, mainly for tests and simulations. Wrap it in objectstoretest.Faulty to inject faults.
 type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte

@@ -11,9 +11,9 @@ import (
 )
 
 // Open opens and probes the store that a URL names. It succeeds even if the store is unreachable: Run then repeats the
-// probe, and operations fail with ErrUnavailable until the store responds. Open fails if the store rejects requests,
-// unless deps.Reopen is set, because a store that worked before may only be full or behind a broken proxy. It always
-// fails if the store accepts requests but handles them incorrectly, for example by ignoring encryption.
+// probe, and operations fail with ErrUnavailable until the store responds. Any other failed request makes Open fail,
+// unless deps.Reopen is set, because a store that worked before may only be full or behind a broken proxy. Even then,
+// Open fails if the requests succeed but the probe rejects their results, as when the store ignores encryption.
 func Open(ctx context.Context, connect Connect, text string, deps Dependencies) (*Store, error) {
 	store, err := newStore(ctx, connect, text, Setup{Dependencies: deps})
 	if err != nil {

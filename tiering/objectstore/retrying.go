@@ -85,7 +85,7 @@ func (r *Retrying) Stat(ctx context.Context, key string) (info ObjectInfo, err e
 	return info, err
 }
 
-// List implements Bucket. It sets no overall timeout, because visit may be slow. The backend applies a timeout to each
+// List implements Bucket. It sets no overall timeout, because visit may be slow. HTTP backends apply a timeout to each
 // page request.
 func (r *Retrying) List(ctx context.Context, prefix, startAfter string, visit func(ObjectInfo) error) error {
 	var visitErr error

@@ -129,8 +129,8 @@ func (g *Guard) AdoptedAt(ctx context.Context) (int64, error) {
 }
 
 // giveUp carries out an adoption. It deletes old generations, and the checkpoints that a restore would prefer to this
-// cluster's next one. It marks the segments uploaded by another copy of the cluster as abandoned, so that a restore
-// ignores them. Every step is idempotent.
+// cluster's next one. If another copy of the cluster has written to the bucket, it marks the segments that end beyond
+// the remote end as abandoned, so that a restore ignores them. Every step is idempotent.
 func (c *checker) giveUp(ctx context.Context, v *verdict, now time.Time) error {
 	if !v.newest().ID.IsZero() { // a cluster without a checkpoint has uploaded nothing that could be missing
 		if err := writeAdoptedAt(ctx, c.bucket, c.cluster, now); err != nil {

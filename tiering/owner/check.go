@@ -58,8 +58,8 @@ type verdict struct {
 	*evidence
 	record command.BucketRecord
 	stop   *StopError // nil if the cluster owns the bucket
-	// lost is true if all other writes must wait for a new checkpoint, because the latest one is missing from the bucket
-	// or the bucket was adopted.
+	// lost is true if writes to the bucket must wait until the controller has written a new checkpoint, because the latest
+	// one is missing from the bucket or the bucket was adopted.
 	lost bool
 	// adopted is true if the next checkpoint carries out an operator's adoption of the bucket.
 	adopted bool

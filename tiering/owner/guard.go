@@ -44,12 +44,12 @@ type Options struct {
 	Moved bool
 	// Crashed is true if the node was not shut down cleanly. A disk snapshot of a running node looks the same.
 	Crashed bool
-	// LogEnd returns a local log's end offset. known is true only if the log must contain every record that the node has
-	// uploaded.
+	// LogEnd returns a local log's end offset. known is true only if the log is guaranteed to reach the end of the node's
+	// uploads, even after a crash.
 	LogEnd func(kafka.TopicPartition) (end int64, known bool)
 	// Replaced reports whether an operator has declared the objects of a directory store lost.
 	Replaced func() bool
-	// Lost is called when a check finds that writes must wait for a new checkpoint. It must not block.
+	// Lost is called when a check first finds that writes must wait for a new checkpoint. It must not block.
 	Lost func()
 	// Doubted is called before Lost if the store may be missing objects, because it was adopted or lacks the latest
 	// checkpoint. It is not called if the cluster has never written a checkpoint, and may be nil.
@@ -270,8 +270,8 @@ func (g *Guard) keep(ctx context.Context, r result) {
 	}
 }
 
-// run performs one check, persists its result, and announces a passing verdict if it differs from the previous one,
-// before, which may be nil. It adopts a wrong store if an operator has declared the objects lost.
+// run performs one check and persists its result. It announces a passing verdict that differs from the previous verdict
+// (the argument before, which may be nil). It adopts a wrong store if an operator has declared the objects lost.
 func (g *Guard) run(ctx context.Context, before *verdict) (*verdict, error) {
 	v, err := g.checker.check(ctx)
 	if err == nil && v.stop != nil && v.stop.Cause == WrongStore && g.options.Replaced() {
@@ -315,8 +315,9 @@ func (g *Guard) announce(v *verdict) {
 	g.options.Lost()
 }
 
-// remember updates the checker's state from a verdict, and persists any change. A failed check sets the suspect
-// checkpoint, unless one is already set. A passed check clears it, along with the log end offsets saved after a crash.
+// remember updates the checker's state from a verdict, and persists any change. A checkpoint found to be ahead of the
+// metadata log becomes the suspect, unless there already is one. A passed check clears the suspect, along with the log
+// end offsets saved after a crash.
 func (g *Guard) remember(v *verdict) error {
 	c, before := &g.checker, g.checker.note()
 	c.owned = v.stop == nil

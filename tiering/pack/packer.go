@@ -87,7 +87,7 @@ type Prepared struct {
 	// Incompressible is true if the object did not compress, and is large enough to suggest that the partition's next
 	// object will not either.
 	Incompressible bool
-	// Skipped is true if packing is enabled for the topic but was skipped or failed, so packing the object later may still
+	// Skipped is true if packing failed, or was skipped because uploads are behind, so packing the object later may still
 	// shrink it.
 	Skipped bool
 	// Failure is the error that prevented packing, or nil.

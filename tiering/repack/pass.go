@@ -173,7 +173,8 @@ func (p *pass) obstacle(ctx context.Context, partition merge.Partition) (reason 
 	return "", err
 }
 
-// hindered reports whether packing must pause, because uploads are busy or obstacle returns a reason or an error.
+// hindered reports whether packing must pause, either to yield to uploads or because p.obstacle returns a reason or an
+// error.
 func (p *pass) hindered(ctx context.Context, partition merge.Partition) bool {
 	if p.busy != nil && p.busy() {
 		return true

@@ -49,7 +49,8 @@ type Progress struct {
 // ErrBusy is returned by Start while another topic is being packed.
 var ErrBusy = errors.New("another topic is being packed: wait for it, or run `firn tier pack TOPIC --stop`")
 
-// Repacker packs one topic at a time. It is safe for concurrent use.
+// Repacker packs existing objects: whole topics, one at a time, and uploads that skipped packing. It is safe for
+// concurrent use.
 type Repacker struct {
 	options Options
 	codec   *segment.Codec

@@ -174,7 +174,8 @@ func (t *Tracker) add(key segment.Key, corrupt bool) bool {
 	return true
 }
 
-// forget stops tracking an object, unless it has been reported as corrupt since the caller took the copy in listed.
+// forget stops tracking an object. listed is the caller's copy of it; the object stays tracked if it has been reported
+// as corrupt since that copy was made.
 func (t *Tracker) forget(listed Object) {
 	key, dropped := listed.Key, false
 	t.update(key, func(object *Object) {

@@ -76,8 +76,8 @@ type atPoint struct {
 	at        int64 // the restore point holds every record up to this time, or 0
 }
 
-// addBackup applies the newest restore point to the plan's topics, and replaces the checkpoint's committed offsets with
-// the restore point's.
+// addBackup applies the newest usable restore point to the plan's topics. It replaces the checkpoint's committed
+// offsets with the restore point's, unless the backup was disabled after that restore point.
 func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, replay NewReplay) error {
 	b, err := readBackup(ctx, backup.Location{Bucket: p.bucket, Cluster: p.cluster}, read, replay)
 	if p.plan.Backup = b; err != nil || b == nil || b.Point == nil {

@@ -41,7 +41,7 @@ func (p *Partition) Unrestored() []Range {
 	return append(appendUnrestored(nil, p.recordsEnd(), p.PendingCeiling, p.Watermark), p.Replaced...)
 }
 
-// SetCeilings sets the offset at which each partition's new records start, so that they do not reuse the offsets of
+// SetCeilings sets the offset at which new records start in tiered partitions, so that they do not reuse the offsets of
 // lost records. It requires feature level 9.
 func (p *Plan) SetCeilings() {
 	// A watermark's margin covers only the writes until the next checkpoint. It is no bound if a later checkpoint is

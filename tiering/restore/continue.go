@@ -18,9 +18,9 @@ import (
 // Continued is a cluster's starting state after a quorum recovery.
 type Continued struct {
 	// Plan holds the newest checkpoint's state if that is newer than the surviving node's metadata, except for deleted
-	// topics that are the same in both. Otherwise it holds the survivor's topics and links. Groups and watermarks always
-	// come from the newest checkpoint. Unlike a restore's plan, it adds no safety margins and does not move committed
-	// offsets back.
+	// topics that are the same in both. Otherwise it holds the survivor's topics and links. Groups and watermarks come
+	// from the newest readable checkpoint in both cases. Unlike a restore's plan, it adds no safety margin to the next
+	// producer id or to the leader epochs of live topics, and does not move committed offsets back.
 	Plan
 	Newer bool // whether the checkpoint is newer than the surviving node's metadata
 	// Outdated is true if the lost nodes are known to have made progress that the surviving node missed.

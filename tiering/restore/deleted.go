@@ -68,8 +68,8 @@ func deletedSince(ctx context.Context, bucket objectstore.Bucket, img *image.Ima
 	return p.plan.Deleted, err
 }
 
-// uploadedSince reports whether the upload of a deleted topic's remaining records has got further in newer than in
-// known.
+// uploadedSince reports whether the checkpoint (newer) shows more progress in uploading a deleted topic's remaining
+// records than the surviving node's metadata (known).
 func uploadedSince(known *image.DeletedTopic, newer *checkpoint.DeletedTopic) bool {
 	for i := range min(len(known.Uploads), len(newer.Topic.Partitions)) {
 		advanced := newer.Topic.Partitions[i].End > known.Topic.Partitions[i].Tier.End
@@ -99,8 +99,8 @@ func (p *planner) neededTail(ctx context.Context, topic *Topic, tp kafka.TopicID
 // isDeleted reports whether this planner is planning a deleted topic.
 func (p *planner) isDeleted() bool { return len(p.uploads) > 0 }
 
-// isDone reports whether a deleted partition's remaining records have all been uploaded. If so, any objects beyond its
-// remote end come from a replica that uploaded too late.
+// isDone reports whether the final upload of a deleted partition has ended. If so, any objects beyond its remote end
+// come from a replica that uploaded too late.
 func isDone(uploads []image.LastUpload, partition int32) bool {
 	return int(partition) < len(uploads) && uploads[partition].Done
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
-// addGroups restores the committed offsets of the restored topics. An offset beyond the restored end is moved back to
-// it, or the consumer would skip new records that reuse those offsets. An offset below the log start offset stays,
-// for auto.offset.reset to handle. Expired offsets are dropped.
+// addGroups restores the committed offsets of the restored topics, and drops expired ones. An offset beyond the
+// restored end is moved back to it, or the consumer would skip new records that reuse those offsets; linked topics and
+// import positions are exempt. An offset below the log start offset stays, for auto.offset.reset to handle. The offsets
+// of attached topics are copied unchanged.
 func (p *planner) addGroups(groups []checkpoint.Group, now int64) {
 	topics, attached, byID := p.topicsByName(), p.attachedByName(), p.topicsByID()
 	for _, group := range groups {

@@ -41,7 +41,7 @@ type Plan struct {
 	NewestKey      string         // the key of the newest checkpoint, even if it is unreadable
 	Damaged        []string       // newer checkpoints that cannot be read
 	LostShards     []string       // see checkpoint.Checkpoint.LostShards
-	Topics         []Topic        // sorted by name
+	Topics         []Topic        // in the order of Options.Topics, or else sorted by name
 	Deleted        []DeletedTopic // empty unless the whole cluster is restored
 	Erasures       []*image.Erasure
 	Groups         []checkpoint.Group
@@ -85,7 +85,7 @@ type Topic struct {
 // Partition is a partition as it would be restored.
 type Partition struct {
 	LeaderEpoch   kafka.LeaderEpoch // higher than any epoch that the lost cluster is known to have used
-	Tiered        bool              // if false, the bucket holds none of its records
+	Tiered        bool              // true if the partition has a tier state to restore
 	Start         int64             // log start offset
 	CheckpointEnd int64             // remote end in the checkpoint
 	End           int64             // remote end: the log continues from here

@@ -27,7 +27,7 @@ func producersOf(tail *segment.Tail, epoch kafka.LeaderEpoch) []byte {
 // producer with an open transaction stays, so that the transaction can end, but loses its sequence number.
 func WithoutSharedIDs(snapshot []byte) []byte {
 	entries, err := storage.ParseProducerSnapshot(snapshot)
-	if err != nil { // there is no snapshot
+	if err != nil { // the snapshot is absent or invalid
 		return snapshot
 	}
 	entries = slices.DeleteFunc(entries, func(e storage.SnapshotEntry) bool {

@@ -109,9 +109,12 @@ func keyOf(group string, offset *checkpoint.Offset) committedKey {
 	return committedKey{group, offset.Topic, offset.TopicID, offset.Partition}
 }
 
-// rewindGroups moves each committed offset back to its value in the last checkpoint before the time to, or to the log
-// start offset if there is none. A zero time stands for the plan's CompleteUntil. Record timestamps cannot be used
-// instead, because a lagging group processes records long after they were written.
+// rewindGroups moves committed offsets back to their values in the last checkpoint written before the given time, or to
+// the log start offset if there is none. Record timestamps cannot be used instead, because a lagging group processes
+// records long after they were written.
+//
+// A zero time stands for the plan's CompleteUntil. In that case nothing moves if the backup's offsets already match the
+// restored records, and a predecessor cluster's checkpoints may be used; see rewindToPredecessor.
 func (p *planner) rewindGroups(ctx context.Context, to time.Time) error {
 	// Committed offsets already match the restored records.
 	if to.IsZero() && p.plan.Backup.Exact() && !p.losesUncovered() {
@@ -157,7 +160,8 @@ func (p *planner) losesUncovered() bool {
 	})
 }
 
-// rewindTo moves each committed offset back to its value in olderGroups, or else to the log start offset.
+// rewindTo moves committed offsets back to their values in olderGroups, or to the log start offset if that value is
+// missing or below it. It moves no offset forward, and skips import positions.
 func (p *planner) rewindTo(olderGroups []checkpoint.Group) {
 	older := map[committedKey]checkpoint.Offset{}
 	for _, group := range olderGroups {

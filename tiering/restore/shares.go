@@ -65,8 +65,8 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 	return restored
 }
 
-// rewindShares resets each share partition to its state in olderGroups, or to the log start offset if it has none
-// there. It is the counterpart of rewindTo for share groups.
+// rewindShares moves share partitions back to their states in olderGroups, or to the log start offset if they have none
+// there. It skips deleted topics. It is the counterpart of rewindTo for share groups.
 func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 	type key struct {
 		group string

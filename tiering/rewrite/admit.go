@@ -12,10 +12,10 @@ import (
 //
 //	                      SharedBucket   Cleaning   Backlog   Checkpoint
 //	merge                 skips          skips      skips     waits
-//	pack                  fails          waits      waits     waits
+//	firn tier pack        fails          waits      waits     waits
 //	compaction, erasure   -              -          -         -
 //
-// An erasure waits for a checkpoint of its order instead. For every job, Rewriter.Log checks the leadership, and the
+// An erasure waits separately until a checkpoint records it. For every job, Rewriter.Log checks the leadership, and the
 // bucket rejects writes unless the nodes share and own it.
 type Checks struct {
 	SharedBucket bool     // the other nodes must see the same bucket

@@ -42,8 +42,8 @@ func (o *Stored) isSmall() bool {
 	return o.tail == nil && o.Entry.ObjectBytes > 0 && o.Entry.UnpackedBytes() <= blockBytes
 }
 
-// block is a piece of an object's data whose checksums have been verified. Every object yields at least one, even if it
-// is empty.
+// block is a piece of an object's data whose checksums have been verified. An object without data yields one empty
+// block.
 type block struct {
 	tail   *segment.Tail
 	data   []byte

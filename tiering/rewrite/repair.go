@@ -27,7 +27,7 @@ type Replica interface {
 // Repair describes the replacement of a damaged segment or manifest object with a replica's records.
 type Repair struct {
 	Old command.Item
-	// From is the first offset to upload. The offsets between the log start offset and From stay missing.
+	// From is the first offset to upload. Any of Old's offsets between the log start offset and From stay missing.
 	From    int64
 	Replica Replica
 	Aborted []storage.AbortedTransaction // the aborted transactions in the uploaded offsets

@@ -69,7 +69,8 @@ type Rewriter struct {
 	codec      *segment.Codec
 	restorable restorable
 	buffers    sync.Pool // pool of *[]byte, each of length blockBytes
-	// running is the context for the methods without a context parameter, which the log cleaner calls. stop cancels it.
+	// running is the context for transfers started by the log cleaner, which calls methods without a context parameter.
+	// stop cancels it.
 	running context.Context
 	stop    context.CancelFunc
 }
@@ -137,7 +138,8 @@ func (r *Rewriter) Log(tp kafka.TopicIDPartition) (*Log, error) {
 	return &Log{Rewriter: r, tp: tp, topic: topic, epoch: partition.Epoch, start: partition.Tier.Start}, nil
 }
 
-// lookTimeout bounds manifest-only reads, so that choosing a log to compact does not hang on the object store.
+// lookTimeout is the timeout for quick lookups in the manifest or the metadata, so that choosing a log to compact does
+// not hang on the object store.
 const lookTimeout = 5 * time.Second
 
 // requestTimeout is the time without progress after which a request is canceled, including all its retries.

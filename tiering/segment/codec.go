@@ -20,7 +20,7 @@ import (
 const liveBlockBytes = 16 << 10
 
 // Codec compresses and decompresses chunks. It is safe for concurrent use. It works on at most one chunk per CPU core
-// in each direction, which bounds its memory, and allocates nothing for objects that are not packed.
+// in each direction, which bounds its memory, and allocates encoders and decoders on demand.
 type Codec struct {
 	budget             *heavy.Budget
 	encoding, decoding *limit.Gate

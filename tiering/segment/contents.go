@@ -18,10 +18,11 @@ const DefaultChunkBytes = 1 << 20
 
 // Contents holds the statistics and checksums computed from a segment's data.
 type Contents struct {
-	DataBytes          int64
-	BatchCount         int64
-	RecordCount        int64
-	MinTimestamp       int64 // the smallest timestamp among the batches' first records, or −1
+	DataBytes   int64
+	BatchCount  int64
+	RecordCount int64
+	// The smallest first-record timestamp of any batch (MaxTimestamp for a batch with a delete horizon), or −1.
+	MinTimestamp       int64
 	MaxTimestamp       int64 // the largest record timestamp, or −1
 	MaxTimestampOffset int64 // the offset of the first record with MaxTimestamp
 	ChunkBytes         int64

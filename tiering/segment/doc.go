@@ -1,6 +1,5 @@
 // Package segment encodes, decodes and verifies segment objects and their keys. A segment object is the permanent form
-// of a log's segment in the bucket. All packages of tiering that read or write objects use it. It never decides what to
-// upload and never changes a batch.
+// of a log's segment in the bucket. The package never decides what to upload and never changes a batch.
 //
 // The format is specified in tail.go.
 package segment

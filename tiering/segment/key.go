@@ -60,7 +60,7 @@ func (k Key) String() string {
 		k.EndOffset, k.LeaderEpoch, k.UploadID.Hex(), k.Kind.keyName())
 }
 
-// TopicPrefix returns the key prefix of all objects of a topic.
+// TopicPrefix returns the key prefix of the segments and manifest objects that a cluster writes for a topic.
 func TopicPrefix(clusterID kafka.UUID, topic kafka.TopicID) string {
 	return clusterID.Hex() + "/" + topic.Hex() + "/"
 }

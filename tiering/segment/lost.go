@@ -30,7 +30,7 @@ func (e *LostError) Error() string {
 	return fmt.Sprintf("%s; continue at offset %d", e.Lost, e.Lost.EndOffset)
 }
 
-// Unwrap returns INVALID_RECORD, which no client retries. CORRUPT_MESSAGE is avoided because some clients retry it
+// Unwrap returns INVALID_RECORD, a non-retriable error. CORRUPT_MESSAGE is avoided because some clients retry it
 // without telling the application.
 func (e *LostError) Unwrap() error { return kafka.InvalidRecord }
 

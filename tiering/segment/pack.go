@@ -90,8 +90,8 @@ func (p *packer) read(index int64) ([]byte, error) {
 	return chunk, p.tail.verifyChunk(p.codec.budget, index, chunk, at.position)
 }
 
-// try compresses a chunk, and adds it to the object if it shrinks enough. It first adds any skipped chunks
-// uncompressed.
+// try compresses a chunk, and reports whether it shrank enough. If so, it adds any earlier skipped chunks to the object
+// uncompressed, followed by the compressed chunk.
 func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) {
 	chunk, err := p.read(index)
 	if err != nil {
@@ -129,7 +129,7 @@ func (p *packer) try(ctx context.Context, index int64) (packed bool, err error) 
 	return true, nil
 }
 
-// addPlainChunks adds, uncompressed, all chunks with an index less than before that have not been added yet.
+// addPlainChunks adds, uncompressed, the chunks in the index range [0, before) that have not been added yet.
 func (p *packer) addPlainChunks(before int64) error {
 	for index := int64(len(p.data.ends)); index < before; index++ {
 		chunk, err := p.read(index)

@@ -87,8 +87,7 @@ func (t *Tail) checkObject(key string, objectBytes int64) error {
 }
 
 // Verify reads a whole object. It checks all checksums, that the batches fill the data without gaps, and that they
-// agree with the tail's offset range, indexes and statistics. Corruption yields a *CorruptError. Other errors are I/O
-// errors.
+// agree with the tail's offset range, offset index and statistics. Corruption yields a *CorruptError.
 func Verify(ctx context.Context, object io.ReaderAt, objectBytes int64) (*Tail, error) {
 	return NewCodec(nil).verify(ctx, object, objectBytes, true)
 }

@@ -151,7 +151,7 @@ func (s *salvager) isInOrder(position int64, header record.Batch) (bool, error) 
 }
 
 // hasEpoch reports whether a batch's leader epoch, which the CRC does not cover, matches the log's epoch history or an
-// adjacent batch.
+// adjacent batch. It also returns true if the history has no epoch for the batch's offset.
 func (s *salvager) hasEpoch(position int64, header record.Batch) (bool, error) {
 	epoch, known := header.LeaderEpoch(), s.tail.LeaderEpochs.At(header.BaseOffset())
 	if known == kafka.NoLeaderEpoch || epoch == known || s.next > s.tail.IndexBaseOffset && epoch == s.epoch {

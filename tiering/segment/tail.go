@@ -32,7 +32,7 @@ import (
 //	      12     4  checksum of the tail
 //	      16     1  kind: 1 segment, 2 leaf, 3 manifest node (both parts of the manifest), 4 checkpoint, 5 shard of one,
 //	                6 restore point, 7 backup object
-//	      17     1  version of this kind's format: 1, or 2 for a packed segment
+//	      17     1  version of this kind's format: for a segment 1, or 2 if it is packed
 //	      18     2  reserved, 0
 //	      20     4  checksum of the trailer's first 20 bytes
 //	      24     8  magic "firn\r\n\x1a\n"
@@ -102,8 +102,8 @@ type Tail struct {
 	Lost []Lost // offsets lost to corruption, in ascending order
 
 	// CompactedEnd is the offset up to which the log may have been compacted before the upload, or 0 if that is not above
-	// EndOffset. It is set only while the continuous backup is enabled. A restore point that ends below it may lack both a
-	// record that compaction removed and the newer record with the same key.
+	// EndOffset. Uploads set it while the continuous backup is enabled, and rewrites carry it over. A restore point that
+	// ends below it may lack both a record that compaction removed and the newer record with the same key.
 	CompactedEnd int64
 
 	TimeBounds TimeBounds

@@ -41,7 +41,7 @@ func isLasting(err error) bool {
 // build turns a job's local segment into an object for upload: it verifies the data, adds the tail and, if applicable,
 // packs it. The caller must release the result.
 func (t *Task) build(ctx context.Context, log *storage.Log, job Job, id kafka.UUID) (source, error) {
-	if log.FlushedOffset() < job.EndOffset { // with the flush policy "os", nothing else flushes the segment
+	if log.FlushedOffset() < job.EndOffset { // with the flush policy "os", a sealed segment may not be flushed yet
 		if err := log.Flush(); err != nil {
 			return source{}, err
 		}

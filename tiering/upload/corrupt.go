@@ -56,7 +56,8 @@ func (t *Task) maySalvage() error {
 var errOtherReplicas = errors.New("another replica may have an intact copy; if none has, reassign the partition to " +
 	"this broker alone, which gives up the corrupt batches")
 
-// blockedBy returns an error if the next segment to upload from an offset is corrupt.
+// blockedBy returns an error that includes reason if the next segment to upload is corrupt. from is the first offset to
+// upload.
 func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 	for _, s := range segments {
 		if s.EndOffset <= from {
@@ -71,8 +72,8 @@ func blockedBy(segments []storage.SegmentInfo, from int64, reason error) error {
 }
 
 // openCorrupt saves a copy of a corrupt segment outside the log, and then opens the segment. If the disk is too full
-// for the copy, it continues without one, because the upload may be needed to free space. Under a legal hold, it fails
-// instead.
+// for the copy and the topic has no legal hold, it continues without a copy, because the upload may be needed to free
+// space.
 func (t *Task) openCorrupt(log *storage.Log, base int64) (storage.SegmentFiles, error) {
 	path, err := t.options.KeepCorrupt(log, base)
 	img := t.options.Metadata.Image()

@@ -25,8 +25,10 @@ type Partition struct {
 
 // Settings are the topic settings that may change while a task runs.
 type Settings struct {
-	Hold      Hold
-	Paused    bool // remote.log.copy.disable: nothing more is copied, and local data stays
+	Hold Hold
+	// Paused stops uploads, and the removal of remote segments that Off requests. It is set by remote.log.copy.disable,
+	// while the nodes do not share the bucket, and by a legal hold if Off is set.
+	Paused    bool
 	Off       bool // remote.storage.enable is false: no uploads; remote segments are removed unless Paused
 	Compacted bool // cleanup.policy includes compact
 	Urgent    bool // roll the active segment after at most urgentRollAfter
@@ -81,7 +83,7 @@ func (t *Task) Hurry(end int64) {
 }
 
 // Advanced notifies the task that the high watermark has moved. It is cheap, and wakes the task only if a segment is
-// waiting for the high watermark.
+// waiting for the high watermark or last stable offset.
 func (t *Task) Advanced() {
 	if t.awaited.Load() != 0 {
 		t.Wake()

@@ -43,7 +43,7 @@ type Replicas interface {
 	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
-// Undo delays the removal of deleted records, so that the deletion can be undone. tiering.Manager implements it.
+// Undo delays the removal of deleted records, so that the deletion can be undone. Package tiering implements it.
 type Undo interface {
 	// Tend brings the undo state of a partition in line with its log and its cleanup policy.
 	Tend(ctx context.Context, id kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error
@@ -76,7 +76,7 @@ type Options struct {
 	// of a topic that it does not know. It may be nil.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 	Undo         Undo          // if nil, records are removed without delay
-	Points       RestorePoints // nil if there is no continuous backup
+	Points       RestorePoints // if nil, uploads do not wait for restore points
 	// DiskShort reports whether a log directory is so full that it is about to reject writes. It is required if Points is
 	// set.
 	DiskShort func(dir string) bool

@@ -10,8 +10,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// verifyCheckpoint reads the newest checkpoint and reports its damaged objects. It runs at any depth, but only when all
-// topics are verified. The initial scrub skips it, because the controller checks the checkpoint at startup.
+// verifyCheckpoint reads the newest checkpoint and reports its damaged objects. It runs at any depth, but only if the
+// verification covers all topics. A scrub started by Schedule skips it, because the controller checks the checkpoint at
+// startup.
 func (v *Verifier) verifyCheckpoint(ctx context.Context) error {
 	if at := v.Progress(); v.options.Checkpoint == nil || at.Initial || len(at.Topics) > 0 {
 		return ctx.Err()

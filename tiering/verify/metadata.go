@@ -9,7 +9,7 @@ import (
 )
 
 // compareMetadata checks that the nodes have the same metadata, and records the result in the progress. It does so once
-// per verification, and only if all topics are verified. It does not access the bucket.
+// per verification, and only if the verification covers all topics. It does not access the bucket.
 func (v *Verifier) compareMetadata(ctx context.Context) error {
 	if at := v.Progress(); v.options.Compare == nil || at.Compared || len(at.Topics) > 0 {
 		return nil

@@ -296,7 +296,7 @@ func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, err
 
 // confirmUnknown reports an Unknown finding for each of the keys that nothing references and that still exists. It
 // reads the upload reservations before the manifest, so that it cannot miss an upload that commits in between. It does
-// nothing in an initial scrub.
+// nothing in a scrub started by Schedule.
 func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) error {
 	if len(keys) == 0 || p.initial {
 		return nil

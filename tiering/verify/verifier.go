@@ -62,7 +62,7 @@ type Options struct {
 	// everything. 0 disables periodic scrubs.
 	ScrubInterval time.Duration
 	ScrubDepth    Depth
-	// BytesPerSecond limits the rate of object reads; 0 means no limit.
+	// BytesPerSecond limits the rate at which segments and backup objects are read at depth Data; 0 means no limit.
 	BytesPerSecond int64
 }
 
@@ -108,7 +108,7 @@ type Finding struct {
 
 // Request specifies what to verify.
 type Request struct {
-	Topics []string // empty means all tiered topics
+	Topics []string // empty means all tiered topics except attached ones
 	Depth  Depth
 }
 
@@ -121,7 +121,7 @@ type Progress struct {
 	Scrub bool // started automatically, not on request
 	// Scheduled is true if Schedule has requested a scrub that will run after this verification.
 	Scheduled  bool `json:",omitempty"`
-	Initial    bool `json:",omitempty"` // true for the scrub of a new store that Schedule requests
+	Initial    bool `json:",omitempty"` // true for a scrub started by Schedule
 	Running    bool
 	Partitions int // number of partitions to verify
 	Verified   int // partitions done so far
@@ -180,10 +180,10 @@ func New(options Options) *Verifier {
 	return v
 }
 
-// Schedule requests a scrub (an automatic verification) of a store that this node has not used before. The scrub waits
-// for any running requested verification, survives a restart, and runs whether or not the node is the controller. It
-// only checks the objects that the manifests list: a restore leaves unreferenced objects behind, and other nodes may
-// not have joined yet for a metadata comparison.
+// Schedule requests a scrub (an automatic verification) of a store that may be missing objects, for example after a
+// restore, an adoption or a change of its URL. The scrub waits for any running requested verification, survives a
+// restart, and runs whether or not the node is the controller. It only checks the objects that the manifests list: a
+// restore leaves unreferenced objects behind, and other nodes may not have joined yet for a metadata comparison.
 func (v *Verifier) Schedule() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,3 +1,3 @@
-// Package apitest provides a well-formed request for each API, for tests that send all of them: the authorization tests
-// of package api, and the comparison with Apache Kafka. The product does not import it.
+// Package apitest builds Kafka requests and inspects responses for tests. It provides a well-formed request for each
+// API, and helpers for ACLs and streams groups. The product does not import it.
 package apitest

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Rule parses an ACL such as "ALLOW alice READ TOPIC orders", optionally followed by a host. A name that ends in * is
-// a prefix, and the cluster needs no name. It panics on invalid input.
+// Rule parses an ACL such as "ALLOW alice READ TOPIC orders", optionally followed by a host. The name * matches all
+// resources, and a longer name that ends in * is a prefix. The cluster needs no name. It panics on invalid input.
 func Rule(text string) access.ACL {
 	words := strings.Fields(text)
 	rule := access.ACL{

@@ -9,8 +9,8 @@ import (
 )
 
 // Accept is the server side of Client.LogIn, for a listener that does not use the Kafka protocol afterwards. It reads
-// nothing beyond the login. The caller must use the returned connection instead of conn; it is closed if the
-// authenticated user is deleted.
+// nothing beyond the login. The caller must use the returned connection instead of conn; it is closed if the SCRAM
+// credential used to log in is deleted.
 func (l *Listener) Accept(ctx context.Context, conn net.Conn) (_ net.Conn, principal string, err error) {
 	info := &wire.Conn{Listener: l.name, Local: conn.LocalAddr(), Remote: conn.RemoteAddr()}
 	open, cut := context.WithCancel(context.WithoutCancel(ctx))

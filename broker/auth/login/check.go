@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// hashingTurn is the key in checkedPasswords.hashing that every password check must hold while it hashes. Hashing one
-	// password at a time leaves the other CPU cores free, however many passwords unauthenticated clients send.
+	// hashingTurn is the key in checkedPasswords.hashing that is held while a password is hashed for comparison with a
+	// SCRAM credential. Hashing one password at a time per listener leaves the other CPU cores free, however many
+	// passwords unauthenticated clients send.
 	hashingTurn = ""
 	// checkedFor is how long a correct password is cached, so that only the first of a series of HTTP requests hashes
 	// it.

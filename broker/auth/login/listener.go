@@ -122,7 +122,7 @@ func (l *Listener) report(from netip.Addr, mechanism string, rejected *rejection
 	return fmt.Errorf("authentication failed: %s", rejected.detail)
 }
 
-// after returns a channel that is closed after wait.
+// after returns a channel that is closed once the given duration has elapsed.
 func after(wait time.Duration) <-chan struct{} {
 	over := make(chan struct{})
 	time.AfterFunc(wait, func() { close(over) })

@@ -13,7 +13,8 @@ import (
 type Ticket struct {
 	Principal string
 	Expires   time.Time // the token's expiry; zero for a password
-	// Holds reports whether the user still exists with the same password, or the token is still valid.
+	// Holds reports whether the login is still valid. For a password, the user must still exist with that password. For a
+	// token, the token must still be valid.
 	Holds func() bool
 }
 

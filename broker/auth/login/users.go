@@ -95,8 +95,8 @@ func model(img *image.Image, mechanism access.Mechanism) access.Credential {
 	return blank("", mechanism)
 }
 
-// decoy returns a fake credential for an unknown user, so that SCRAM does not reveal whether the user exists. Its
-// iteration count and salt format match the credential like, and its salt is derived from secret and id.
+// decoy returns a fake credential for an unknown user, so that SCRAM does not reveal whether the user exists. It
+// imitates the iteration count and salt format of the given credential, and its salt is derived from secret and id.
 func decoy(id access.CredentialID, like access.Credential, secret string) access.Credential {
 	salt := sha3.SumSHAKE256([]byte(secret+id.Mechanism.String()+id.User), len(like.Salt))
 	if !bytes.ContainsFunc(like.Salt, func(r rune) bool { return r < '0' || r > 'z' }) {

@@ -70,7 +70,7 @@ type Group struct {
 	syncDeadline time.Time // when all members must have sent SyncGroup; zero once they have
 	writing      bool      // the assignment of this generation is being written
 
-	next time.Time // lower bound of all deadlines; zero if there is none
+	next time.Time // lower bound of all deadlines; zero means that there are none
 }
 
 type (

@@ -110,7 +110,8 @@ func (c *change) forgetExpressions() {
 	}
 }
 
-// index replaces before with next in the member map and the derived indexes. Either may be nil.
+// index replaces a member's old state (before) with its new state (next) in the member map and the derived indexes.
+// before is nil for a new member, and next is nil for a removed one.
 func (g *Group) index(before, next *member) {
 	if before != nil {
 		delete(g.members, before.id)

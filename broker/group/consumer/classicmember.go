@@ -170,8 +170,8 @@ func (g *Group) Sync(now time.Time, waiter machine.Waiter, request *kmsg.SyncGro
 	if differs(request.ProtocolType, consumerProtocolType) || differs(request.Protocol, protocol) {
 		return c.Rejected(fmt.Errorf("member %q uses %s: %w", m.id, protocol, kafka.InconsistentGroupProtocol))
 	}
-	// Make a member that is behind the group epoch rejoin, unless it must revoke partitions. Such a member needs its
-	// assignment first, to learn which partitions to revoke.
+	// If the member is behind the group epoch, tell it to rejoin. The exception is a member that must revoke partitions:
+	// it needs its assignment first, to learn which ones.
 	if g.epoch > m.epoch && m.state != unrevoked {
 		c.Then(func() { c.expectJoin(m) })
 		step := c.Step()

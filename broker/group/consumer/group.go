@@ -220,7 +220,8 @@ func (g *Group) sinceEpoch(m *member, epoch int32) machine.PartitionCheck {
 	}
 }
 
-// CheckFetch allows an offset fetch by a member in its current epoch, and by any client that names no member.
+// CheckFetch allows an offset fetch by a member in its current epoch, and by a client that sends neither a member id
+// nor an epoch.
 func (g *Group) CheckFetch(memberID *string, memberEpoch int32) error {
 	if memberID == nil && memberEpoch < 0 {
 		return nil

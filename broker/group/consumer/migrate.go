@@ -27,9 +27,9 @@ const (
 	Bidirectional Migration = "bidirectional"
 )
 
-// Upgrade converts the classic group from into the new consumer group g, when heartbeat h joins it with the consumer
-// protocol. The classic members keep their partitions, and those with pending requests are told to rejoin. After an
-// error the classic group is unchanged.
+// Upgrade converts a classic group (from) into the new consumer group g, when heartbeat h joins it with the consumer
+// protocol. The classic members keep their partitions, and those with pending requests are told to rejoin. If Upgrade
+// returns an error, the classic group is unchanged.
 func Upgrade(now time.Time, from *classic.Group, g *Group, h Heartbeat) (machine.Step, error) {
 	c := g.begin(now)
 	if err := c.takeOver(from); err != nil {

@@ -47,9 +47,9 @@ func (o owned) anyOf(p partitions) bool {
 	return false
 }
 
-// reconcile moves a member as far towards its target assignment as is currently safe, and returns its new state. has
-// holds the partitions that the member reports as owned. subscribed is true if its subscription has changed; the
-// partitions of unsubscribed topics are then revoked without waiting for a new target.
+// reconcile moves a member as far towards its target assignment as is currently safe, and returns its new state. The
+// has argument is the set of partitions that the member reports as owned. subscribed is true if its subscription has
+// changed; the partitions of unsubscribed topics are then revoked without waiting for a new target.
 func (c *change) reconcile(m *member, has owned, subscribed bool) *member {
 	if m.reconciledTo(c.targetEpoch) && !subscribed {
 		return m

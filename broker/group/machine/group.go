@@ -60,7 +60,7 @@ type Committer struct {
 	Version       int16
 }
 
-// Summary describes a group for ListGroups, DeleteGroups and the metrics.
+// Summary describes a group's type, state and membership, independently of its protocol.
 type Summary struct {
 	Type         Type
 	State        string // as Kafka spells it: "Stable", "PreparingRebalance", "Assigning", ...

@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 )
 
-// Waiter identifies a pending request, and is never 0. The coordinator assigns it. A machine may keep it for any time,
-// and must name it in exactly one Reply. If the coordinator loses the group, it fails the remaining waiters itself and
-// drops the machine.
+// Waiter identifies a pending request, and is never 0. The coordinator assigns it. Unless a machine rejects the request
+// by returning an error, it must name the Waiter in exactly one Reply, at once or in a later step. If the coordinator
+// loses the group, it fails the remaining waiters itself and drops the machine.
 type Waiter uint64
 
 // Reply is the response for a Waiter.
@@ -44,7 +44,7 @@ type Rebalance struct {
 //     and Successor are ignored, and the waiters of Replies get the error.
 //   - Appended is called, and then Successor replaces the machine.
 //   - Once the records are below the high watermark, Durable is called with nil and its step is executed. Then Replies
-//     are sent. Without records, both happen immediately.
+//     are sent. Without records, both happen immediately, except that AfterEarlier may delay Replies.
 //
 // All callbacks run with the shard's lock held. Other events may occur between Appended and Durable.
 type Step struct {

@@ -20,7 +20,7 @@ const (
 // Timers holds the deadlines of a group's members. They are not persisted. The zero value is ready to use.
 type Timers struct {
 	byMember map[string]*[timerCount]time.Time
-	next     time.Time // lower bound of all deadlines; zero if none is set
+	next     time.Time // lower bound of all deadlines; zero means that there are none
 }
 
 // Set sets a deadline.
@@ -85,8 +85,9 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// MustWait reports whether the next assignment must be delayed until allowed. It returns false if allowed is more than
-// interval away, because such a time comes from a coordinator whose clock was ahead.
+// MustWait reports whether the next assignment must be delayed because its earliest time (allowed) is still in the
+// future. It returns false if that time is more than interval away, because it may come from a coordinator whose clock
+// was ahead.
 func MustWait(now, allowed time.Time, interval time.Duration) bool {
 	wait := allowed.Sub(now)
 	return wait > 0 && wait <= interval

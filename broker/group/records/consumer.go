@@ -55,7 +55,7 @@ type ClassicProtocol struct {
 // ConsumerTargetValue is the value of a ConsumerTarget record, which holds the epoch of the target assignment.
 type ConsumerTargetValue struct {
 	Epoch       int32
-	TimestampMs int64 // when the target assignment was computed (tag 0); 0 if it is unknown
+	TimestampMs int64 // when the target assignment was computed or the group became empty (tag 0); 0 if unknown
 }
 
 // ConsumerTargetMemberValue is the value of a ConsumerTargetMember record, which holds a member's target assignment.

@@ -24,7 +24,7 @@ func (c *change) setMetadata(value records.StreamsMetadataValue) {
 	c.write(records.StreamsMetadata, "", value.Append(nil))
 }
 
-// replace replaces the member with the given id by next, or removes it if next is nil. It writes no record.
+// replace stores next as the member with the given id, or removes that member if next is nil. It writes no record.
 func (c *change) replace(id string, next *member) {
 	before := c.members[id]
 	c.index(before, next)

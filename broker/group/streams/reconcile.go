@@ -13,8 +13,9 @@ func (c *change) reconcile(m *member, owned tasks) *member {
 	return next
 }
 
-// stillRuns reports whether owned, the tasks that a member reported, includes a task from revoking in a role that keeps
-// does not allow. If owned is nil, the member is assumed to still run all of revoking.
+// stillRuns reports whether a member still runs a task that it must revoke. owned is the tasks that it reported; if it
+// is nil, the member is assumed to run all of revoking. A task does not count if keeps contains it in the reported
+// role.
 func stillRuns(owned, keeps, revoking tasks) bool {
 	for r := range owned {
 		if revoking.hasInAnyRole(r.Task) && !keeps.has(r.Task, r.role) {

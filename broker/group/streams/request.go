@@ -23,7 +23,7 @@ type Heartbeat struct {
 // progress holds the changelog offsets and end offsets that a member reports for the task state on its disk.
 type progress struct{ offsets, endOffsets map[sticky.Task]int64 }
 
-// maxClientTags limits the client tags of a member, to bound the size of its record. Kafka Streams allows five tags.
+// maxClientTags limits the client tags of a member, to bound the size of its record.
 const maxClientTags = 100
 
 // ParseHeartbeat validates a request as far as that is possible without its group.

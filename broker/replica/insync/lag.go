@@ -15,8 +15,8 @@ type Lag struct {
 	// Records is the number of offsets that the follower lacks. Before its first fetch, it is assumed to have all
 	// committed records.
 	Records int64
-	// Time is the time since the follower last had all the leader's records; 0 if it lacks none, −1 if it never had
-	// them.
+	// Time is the time since the follower was last considered caught up. It is 0 if the follower is known to have the
+	// whole log, and −1 if no such time is known.
 	Time time.Duration
 	// Idle is the time since the follower last made progress or was fully caught up; 0 if it is caught up now.
 	Idle time.Duration

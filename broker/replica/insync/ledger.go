@@ -108,7 +108,7 @@ func (l *Ledger) Learn(standing Standing, now time.Time) {
 		case is && !was:
 			f.caughtUp = now
 		case was && !is:
-			f.fetched = time.Time{} // it must fetch again before it can rejoin the ISR
+			f.fetched = time.Time{} // forget the time of its last fetch from before it left the ISR
 		}
 		l.followers = append(l.followers, f)
 	}

@@ -166,8 +166,9 @@ func (p *plan) take(batch Batch) bool {
 }
 
 // allowance returns how many records may be acquired from run, a range of available offsets. Once their delivery count
-// reaches half the limit, each attempt gets half as many records as the previous one, and the last attempt gets one.
-// This keeps a record that crashes its consumer from using up the delivery attempts of its neighbours.
+// reaches half the limit, and at least 2, each attempt gets about half as many records as the previous one, and the
+// last attempt gets one. This keeps a record that crashes its consumer from using up the delivery attempts of its
+// neighbours.
 func (p *plan) allowance(run Range, batch Batch, batchStarted bool) int64 {
 	halvings := run.Count + 1 - max(2, (p.limit+1)/2)
 	if p.Records == 0 && halvings > 0 {

@@ -47,8 +47,8 @@ type Counts struct {
 	Expired                                int64 // removed from the log while unfinished
 }
 
-// Window is the state of a share partition. Times are durations since an arbitrary fixed instant. Every change takes
-// time linear in the number of spans, which is bounded by the limit on unfinished records.
+// Window is the state of a share partition. Times are durations since an arbitrary fixed instant. A change takes time
+// linear in the number of spans, which is at most about twice the number of unfinished records.
 type Window struct {
 	start, end int64  // offsets below start are done; offsets from end on were never delivered
 	spans      []span // contiguous and in order, covering [start, end)

@@ -20,8 +20,8 @@ type Report struct {
 // Severity says how much a finding matters.
 type Severity string
 
-// The severities. Error means that something would not be copied. Warning means that the operator must make a decision
-// before the promotion.
+// The severities. Error means that something would not be copied, or would not work in this cluster. Warning means that
+// the operator must make a decision before the promotion.
 const (
 	Error   Severity = "error"
 	Warning Severity = "warning"

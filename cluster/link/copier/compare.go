@@ -35,7 +35,7 @@ type comparison struct {
 	epoch      kafka.LeaderEpoch
 	start, end int64             // end is -1 if unknown
 	startEpoch kafka.LeaderEpoch // -1 if unknown
-	epochEnd   epochs.End        // where the epoch in the latest field ends at the source; EndOffset is -1 if unknown
+	epochEnd   epochs.End        // where the local log's latest epoch ends at the source; EndOffset is -1 if unknown
 	err        error
 }
 

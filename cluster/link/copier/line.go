@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// The fetch size limit doubles, within these bounds, while fetches take less than quickFetch, and halves when they are
-	// slow. This avoids timeouts on a slow network. A batch above the limit arrives in a response of its own.
+	// The fetch size limit varies between minFetchBytes and maxFetchBytes. It doubles after a response that is at least
+	// half full and takes less than quickFetch, and halves after a slow or throttled one. This avoids timeouts on a slow
+	// network. A batch above the limit arrives in a response of its own.
 	minFetchBytes, maxFetchBytes = 256 << 10, 16 << 20
 	quickFetch                   = 2 * time.Second
 	// lastVersionByName is the last version of Fetch without topic ids.

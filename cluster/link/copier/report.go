@@ -32,7 +32,7 @@ func (c *Copier) report(p *replica.Partition, state *image.TopicLink, flush bool
 	if err != nil || p.CheckLeader(r.LeaderEpoch) != nil {
 		return r, false
 	}
-	if p.Linked() { // if ending them fails, the controller's next report request retries it
+	if p.Linked() { // after a failure, the controller's next report request tries again to end the transactions
 		if err := p.EndCopiedTransactions(); err != nil {
 			r.Waiting = err.Error()
 		}
@@ -83,8 +83,8 @@ func (p *partition) describe(r *link.Report) {
 	}
 }
 
-// openTransactions returns a log's open transactions. It omits those whose records are all deleted, because they block
-// no consumer.
+// openTransactions returns a log's open transactions. It omits a transaction whose records are all deleted, unless the
+// last stable offset is still held at the start of a non-empty log, which blocks consumers.
 func openTransactions(log *storage.Log) (open []link.OpenTransaction) {
 	start, stable := log.LogStartOffset(), log.LastStableOffset()
 	for _, producer := range log.Producers() {

@@ -46,8 +46,8 @@ func (f *Follower) Sync(ctx context.Context, name string, topics []string) error
 	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics})
 }
 
-// SyncPassed is like Sync, but for a forced promotion. It stores a group's offsets only if all topics are copied up to
-// the end offsets that the source had when the group's offsets were read.
+// SyncPassed is like Sync, but for a forced promotion. It stores each group's newest offsets that the copy has caught
+// up with: all topics must be copied up to the end offsets that the source had when the group's offsets were read.
 func (f *Follower) SyncPassed(ctx context.Context, name string, topics []string) error {
 	return f.sync(ctx, request{Link: name, Sync: true, Topics: topics, Now: true})
 }

@@ -79,7 +79,7 @@ type linkState struct {
 	wake         chan struct{}
 	warnings     limit.Log
 	seen         atomic.Pointer[survey]
-	failingSince atomic.Pointer[time.Time] // nil while the source responds
+	failingSince atomic.Pointer[time.Time] // since when listing the source's groups has been failing, or nil
 	backlog      atomic.Pointer[backlog]
 	waits        waits
 

@@ -55,8 +55,8 @@ func (f *Follower) LookUp(lookup group.Lookup, then func(context.Context, []grou
 	return true
 }
 
-// lookUpAt reads a group's offsets at the source of one link. It returns an error only if the group must wait. If it
-// returns no offsets, the offsets that were last copied apply.
+// lookUpAt reads a group's offsets at the source of one link. It returns an error if the group must wait, or if ctx
+// ends. If it returns neither offsets nor an error, the offsets that were last copied apply.
 func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
 ) ([]group.SourceOffset, error) {
 	state, timeout := f.stateOf(l), optionalTimeout
@@ -86,9 +86,9 @@ func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link
 	return nil, f.failedLookup(l, lookup, err)
 }
 
-// failedLookup handles a failed lookup, and returns err if the group must wait. It returns nil, so that the group
-// starts as a new one, if the group has no copied offsets and the source either denies access to it or does not support
-// its type (share groups).
+// failedLookup handles a failed lookup, and returns err if the group must wait. If the group has no copied offsets, it
+// returns nil in two cases, so that the group starts as a new one: the source denies access to the group, or the group
+// is a share group and the source does not support share groups.
 func (f *Follower) failedLookup(l *image.Link, lookup group.Lookup, err error) error {
 	switch {
 	case !lookup.HasCopy && errors.Is(err, source.ErrUnsupported) && lookup.Share:
@@ -170,7 +170,7 @@ type reading struct {
 	// Commit.Advanced, which changes with new records even while the group is idle.
 	sum    int64
 	share  bool
-	absent bool // the group has no offsets in any topic
+	absent bool // the source returned no offsets for the group
 	err    error
 }
 

@@ -186,7 +186,8 @@ func (s *survey) note(readings map[string]reading, before *survey) {
 	}
 }
 
-// storeCuts adjusts the stored offsets of this broker's groups to the offsets at which the link's topics were promoted.
+// storeCuts rewrites the stored offsets of this broker's groups in the link's promoted topics, capping them where the
+// copy ended. They then no longer depend on the link's metadata.
 func (f *Follower) storeCuts(ctx context.Context, l *image.Link) error {
 	topics := f.options.Metadata.Image().LinkTopics(l.Name)
 	if !slices.ContainsFunc(topics, func(topic image.TopicInfo) bool { return topic.Link.PromotedAt > 0 }) {

@@ -12,7 +12,7 @@ func (c *Client) ConfiguredGroups(ctx context.Context) (ids []string, err error)
 	complete := false
 	err = c.use(ctx, AnyBroker, func(line *Line) error {
 		if line.Version(kmsg.ListConfigResources.Int16()) < 1 || line.deniedConfigList {
-			// Such a source supports only classic groups, which have no configs.
+			// A source without ConsumerGroupHeartbeat supports only classic groups, which have no configs.
 			complete = line.Version(kmsg.ConsumerGroupHeartbeat.Int16()) < 0
 			return nil
 		}

@@ -22,7 +22,7 @@ type Metadata struct {
 type Topic struct {
 	Name string
 	ID   kafka.TopicID // zero before Kafka 2.8
-	// If the source runs firn and itself copies the topic over a link, that link's name; empty after promotion.
+	// Link names the link over which the source, if it runs firn, itself copies the topic. It is empty after promotion.
 	Link       string
 	LinkSource string // the id of the cluster from which Link copies the topic
 	Err        error
@@ -107,7 +107,7 @@ func (l *Line) metadata(ctx context.Context, topics []string) (*Metadata, error)
 	return metadata, nil
 }
 
-// Config is the effective value of a topic setting.
+// Config is the effective value of a topic or group setting.
 type Config struct {
 	Value  string
 	Source kmsg.ConfigSource

@@ -143,7 +143,7 @@ type readerCount struct {
 	records, bytes atomic.Int64
 	// Arrival times of the first and last batch; safe to read once the client has stopped.
 	first, last time.Time
-	batch       *kgo.FetchPartition // the most recent batch
+	batch       *kgo.FetchPartition // the fetch result that held the most recent record
 }
 
 func (r *benchConsumeRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) (*Consumed, error) {

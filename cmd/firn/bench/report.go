@@ -107,7 +107,7 @@ func milliseconds(d time.Duration) float64 { return float64(d.Round(time.Microse
 // throughput holds the totals and rates of a run.
 type throughput struct {
 	Records            int64   `json:"records"`
-	Bytes              int64   `json:"bytes"` // the total size of keys and values
+	Bytes              int64   `json:"bytes"` // the total size of keys, values and any headers
 	Seconds            float64 `json:"seconds"`
 	RecordsPerSecond   float64 `json:"records_per_second"`
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`

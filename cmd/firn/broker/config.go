@@ -22,8 +22,9 @@ type brokerSettings struct {
 }
 
 type brokerSetting struct {
-	Name   string  `json:"name"`
-	Value  *string `json:"value"` // null if it is sensitive, not set or deleted
+	Name string `json:"name"`
+	// Null if the setting is sensitive, unset or deleted, or if a changed setting is unknown to firn.
+	Value  *string `json:"value"`
 	Source string  `json:"source"`
 	Status string  `json:"status,omitempty"` // the outcome of a change, such as "set" or "deleted"; empty in a listing
 }

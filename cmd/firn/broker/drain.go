@@ -70,7 +70,7 @@ func drainCommand() *cobra.Command {
 func (d *drain) open(client *reassign.Client) (*drained, error) {
 	survey, err := client.Survey()
 	if err == nil {
-		// Before validating the ids: a broker unregistered with Kafka's tool may still be cordoned.
+		// Uncordon before validating the ids: a broker unregistered with Kafka's tool may still be cordoned.
 		err = client.Uncordon(d.ids)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// The output formats of every command. Commands that print records support more (see internal/records).
+// The common values of --format. Commands that print records support more (see internal/records).
 const (
 	FormatText = records.FormatText
 	FormatJSON = records.FormatJSON

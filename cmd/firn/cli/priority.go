@@ -17,7 +17,7 @@ func OwnProcess(ctx context.Context) context.Context {
 func HasOwnProcess(ctx context.Context) bool { return ctx.Value(ownProcess{}) != nil }
 
 // LowerPriority lowers the process's CPU priority permanently, so that a bulk command does not slow a broker on the
-// same machine. It does nothing unless ctx comes from OwnProcess.
+// same machine. It has an effect only on Linux, and only if ctx comes from OwnProcess.
 func LowerPriority(ctx context.Context) {
 	if HasOwnProcess(ctx) {
 		lowpriority.Process()

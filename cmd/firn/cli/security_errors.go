@@ -91,7 +91,8 @@ func protocolAdvice(cfg *clientconfig.Config, err error) string {
 	return "it may require a client certificate (ssl.keystore.location) or SASL (SASL_SSL); its log has the reason"
 }
 
-// deniedError is an access error whose message already includes advice.
+// deniedError is an authentication or authorization failure. It has the exit status ExitDenied, and ErrorLine adds no
+// advice for a Kafka error code to it.
 type deniedError struct{ error }
 
 // Denied gives an error the exit status ExitDenied.

@@ -11,8 +11,9 @@ import (
 const UnitsHelp = "Times take the units ms, s, m (minutes), h, d, w and y (with leap days), as in 7y or 1h30m. " +
 	"Sizes take\nKiB, MiB, GiB and TiB; KB, MB, GB and TB mean the same."
 
-// SettingValue converts a time or size with a unit to the number that brokers expect. The setting's name decides
-// which units apply. Any other value is returned unchanged, for the broker to validate.
+// SettingValue converts a time or size with a unit to the number that brokers expect. The setting's name decides which
+// units apply, and an unknown unit is an error. Values without a unit, and those of other kinds of settings, are
+// returned unchanged for the broker to validate.
 func SettingValue(name, value string) (string, error) {
 	if !regexp.MustCompile(`^\d.*[A-Za-z]`).MatchString(value) {
 		return value, nil

@@ -13,16 +13,16 @@ import (
 
 // featureLevel is the result of `cluster feature-level`.
 type featureLevel struct {
-	Level    int16         `json:"level"` // the level after the command
+	Level    int16         `json:"level"` // the feature level after the command
 	Previous int16         `json:"previous"`
 	Brokers  []brokerLevel `json:"brokers"`
 
-	validated int16 // the level that a dry run has validated
+	validated int16 // the feature level that a dry run has validated
 }
 
 type brokerLevel struct {
 	Broker    int32  `json:"broker"`
-	Supported int16  `json:"supported"` // the highest level that the broker supports; -1 if Error is set
+	Supported int16  `json:"supported"` // the highest feature level that the broker supports; -1 if Error is set
 	Error     string `json:"error,omitempty"`
 }
 

@@ -27,8 +27,8 @@ type bucketSource struct {
 	snapshot *bulk.Snapshot
 	// logEnds holds the end offsets visible to consumers when the pin was created, if the broker reported them.
 	logEnds map[int32]int64
-	// renew takes a new snapshot, for use after an object has been deleted. It is nil if a pin protects the snapshot's
-	// objects.
+	// renew takes a new snapshot, for use after an object has been deleted. It is set with --no-broker and for an attached
+	// topic. Otherwise it is nil, because the pin protects the snapshot's objects.
 	renew func(ctx context.Context) (*bulk.Snapshot, error)
 	// unpin releases the pin. It is nil if there is no pin.
 	unpin func(ctx context.Context) error

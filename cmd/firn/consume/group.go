@@ -151,7 +151,7 @@ func (m *membership) options() []kgo.Opt {
 		// An out-of-range committed offset is an error, because a reset would silently skip records.
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(FetchMaxWait), kgo.FetchIsolationLevel(c.Isolation.Level()), kgo.Rack(c.rack),
-		kgo.KeepControlRecords(), // not printed, but commits advance past them
+		kgo.KeepControlRecords(), // so that commits advance past control records, even if they are not printed
 		kgo.MetadataMaxAge(discoveryInterval),
 	}
 	if c.protocol == protocolConsumer {

@@ -144,7 +144,8 @@ func (m *shareMember) consume() error {
 	return nil
 }
 
-// print prints the fetched records. It returns the records that reached the output, even after an error.
+// print prints the fetched records, and returns those that it printed before any error. If the output cannot be
+// flushed, it returns no records.
 func (m *shareMember) print(fetches kgo.Fetches) (printed []*kgo.Record, err error) {
 	var line []byte
 	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {

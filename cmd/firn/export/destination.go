@@ -34,7 +34,7 @@ func parseDestination(to, catalog, table string) (d destination, err error) {
 	if to != "" || catalog == "" {
 		d, err = parseLocation(to)
 	}
-	// Make a file path absolute: the plan may be run from another directory.
+	// If catalog names a file, make its path absolute: the plan may be run from another directory.
 	if _, statErr := os.Stat(catalog); statErr == nil && err == nil {
 		catalog, err = filepath.Abs(catalog)
 	}

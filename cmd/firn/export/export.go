@@ -60,7 +60,8 @@ func Command() *cobra.Command {
 	})
 }
 
-// exportAll plans, runs and commits one export. The result is nil if the export failed before its commit.
+// exportAll plans, runs and commits one export. It returns a result along with an error if the export was committed
+// with problems such as gaps, or if table maintenance failed. After any other error, the result is nil.
 func (s *session) exportAll() (*result, error) {
 	all, err := s.All(s.ctx, s, s.request())
 	done := s.newResult(s.topic)
@@ -71,7 +72,7 @@ func (s *session) exportAll() (*result, error) {
 	if err == nil {
 		return done, done.problems()
 	}
-	// Report them now: they belong to a committed plan, so the next export will not.
+	// Report problems such as gaps now: they belong to a committed plan, so the next export will not report them.
 	if problems := done.problems(); problems != nil {
 		s.note("%s", problems)
 	}

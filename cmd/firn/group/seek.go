@@ -254,7 +254,7 @@ func (p *seekPlan) settle(answers kadm.OffsetResponses) error {
 		move := &p.Partitions[i]
 		answer, ok := answers.Lookup(move.Topic, move.Partition)
 		err := errors.Join(answer.Err, cli.RequireInResponse(ok))
-		// The coordinator's error for a non-member's commit while the group has members.
+		// A coordinator returns UNKNOWN_MEMBER_ID for a non-member's commit while the group has members.
 		if errors.Is(err, kerr.UnknownMemberID) {
 			err = fmt.Errorf("members have joined the group, stop them first: %w", err)
 		}

@@ -21,7 +21,7 @@ type input struct {
 	name      string
 	files     []string // empty for a stream, which can be read only once
 	stream    func() (io.ReadCloser, error)
-	warning   string // set if the file belongs to a managed table
+	warning   string // set if the file belongs to a Delta Lake, Hudi or Iceberg table
 	constants []rowfile.Constant
 
 	reader *rowfile.Reader // nil while it is closed
@@ -131,9 +131,9 @@ func expand(arg string) ([]string, error) {
 	return names, err
 }
 
-// match returns the files below folder that match the pattern's path elements, or are in a matching directory. Like
-// Spark, it skips names that begin with _ or a dot. It does not follow links to directories, which could form a
-// cycle.
+// match returns the files below folder that match the pattern's path elements, or are in a matching directory. It skips
+// .rejected files and, like Spark, names that begin with _ or a dot. It does not follow links to directories, which
+// could form a cycle.
 func match(folder string, pattern []string) ([]string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {

@@ -25,9 +25,9 @@ const (
 	bufferBytes = rowfile.MaxRowBytes
 	// maxTransactionTimeout is the default of the brokers' transaction.max.timeout.ms.
 	maxTransactionTimeout = 15 * time.Minute
-	// explicitVersion is the last version of TxnOffsetCommit and EndTxn that keeps the producer epoch across
-	// transactions. Every cluster supports it. kgo commits offsets only for group members, so the import sends these
-	// requests itself.
+	// explicitVersion is the last version of TxnOffsetCommit and EndTxn that keeps the producer epoch across transactions,
+	// and the highest that the import uses. kgo commits offsets only for group members, so the import sends these requests
+	// itself.
 	explicitVersion = 4
 	// firstPause and longestPause bound the retry backoff. Writing transaction markers takes milliseconds, while a
 	// coordinator failover takes seconds.
@@ -173,7 +173,8 @@ func (p *producer) failed() error {
 	return nil
 }
 
-// commit commits the open transaction, including the import position at unless the input is a stream.
+// commit commits the open transaction. Unless the input is a stream, it first adds the given import position to the
+// transaction.
 func (p *producer) commit(at position) error {
 	ctx := p.client.Ctx
 	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
@@ -208,9 +209,9 @@ func (p *producer) commit(at position) error {
 	return nil
 }
 
-// writeOffsets adds a group's offset commits to the transaction: for each partition n, the offset row with the metadata
-// pages[n]. It uses the producer epoch under which the position was read, so it fails if another run of the same import
-// has started since.
+// writeOffsets adds a group's offset commits to the transaction. Each partition n gets the row number as its offset,
+// and pages[n] as its metadata. writeOffsets uses the producer epoch under which the position was read, so it fails if
+// another run of the same import has started since.
 func (p *producer) writeOffsets(group string, row int64, pages []string) error {
 	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group}
 	added, err := add.RequestWith(p.client.Ctx, p.client)
@@ -250,7 +251,8 @@ func (p *producer) end(ctx context.Context, how kgo.TransactionEndTry) error {
 	return kerr.ErrorForCode(answer.ErrorCode)
 }
 
-// close aborts any open transaction, which would block read_committed consumers until its timeout or the next run.
+// close closes the client. It first tries to abort an open transaction with records, which would block read_committed
+// consumers until its timeout or the next run.
 func (p *producer) close() {
 	if p.producing {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(p.client.Ctx), cli.InterruptGrace)

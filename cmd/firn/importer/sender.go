@@ -95,8 +95,8 @@ func (s *sender) Run(interrupt context.Context) error {
 	return err
 }
 
-// cut reads the next piece of the input into a chunk. It skips pieces that end at or before the row numbered after,
-// which an earlier run has imported.
+// cut reads the next piece of the input into a chunk. The argument after is the number of the last row that an earlier
+// run has imported; pieces that end at or before that row are skipped.
 func (s *sender) cut(ctx context.Context, after int64) (c *chunk) {
 	select {
 	case c = <-s.spare:

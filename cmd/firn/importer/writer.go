@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// writerBufferBytes limits a Writer's unacknowledged bytes. If the maximum batch size is larger, it is the limit
-// instead.
+// writerBufferBytes limits a Writer's unacknowledged bytes. The limit is raised to the maximum batch size if that is
+// larger.
 const writerBufferBytes = 12 << 20
 
 // Target is a destination topic for other commands, such as `firn replay`, that reuse the import's exactly-once writes.
@@ -55,7 +55,7 @@ func FindTarget(client *cli.Session, o TargetOptions) (_ *Target, err error) {
 	return &Target{TopicRules: j.topic.TopicRules, ID: j.topic.id, Partitions: j.topic.partitions, job: j}, nil
 }
 
-// CheckBatch fails if a record does not fit into a batch.
+// CheckBatch returns an error if a record is too large for a batch of the target topic.
 func (t *Target) CheckBatch(record *kgo.Record) error { return t.job.topic.checkBatch(record) }
 
 // Writer writes records in transactions. Each commit also stores a caller-defined state, from which a later run can
@@ -118,6 +118,7 @@ func (w *Writer) Committed() (count int64, done bool) {
 }
 
 // Produce adds records to the transaction. It calls done once all are acknowledged, so that their memory can be reused.
+// If a record fails, done is not called.
 func (w *Writer) Produce(batch []kgo.Record, done func()) error {
 	w.at.Records += int64(len(batch))
 	return w.producer.produce(batch, done)
@@ -130,5 +131,5 @@ func (w *Writer) Commit(state string, done bool) error {
 	return w.producer.commit(w.at)
 }
 
-// Close aborts any open transaction and closes the Writer's client.
+// Close tries to abort the transaction of any uncommitted records, and closes the Writer's client.
 func (w *Writer) Close() { w.producer.close() }

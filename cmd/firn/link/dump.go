@@ -31,7 +31,7 @@ const (
 // dumpedFile is the part of a dump that shows one snapshot or log segment.
 type dumpedFile struct {
 	snapshot   bool
-	start, end int64 // the offsets of the log that it covers
+	start, end int64 // the range of metadata log offsets that the file covers
 	records    []scramRecord
 	announced  int64 // end offset according to the last batch header; a log segment that stops before it is truncated
 	footer     bool  // the snapshot's footer was seen

@@ -53,8 +53,8 @@ func DemoCommand() *cobra.Command {
 			options.Out = cmd.ErrOrStderr()
 		}
 		options.Terminal = cli.IsTerminal(options.Out)
-		// serve by default only in interactive use: a script, which sets --dir or reads the output, expects the command to
-		// exit.
+		// By default, keep serving only in interactive use. A script, which sets --dir or reads the output, expects the
+		// command to exit.
 		if !cmd.Flags().Changed("serve") {
 			*serving = options.Keep && options.Dir == "" && options.Terminal && *format == cli.FormatText
 		}
@@ -87,7 +87,7 @@ func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
 		settings = []string{
 			"listeners=PLAINTEXT://127.0.0.1:0",
 			"firn.http.listener=127.0.0.1:0",
-			"firn.backup.interval.ms=1000", // the minimum, because uploads wait for the next backup
+			"firn.backup.interval.ms=1000", // the shortest interval allowed, because uploads wait for the next restore point
 			"log.retention.check.interval.ms=" + strconv.FormatInt(demo.RetentionCheckInterval.Milliseconds(), 10),
 		}
 	}

@@ -106,7 +106,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)),
 		fmt.Sprint("offsets.topic.replication.factor=", replicas),
 		fmt.Sprint("transaction.state.log.replication.factor=", replicas),
-		"group.initial.rebalance.delay.ms=0", // do not wait for more members
+		"group.initial.rebalance.delay.ms=0", // start a new group's first rebalance without waiting for more members
 		"group.streams.initial.rebalance.delay.ms=0",
 	}, c.settings...)
 	set = append(set,

@@ -161,7 +161,7 @@ func (r *restoreResult) writeDeleted(w io.Writer) {
 	}
 }
 
-// maxDamageLines limits how many unreadable objects per partition are listed in the text output.
+// maxDamageLines limits how many unreadable objects the text output lists for each partition, and for the backup.
 const maxDamageLines = 10
 
 func (r *restoreResult) writeDamage(w io.Writer) {

@@ -1,4 +1,4 @@
 // Package produce implements `firn produce`, which produces records from files or standard input.
 //
-// `firn bench` and `firn import` reuse its producer flags.
+// `firn bench`, `firn import` and `firn replay` reuse its producer flags.
 package produce

@@ -12,8 +12,8 @@ import (
 )
 
 // Explain rewrites a produce error for the user. For MESSAGE_TOO_LARGE, it names the limit that was exceeded:
-// --buffer-memory, --batch-size or max.message.bytes. For INVALID_TOPIC_EXCEPTION, it explains that the topic is
-// read-only, because kgo drops the broker's message. Other errors are returned unchanged.
+// --buffer-memory, --batch-size or max.message.bytes. For INVALID_TOPIC_EXCEPTION, where kgo drops the broker's
+// message, it explains that the topic is read-only. Other errors are returned unchanged.
 func (s *SendingFlags) Explain(limits *records.TopicLimits, record *kgo.Record, err error) error {
 	if errors.Is(err, kerr.InvalidTopicException) {
 		return cli.BrokerError{Code: kerr.InvalidTopicException, Message: fmt.Sprintf("topic %s is read-only, because it "+

@@ -26,7 +26,7 @@ const (
 	recordRetries = 10
 )
 
-// SendingFlags are the flags of every command that produces.
+// SendingFlags are the producer flags shared by `firn produce`, `firn bench`, `firn import` and `firn replay`.
 type SendingFlags struct {
 	Acks        string
 	Idempotent  bool
@@ -123,7 +123,8 @@ func (s *SendingFlags) Options() ([]kgo.Opt, error) {
 	return append(options, kgo.ProducerBatchCompression(codec), kgo.RecordPartitioner(partitioner)), nil
 }
 
-// stickiness returns how many bytes of keyless records go to one partition before switching: one batch, as in Java.
+// stickiness returns how many bytes of keyless records go to one partition before switching: --batch-size, as in Java,
+// or records.DefaultStickiness if that flag is not set.
 func (s *SendingFlags) stickiness() int {
 	if s.BatchBytes != 0 {
 		return int(s.BatchBytes)

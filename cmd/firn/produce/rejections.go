@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
-// rejections remembers the latest retriable produce error. It is a kgo.Logger, because kgo reports errors only to its
-// logger while it is retrying.
+// rejections remembers the latest retriable produce error. It implements kgo.Logger, because kgo logs the errors that
+// it retries instead of returning them.
 type rejections struct {
 	last   atomic.Pointer[rejection]
 	linked atomic.Pointer[string] // the message to show while a linked topic waits for its promotion

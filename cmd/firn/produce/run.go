@@ -297,7 +297,7 @@ func (d *delivery) acknowledged(record *kgo.Record) {
 	})
 }
 
-// note prints a warning about the input. It is safe to call while sending.
+// note prints a warning or status message, unless sending has finished. It is safe to call while sending.
 func (d *delivery) note(text string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -29,7 +29,8 @@ const (
 	firnFeature = "firn.version"
 )
 
-// Client is a session that sticks to one broker until a request fails, so that it reads its own writes.
+// Client is a session for managing reassignments. Requests sent through ask stick to one broker until a retry is
+// needed, so that the client reads its own writes.
 type Client struct {
 	*cli.Session
 	cmd          *cobra.Command

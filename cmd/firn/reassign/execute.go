@@ -15,7 +15,7 @@ import (
 )
 
 // Execute carries out work and reports the outcome. If reassignments are already in progress, it waits for them, and
-// then replaces work with the plan that the function again makes from a fresh survey.
+// then replaces work with a new plan, which it gets by calling again(survey) with a fresh survey.
 func (c *Client) Execute(work *Work, flags *Flags, again func(*Survey) (*Work, error)) (*Report, error) {
 	begun := time.Now()
 	m := &mover{Client: c, flags: flags, owner: "command " + kafka.NewUUID().String(), active: moves{}}
@@ -237,7 +237,8 @@ func (m *mover) advance(changed bool) error {
 // advice about any moves that are still in progress.
 func (m *mover) giveUp(err error) error {
 	if errors.Is(err, context.Canceled) {
-		// Replace context.Canceled, for which cli.ErrorLine would not print the advice added below.
+		// Replace context.Canceled, because cli.ErrorLine would print only "interrupted" for it and drop the advice added
+		// below.
 		err = errors.New("interrupted")
 	}
 	if !m.noted {

@@ -20,7 +20,7 @@ type Work struct {
 	survey *Survey
 	moves  []balance.Move
 	dirs   map[replica]string // the target of each move between log directories
-	// elect lists the partitions that get a preferred leader election at the end.
+	// elect lists the partitions that get a preferred leader election once the moves have finished.
 	elect []kafka.TopicPartition
 	stuck []Failure
 }

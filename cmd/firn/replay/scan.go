@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// readers is the number of partitions that are read concurrently. Each reader uses up to 16 MiB of memory.
+	// readers is the number of partitions that are read concurrently. A reader of the bucket buffers up to 16 MiB.
 	readers = 4
 	// A chunk ends when it reaches any of these limits.
 	chunkBytes, chunkRecords, chunkHeaders, chunkReadBytes = 256 << 10, 1024, 4096, 4 << 20
@@ -63,7 +63,7 @@ func (s scan) Run(take func(*chunk) error, tick func() error) error {
 	})
 	defer func() {
 		cancel()
-		_ = all.Wait() // the error was already returned, or results from the cancellation
+		_ = all.Wait() // Run is already returning this error, or an earlier one that takes precedence
 	}()
 	idle := time.NewTicker(transactionInterval / 4)
 	defer idle.Stop()

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// Command is `firn tier`. The commands in more, which do not use the HTTP API, are added as further subcommands.
+// Command is `firn tier`. The argument more lists additional subcommands, which do not use the HTTP API.
 func Command(more ...*cobra.Command) *cobra.Command {
 	return cli.CommandGroup(&cobra.Command{Use: "tier", Short: "Inspect and verify tiered storage"}, append(more,
 		statusCommand(),

@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// verification is the last state that `tier verify` polled.
+// verification is the result of `tier verify`: the latest known progress and findings of the check.
 type verification view.Verification
 
 func verifyCommand() *cobra.Command {

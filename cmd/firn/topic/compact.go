@@ -16,7 +16,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 )
 
-// topicCompaction is the last state that `topic compact` polled.
+// topicCompaction is the result of `topic compact`: the latest known compaction status of a topic's partitions.
 type topicCompaction view.TopicCompaction
 
 func compactCommand() *cobra.Command {

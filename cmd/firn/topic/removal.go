@@ -202,7 +202,7 @@ func (u undoOutlook) text(how string) string {
 // undoCheck lazily reads and caches the cluster state that decides whether an undo is possible.
 type undoCheck struct {
 	level func() (int16, error)
-	limit func() (string, bool) // the brokers' default of firn.undo.ms, if the caller may read it
+	limit func() (string, bool) // returns the brokers' default of firn.undo.ms, or false if it cannot be read
 }
 
 func newUndoCheck(client *cli.Session) undoCheck {

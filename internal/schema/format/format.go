@@ -27,7 +27,7 @@ const (
 	// MaxSize limits the size in bytes of a new schema, both as submitted and as printed, because a schema is stored in
 	// one record.
 	MaxSize = 1 << 20
-	// MaxReferences limits the number of schemas that a new schema refers to, directly or indirectly.
+	// MaxReferences limits the number of schemas that a schema refers to, directly or indirectly.
 	MaxReferences = 200
 	// maxTotalSize limits the total size of a new schema and its references, which bounds the time and memory of parsing.
 	maxTotalSize = 4 << 20
@@ -179,7 +179,7 @@ func (s *Schema) Avro() *avro.Schema {
 // Protobuf returns the descriptors of a Protobuf schema, and nil for another kind.
 func (s *Schema) Protobuf() *protoschema.Schema { return s.protobuf }
 
-// JSON returns a JSON Schema, and nil for another kind.
+// JSON returns the parsed form of a JSON Schema, and nil for another kind of schema.
 func (s *Schema) JSON() *jsonschema.Schema { return s.json }
 
 // ValidateJSON returns an error if s is a JSON Schema and value does not match it. For other kinds of schema it returns

@@ -156,7 +156,7 @@ func (c *checker) compareFields(reader, writer protoreflect.FieldDescriptor) {
 			c.OfNew(describe(writer), describe(reader)), c.OfNew(describe(reader), describe(writer)),
 			c.OfNew(encoding(writer), encoding(reader)), code)
 	case reader.Kind() == protoreflect.StringKind || reader.Kind() == protoreflect.BytesKind:
-		// Never packed, so singular and repeated are compatible.
+		// Strings and bytes are never packed, so their singular and repeated forms are compatible.
 	case reader.IsList() != writer.IsList():
 		c.add(reader, "the numeric field %d is repeated in only one of the schemas; "+
 			"keep its label, or use a new field number (FIELD_NUMERIC_LABEL_CHANGED)", reader.Number())

@@ -30,7 +30,7 @@ const (
 	Offsets Format = "offsets" // partition:offset
 )
 
-// maxLineBytes limits a line. It fits the hexadecimal form of a key as large as the default maximum batch size.
+// maxLineBytes limits the length of an input line. It fits the hexadecimal form of a key of just under 1 MiB.
 const maxLineBytes = 2 << 20
 
 // Proof links a receipt to a file. Digest is the SHA-256 of the text of Salt followed by the file's bytes. Only the
@@ -40,7 +40,7 @@ type Proof struct{ Salt, Digest string }
 // Alias returns the alternative encodings in which the topic's exported table stores the given keys.
 type Alias func(keys [][]byte) ([][]byte, error)
 
-// aliasBatchBytes is the total size of the keys that are passed to an Alias in one call.
+// aliasBatchBytes is the total size at which the collected keys are passed to an Alias.
 const aliasBatchBytes = 256 << 10
 
 // aliasBatch collects the keys for the next call of an Alias.

@@ -25,8 +25,7 @@ import (
 )
 
 const (
-	// apiVersion is the Blob API version to request. It is the first in which Microsoft's SDKs support startFrom, which
-	// starts a listing at a given key.
+	// apiVersion is the Blob API version to request. It must support startFrom, which starts a listing at a given key.
 	apiVersion = "2026-02-06"
 
 	credentialSources = "AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN, " +

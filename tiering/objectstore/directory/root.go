@@ -18,7 +18,7 @@ const opener = ".open"
 // every operation fails with ErrUnavailable.
 func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 	d := newDirectory(fsys, dir)
-	// Ignore the error. Every write calls ensureOpen again, so the store's probe will report a full or missing volume.
+	// Ignore the error. Put calls ensureOpen again, so the store's probe will report a full or missing volume.
 	_ = d.ensureOpen(context.Background())
 	return d, nil
 }
@@ -56,7 +56,8 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// ensureOpen opens the Directory for writing, unless it is already open. It fails while the root is missing or empty.
+// ensureOpen opens the Directory for writing, unless it is already open. Opening fails while the root is missing or
+// empty.
 func (d *Directory) ensureOpen(ctx context.Context) error {
 	release, err := d.claim(ctx, opener)
 	if err != nil {

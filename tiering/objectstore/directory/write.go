@@ -324,7 +324,7 @@ func (d *Directory) syncNearest(dir string) error {
 	}
 }
 
-// claim locks a key against other writers in this process, until release is called.
+// claim locks a key against other writers that use this Directory, until release is called.
 func (d *Directory) claim(ctx context.Context, key string) (release func(), err error) {
 	for {
 		if err := ctx.Err(); err != nil {

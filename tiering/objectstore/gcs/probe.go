@@ -33,8 +33,7 @@ func (b *bucket) Probe(ctx context.Context, p objectstore.Probe) error {
 				"prefix", strings.Join(rule.Condition.MatchesPrefix, ", "))
 		}
 	}
-	// The remaining warnings do not apply to an export, which needs neither storage.buckets.get nor erasure of deleted
-	// data.
+	// The remaining warnings are for the bucket of tiered storage. An export does not need storage.buckets.get.
 	if p.Guest {
 		return nil
 	}

@@ -177,7 +177,7 @@ func rejections(t *testing.T, bucket objectstore.Bucket) {
 
 func wrongChecksum(t *testing.T, bucket objectstore.Bucket) {
 	options := objectstore.PutOptions{CRC32C: 1, HasCRC32C: true}
-	for _, size := range []int64{10, 1 << 20} { // a large body is verified while it is sent
+	for _, size := range []int64{10, 1 << 20} { // some backends verify a large body while they send it
 		err := bucket.Put(t.Context(), "a/key", strings.NewReader(strings.Repeat("x", int(size))), size, options)
 		if !errors.Is(err, objectstore.ErrChecksum) || errors.Is(err, objectstore.ErrUnavailable) {
 			t.Errorf("put of %d bytes with a wrong checksum: %v", size, err)

@@ -22,7 +22,7 @@ import (
 // kinds maps each URL scheme of package storeurl to its back end.
 var kinds = map[string]struct {
 	connect objectstore.Connect
-	// nil if query engines need no Iceberg properties.
+	// properties returns the Iceberg properties for query engines. It is nil if they need none.
 	properties func(context.Context, storeurl.URL) (map[string]string, error)
 }{
 	storeurl.S3:     {s3.Connect, s3.Properties},

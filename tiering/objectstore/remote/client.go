@@ -39,7 +39,7 @@ type Service struct {
 	StoredEncoding string
 }
 
-// Client sends the requests of a back end. It never follows a redirect.
+// Client sends the requests of a back end. It does not follow redirects from the store.
 type Client struct {
 	objectstore.Setup
 	*Connection

@@ -15,7 +15,7 @@ import (
 const (
 	// dialTimeout is the time after which a host counts as unreachable. A retry resolves the host name again.
 	dialTimeout = 5 * time.Second
-	// idleConnection is how long an idle connection is kept. It is below the idle timeouts of stores and load balancers.
+	// idleConnection is how long an idle connection is kept for reuse.
 	idleConnection = 90 * time.Second
 	// writeBuffer is the write buffer size per connection. A large buffer saves system calls and CPU.
 	writeBuffer = 256 << 10

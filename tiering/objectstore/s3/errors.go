@@ -97,7 +97,7 @@ func (s *S3) failure(ctx context.Context, operation objectstore.Operation, key s
 	default:
 		result.Status, result.Kind = remote.KindWithoutResponse(err)
 	}
-	// A response to HEAD has no error code. The request is valid, so a 400 means an expired token.
+	// A response to HEAD has no error code, so treat a 400 as a possibly expired token.
 	silent := operation == objectstore.OpStat && reply.status == http.StatusBadRequest && reply.code == ""
 	if (silent || isExpired(reply.code)) && s.credentials.Forget() {
 		result.Kind = objectstore.ErrUnavailable

@@ -172,8 +172,8 @@ func (c *Config) settle(found surroundings) error {
 	return nil
 }
 
-// switchOf parses a boolean URL parameter whose values are spelled yes and no. If the parameter is missing or empty, it
-// returns otherwise.
+// switchOf parses the boolean URL parameter called name. The arguments yes and no are its spellings of true and false,
+// and the argument otherwise is the result if it is missing or empty.
 func switchOf(parameters url.Values, name, yes, no string, otherwise bool) (bool, error) {
 	switch value := parameters.Get(name); value {
 	case "":

@@ -68,7 +68,8 @@ func (s *S3) probeParts(ctx context.Context, key string, content string) error {
 	return nil
 }
 
-// isRejection reports whether the store has permanently rejected a request, for a reason other than permissions.
+// isRejection reports whether err is a permanent failure without a specific Kind, as when the store does not support a
+// request. It returns false once ctx is done.
 func isRejection(ctx context.Context, err error) bool {
 	var failure *objectstore.Error
 	return errors.As(err, &failure) && failure.Kind == nil && ctx.Err() == nil

@@ -201,9 +201,9 @@ func (s *S3) abortUpload(ctx context.Context, key, id string) error {
 	return nil
 }
 
-// AbortStaleUploads aborts the multipart uploads under folder that began before the given time, and returns their
-// number. If inUse is not nil, it is called with each key relative to folder, and returning true keeps the upload.
-// Nothing is found on MinIO, which lists uploads only by exact key and aborts them itself after a day.
+// AbortStaleUploads aborts the multipart uploads under dir that began before the given time, and returns their number.
+// If inUse is not nil, it is called with each key relative to dir, and returning true keeps the upload. Nothing is
+// found on MinIO, which lists uploads only by exact key and aborts them itself after a day.
 func (s *S3) AbortStaleUploads(ctx context.Context, dir string, before time.Time, inUse func(key string) bool) (
 	aborted int, err error,
 ) {

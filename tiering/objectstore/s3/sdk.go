@@ -11,8 +11,8 @@ import (
 )
 
 // sdk abstracts over Amazon's and MinIO's client libraries, which differ in their credential sources and in the stores
-// that they work with. It sends each request once, with exactly the given headers. There is one method per S3 request,
-// so that all library-independent logic stays in type S3.
+// that they work with. The libraries' own retries are disabled. There is one method per S3 request, so that
+// library-independent logic stays in type S3.
 type sdk interface {
 	putObject(ctx context.Context, key string, body *remote.BodyReader, put payload) error
 	// getObject requests the bytes from first to last, inclusive.
@@ -59,8 +59,8 @@ func (a storeResponse) isPlainNotFound() bool { return a.status == http.StatusNo
 // payload describes the body of a put.
 type payload struct {
 	size int64
-	// checksum is the base64-encoded CRC32C to send. If it is empty, the signature covers the payload instead, using a
-	// SHA-256 hash that costs ten times as much CPU.
+	// checksum is the base64-encoded CRC32C to send. If it is empty, the payload is signed with SHA-256, which costs more
+	// CPU, except that Amazon's library leaves it unsigned over HTTPS.
 	checksum string
 	ifAbsent bool   // send If-None-Match: *
 	class    string // the storage class; empty is the default

@@ -33,11 +33,11 @@ func (r ruleScope) prefixes() []string {
 	return []string{cmp.Or(r.Filter.Prefix, r.Filter.And.Prefix, r.Prefix)}
 }
 
-// covers reports whether the rule is enabled and can match firn's objects under folder.
+// covers reports whether the rule is enabled and can match firn's objects under dir.
 func (r ruleScope) covers(dir string) bool { return r.Status != "Disabled" && r.selects(dir) }
 
-// selects reports whether the rule's filter can match firn's objects under folder. A tag filter never does, because
-// firn sets no tags.
+// selects reports whether the rule's filter can match firn's objects under dir. A tag filter never does, because firn
+// sets no tags.
 func (r ruleScope) selects(dir string) bool {
 	return r.Filter.Tag.Key == "" && len(r.Filter.And.Tag) == 0 &&
 		slices.ContainsFunc(r.prefixes(), func(prefix string) bool {
@@ -78,8 +78,8 @@ func (s *S3) lifecycleRules(ctx context.Context, dir string) ([]lifecycleRule, e
 	return slices.DeleteFunc(found.Rule, func(r lifecycleRule) bool { return !r.covers(dir) }), err
 }
 
-// archiveTiers returns the ids of the enabled Intelligent-Tiering configurations that apply to folder. The only purpose
-// of such a configuration is to move objects to archive tiers.
+// archiveTiers returns the ids of the enabled Intelligent-Tiering configurations that apply to dir. The only purpose of
+// such a configuration is to move objects to archive tiers.
 func (s *S3) archiveTiers(ctx context.Context, dir string) (ids []string, err error) {
 	for query := (url.Values{"intelligent-tiering": {""}}); ; {
 		var page struct {
@@ -104,7 +104,7 @@ func (s *S3) archiveTiers(ctx context.Context, dir string) (ids []string, err er
 	}
 }
 
-// replicas returns the destination buckets of the replication rules that apply to folder. It includes disabled rules,
+// replicas returns the destination buckets of the replication rules that apply to dir. It includes disabled rules,
 // because their destinations keep the copies already made.
 func (s *S3) replicas(ctx context.Context, dir string) (buckets []string, err error) {
 	var found struct {

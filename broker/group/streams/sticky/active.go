@@ -23,8 +23,8 @@ func (q *quota) give(p *placement, t *thread) bool {
 	return true
 }
 
-// giveInProcess makes task p active on the first thread of a process that is below its quota, and reports whether there
-// was one. Any thread will do, because the threads of a process share a state directory.
+// giveInProcess finds the first thread of a process that can still take an active task, and assigns p to it. It reports
+// whether there was such a thread. Any thread will do, because the threads of a process share a state directory.
 func (q *quota) giveInProcess(p *placement, in *process) bool {
 	for ; in.full < len(in.threads); in.full++ {
 		if q.give(p, in.threads[in.full]) {

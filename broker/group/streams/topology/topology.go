@@ -16,8 +16,7 @@ import (
 const (
 	// MaxBytes limits an encoded topology to half of the default maximum size of a record batch.
 	MaxBytes = 512 << 10
-	// MaxTasks limits the tasks of a topology, so that an assignment takes at most half of the default maximum size of a
-	// record batch.
+	// MaxTasks limits the tasks of a topology, to bound the size of the record batch that stores an assignment.
 	MaxTasks = 30_000
 	// MaxSubtopologies limits the subtopologies of a topology, because findOrder takes time quadratic in their number.
 	MaxSubtopologies = 2_000
@@ -126,10 +125,9 @@ func check(s records.Subtopology) error {
 	return nil
 }
 
-// findOrder fills t.order so that each subtopology comes after the partition count of at least one of its inputs is
-// known. A cycle is valid if a source topic feeds it, as in a foreign-key join. It visits the subtopologies in the same
-// order as Kafka Streams, so that the counts match the topics that an application has created under the classic
-// protocol.
+// findOrder fills t.order, placing a subtopology once the partition count of at least one of its inputs is known. A
+// cycle is valid if a source topic feeds it, as in a foreign-key join. It visits the subtopologies in the same order as
+// Kafka Streams, so that the counts match the topics that an application has created under the classic protocol.
 func (t *Topology) findOrder() error {
 	ready, done := make([]bool, len(t.subtopologies)), make([]bool, len(t.subtopologies))
 	known := map[string]bool{}
@@ -194,7 +192,8 @@ func (t *Topology) Encoded() []byte { return t.encoded }
 // Equal reports whether two topologies differ at most in the order of their subtopologies.
 func (t *Topology) Equal(other *Topology) bool { return bytes.Equal(t.encoded, other.encoded) }
 
-// Subtopologies returns the subtopologies, ordered by id.
+// Subtopologies returns the subtopologies, ordered by the length of their ids and then by id, so that decimal ids sort
+// numerically.
 func (t *Topology) Subtopologies() []records.Subtopology { return t.subtopologies }
 
 // Topics returns the names of all source and internal topics, sorted.

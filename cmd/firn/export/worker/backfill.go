@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A table's first export counts as a backfill if it covers at least backfillOffsets offsets. At most maxBackfills
-	// backfills read at a time, which bounds memory and scratch space when many topics get a table at once. All other
+	// A table's first export counts as a backfill if it covers at least backfillOffsets offsets. A backfill needs one of
+	// maxBackfills slots to start, which limits memory and scratch space when many topics get a table at once. All other
 	// exports are exempt from this limit.
 	backfillOffsets = 100_000
 	maxBackfills    = 2

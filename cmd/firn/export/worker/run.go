@@ -124,7 +124,7 @@ func (r *run) detour(reason error) {
 // reportObject asks the node to check a missing or corrupt object. Brokers that serve the segment from a local copy
 // might otherwise never notice the damage.
 func (r *run) reportObject(key string, corrupt bool) {
-	// The call fails only if the node has withdrawn the job or is gone.
+	// The report is best effort, so an error is ignored.
 	_, _ = tables.SuspectCall.Call(r.ctx, r.node, tables.Suspect{Job: r.job.ID, Key: key, Corrupt: corrupt})
 }
 
