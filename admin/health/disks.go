@@ -74,7 +74,9 @@ func (j *judge) disks() {
 			func(d *Disk) string { return "has failed" + because(d.Reason) },
 			"Repair or replace the disk, then restart the broker. The broker's log has the details."},
 		{"disks_full", view.Critical, func(d *Disk) bool { return d.Total > 0 && d.Free < d.Reserve+largeBatch },
-			func(d *Disk) string { return "is full, with " + human.Bytes(d.Free) + " free: produce requests are rejected" },
+			func(d *Disk) string {
+				return "is full, with " + human.Bytes(d.Free) + " free: produce requests are rejected"
+			},
 			"Free space on that disk or enlarge it. If partition logs fill it, reduce `retention.ms` or `local.retention.ms` " +
 				"of large topics."},
 		{"disks_nearly_full", view.Warning, func(d *Disk) bool { return d.Total > 0 && d.Free < 2*d.Reserve },
