@@ -89,7 +89,7 @@ func (c *Coordinator) sweepTopics(ctx context.Context) error {
 	var errs []error
 	for _, shard := range shards {
 		c.sweepShareStates(shard)
-		errs = append(errs, c.sweepShard(waiting, shard))
+		errs = append(errs, c.sweepShard(waiting, shard), c.storeCaps(shard))
 	}
 	if err := errors.Join(append(errs, c.commitReturned(waiting))...); err != nil {
 		shards, _ = c.runtime.Shards() // retry the shards that are still served

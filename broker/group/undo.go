@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -63,12 +64,63 @@ func (c *Coordinator) endsOf(topic string) Ends {
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
 	c.dropEpochAhead(key, value)
 	c.linked(key.Topic, key.Partition).cutOffset(key.Group, value)
-	ends := c.endsOf(key.Topic)
-	if p := int(key.Partition); p >= 0 && p < len(ends.Offsets) && value.Offset > ends.Offsets[p] &&
-		value.CommitTimestamp <= ends.AtMs && !differ(value.TopicID, ends.TopicID) && !kafka.IsImportPosition(key.Group) {
-		value.Offset, value.LeaderEpoch = ends.Offsets[p], int32(kafka.NoLeaderEpoch)
+	if ends := c.endsOf(key.Topic); ends.caps(key, value) {
+		value.Offset, value.LeaderEpoch = ends.Offsets[key.Partition], int32(kafka.NoLeaderEpoch)
 	}
 	return value
+}
+
+// caps reports whether a stored offset is from before the undo, and beyond the end of its partition.
+func (e Ends) caps(key records.Key, value *kmsg.OffsetCommitValue) bool {
+	p := int(key.Partition)
+	return p >= 0 && p < len(e.Offsets) && value.Offset > e.Offsets[p] &&
+		value.CommitTimestamp <= e.AtMs && !differ(value.TopicID, e.TopicID) && !kafka.IsImportPosition(key.Group)
+}
+
+// storeCaps rewrites a journal's offsets that an undo or a quorum recovery has capped. A restore from the backup reads
+// the journal, and does not know the caps.
+func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
+	if c.options.Undo == nil || len(c.options.Undo.Returned().Ends) == 0 {
+		return nil
+	}
+	groups := map[string]bool{}
+	err := eachOffset(shard, records.Prefix(records.OffsetCommit),
+		func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
+			if c.endsOf(key.Topic).caps(key, value) {
+				groups[key.Group] = true
+			}
+			return nil
+		})
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		c.visit(shard, id, func(r *registry, s *slot) error {
+			err = cmp.Or(err, r.storeCaps(s))
+			return nil
+		})
+	}
+	return err
+}
+
+// storeCaps rewrites a group's capped offsets. It skips those with a commit in progress, which the new record would
+// overwrite, and then returns errChanged.
+func (r *registry) storeCaps(s *slot) error {
+	var list []coordinator.Record
+	var skipped error
+	// Read before the offsets, because a transaction can end during the scan.
+	staged := map[string]bool{}
+	for _, encoded := range r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, s.id)) {
+		staged[string(encoded)] = true
+	}
+	err := r.eachOffset(s.id, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
+		switch _, appended := s.appended[string(encoded)]; {
+		case !r.coordinator.endsOf(key.Topic).caps(key, value):
+		case appended || staged[string(encoded)]:
+			skipped = errChanged
+		default:
+			list = append(list, coordinator.Record{Key: key.Encode(), Value: r.coordinator.clamp(key, value).AppendTo(nil)})
+		}
+		return nil
+	})
+	return errors.Join(err, skipped, r.appendRecords(s, list))
 }
 
 // checkSaved returns a retriable error if a commit would overwrite the offset of a deleted topic of the same name

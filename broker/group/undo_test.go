@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -209,4 +211,60 @@ func TestOnlyOffsetsFromBeforeAnUndoMoveBackToItsEnd(t *testing.T) {
 		h.mustCommit("g", a(0, 300))
 		h.expect("g", a(0, 0), at(300))
 	})
+}
+
+// expectReplayed checks the offsets that a restore would get from a backup of the journal, in the order of their keys.
+func (h *harness) expectReplayed(want ...int64) {
+	h.t.Helper()
+	batches, readErr := h.journal.Read(h.t.Context(), 0, 0)
+	replay, err := coordinator.NewReplay(&memoryStore{data: map[string][]byte{}}, 0, nil)
+	if err := errors.Join(readErr, err, replay.Apply(batches)); err != nil {
+		h.t.Fatal(err)
+	}
+	offsets, err := Replayed(replay)
+	var got []int64
+	for _, one := range offsets {
+		got = append(got, one.Offset)
+	}
+	if err != nil || !slices.Equal(got, want) {
+		h.t.Errorf("the backup has the offsets %v, want %v: %v", got, want, err)
+	}
+}
+
+// capAt caps the offsets that topic a has so far, as an undo or a quorum recovery does.
+func (u *memoryUndo) capAt(end int64) {
+	ends := Ends{Topic: "a", TopicID: topicA, AtMs: time.Now().UnixMilli(), Offsets: []int64{end, end}}
+	u.with(func() { u.returned = &Returned{Ends: map[string]Ends{"a": ends}} })
+}
+
+func TestCappedOffsetsReachTheBackup(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo := h.withUndo()
+		h.mustCommit("g", a(0, 400), a(1, 7))
+		undo.capAt(280)
+		h.mustCommit("later", a(0, 300))
+		h.restart()
+		h.expect("g", a(0, 0), at(280))
+		h.expectReplayed(280, 7, 300)
+	})
+}
+
+func TestCappedOffsetsDoNotOverwriteThoseOfAnOpenTransaction(t *testing.T) {
+	for end, want := range map[record.ControlType]int64{record.Commit: 290, record.Abort: 280} {
+		inBubble(t, func(h *harness) {
+			undo := h.withUndo()
+			h.mustCommit("g", a(0, 400))
+			undo.capAt(280)
+			if code := h.commitInTransaction("g", a(0, 290)); code != kafka.None {
+				t.Fatal(code)
+			}
+			h.coordinator.TopicsDeleted()
+			time.Sleep(time.Second)
+			h.endTransaction(end)
+			time.Sleep(2 * maxSweepBackoff)
+			synctest.Wait()
+			h.expect("g", a(0, 0), at(want))
+			h.expectReplayed(want)
+		})
+	}
 }
