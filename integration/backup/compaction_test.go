@@ -57,10 +57,7 @@ func TestCompactionWaitsForTheCopyOfARound(t *testing.T) {
 
 func TestCompactionThatARepairUploadsIsNamedByARestore(t *testing.T) {
 	t.Run("the last object", func(t *testing.T) { repairFromCompacted(t, 1) })
-	t.Run("an earlier object", func(t *testing.T) {
-		t.Skip("open defect: a restore reads how far a log was compacted only from its last object")
-		repairFromCompacted(t, 2)
-	})
+	t.Run("an earlier object", func(t *testing.T) { repairFromCompacted(t, 2) })
 }
 
 // repairFromCompacted repairs the first of some objects from a replica whose compaction has overtaken both the uploads

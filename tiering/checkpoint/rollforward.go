@@ -29,6 +29,8 @@ type Forward struct {
 	// edge, the earlier segments are no longer part of the log.
 	Start int64
 	Last  *segment.Tail // the tail of the last entry; nil if there are no entries
+	// CompactedEnd is the highest segment.Tail.CompactedEnd of the entries.
+	CompactedEnd int64
 	// Damaged describes the objects whose tails are unreadable. Other objects may cover the same offsets.
 	Damaged []string
 }
@@ -223,6 +225,7 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		f.Entries = append(f.Entries, tail.Entry())
 		f.Start, f.Last = max(f.Start, tail.LogStartOffset), tail
+		f.CompactedEnd = max(f.CompactedEnd, tail.CompactedEnd)
 		return nil
 	}
 	return nil

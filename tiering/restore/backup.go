@@ -83,6 +83,9 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 	if p.plan.Backup = b; err != nil || b == nil || b.Point == nil {
 		return err
 	}
+	if err := p.findCompacted(ctx, b.Point); err != nil {
+		return err
+	}
 	listed, links, planned := topicsOf(read), read.Links.ByTopic(), p.topicsByID()
 	for i := range p.plan.Topics {
 		topic := &p.plan.Topics[i]

@@ -113,7 +113,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	}
 	to.Undo, to.LocalUndo = from.Undo.Within(to.Start, to.End), from.Undo.Within(to.Start, math.MaxInt64)
 	if last != nil {
-		to.Epochs, to.CompactedEnd = last.LeaderEpochs, last.CompactedEnd
+		to.Epochs, to.CompactedEnd = last.LeaderEpochs, max(last.CompactedEnd, forward.CompactedEnd)
 		if last.EndOffset == to.End {
 			to.Producers, to.SharedProducerIDs = producersOf(last, from.LeaderEpoch), hasSharedIDs(last.ProducerSnapshot)
 		}

@@ -122,7 +122,7 @@ type Partition struct {
 	// a restore is repeated. ReplacedMargin is the largest watermark margin of those earlier restores.
 	Replaced       []Range
 	ReplacedMargin int64
-	// CompactedEnd is the segment.Tail.CompactedEnd of the last segment.
+	// CompactedEnd is the highest segment.Tail.CompactedEnd of the segments whose tails the planner has read.
 	CompactedEnd int64
 
 	ancestor *checkpoint.Partition // state in an earlier cluster's checkpoint, or nil; see LastReport

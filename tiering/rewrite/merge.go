@@ -86,6 +86,7 @@ func (s *Sink) appendObjects(ctx context.Context) error {
 			return &DamagedError{BaseOffset: tail.BaseOffset, Err: err}
 		}
 		aborted.add(tail.BaseOffset, tail.EndOffset, listed)
+		s.log.compactedEnd = max(s.log.compactedEnd, tail.CompactedEnd)
 		if left = left[1:]; len(left) == 0 {
 			s.log.lastTail = tail
 		}

@@ -113,6 +113,8 @@ type Log struct {
 
 	ahead    readAhead
 	lastTail *segment.Tail // the tail of the last object read, cached for the sink
+	// compactedEnd is the highest segment.Tail.CompactedEnd of the objects read. New objects inherit it.
+	compactedEnd int64
 
 	// InOrder sets the fields below.
 

@@ -186,8 +186,8 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	}
 	tail.DataBytes, tail.TimeBounds.Min = s.size, s.knownMinimum()
 	tail.WantsTimeBounds = l.options.Metadata.Image().Supports(feature.TimeBounds)
-	if last.CompactedEnd > s.endBase {
-		tail.CompactedEnd = last.CompactedEnd
+	if end := max(last.CompactedEnd, s.log.compactedEnd); end > s.endBase {
+		tail.CompactedEnd = end
 	}
 	for _, old := range s.old { // use the latest time, so that a clock set back cannot make records expire early
 		if tail.LastAppendedAt >= 0 {

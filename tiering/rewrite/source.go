@@ -53,6 +53,9 @@ func (s *Source) Next() (record.Batch, error) {
 	}
 	if err == io.EOF {
 		s.log.lastTail = s.tail
+		if s.tail != nil {
+			s.log.compactedEnd = max(s.log.compactedEnd, s.tail.CompactedEnd)
+		}
 	}
 	return batch, err
 }
