@@ -170,10 +170,15 @@ func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (ver
 	for _, finding := range last.Findings {
 		found[finding.Topic]++
 	}
+	unlisted := -int64(len(last.Findings))
+	for _, count := range last.Found {
+		unlisted += count
+	}
 	for _, one := range rows {
 		one.Pins, one.Findings = pinned[one.topic.ID.String()], found[one.Name]
 		named := len(last.Topics) == 0 || slices.Contains(last.Topics, one.Name)
-		if named && verifiedAt != 0 && a.hadObjects(one.topic, last.StartedAt) {
+		known := unlisted <= 0 || one.Findings > 0 // otherwise the unlisted findings may be in this topic
+		if named && known && verifiedAt != 0 && a.hadObjects(one.topic, last.StartedAt) {
 			one.VerifiedAt = verifiedAt
 		}
 		for i := range one.topic.Partitions {
