@@ -56,8 +56,9 @@ func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leade
 	client := brokers.client
 	ctx, cancel := context.WithTimeout(client.Ctx, optionalTimeout)
 	defer cancel()
-	followed := map[int32]kadm.TopicsSet{}
+	followed, replicated := map[int32]kadm.TopicsSet{}, false
 	topics.EachPartition(func(p kadm.PartitionDetail) {
+		replicated = replicated || len(p.Replicas) > 1
 		for _, broker := range p.Replicas {
 			if set := followed[broker]; broker != p.Leader && !slices.Contains(p.OfflineReplicas, broker) {
 				set.Add(p.Topic, p.Partition)
@@ -66,7 +67,7 @@ func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leade
 		}
 	})
 	facts := replicaFacts{leaders: *leaders, ends: map[replicaKey]int64{}}
-	if len(followed) == 0 { // without followers there are no reassignments either
+	if !replicated && len(followed) == 0 { // without followers there are no reassignments either
 		return facts
 	}
 	var asking sync.WaitGroup
