@@ -43,7 +43,8 @@ type (
 	RestoredTopic = restore.RestoredTopic
 	// RestoredPartition is a restored partition, with the offsets from Start (inclusive) to End (exclusive).
 	RestoredPartition = restore.RestoredPartition
-	// RestoreClamp is a committed offset that the restore moved back.
+	// RestoreClamp is a committed offset that the restore lowered, because the restored log ends before it or because
+	// groups were rewound.
 	RestoreClamp = restore.RestoreClamp
 	// RestoreChangelog describes a Kafka Streams application whose changelog topics are newer than its rewound group
 	// offsets. The application would apply some input records to its state stores twice.
@@ -76,11 +77,13 @@ type (
 	VoterState = restore.VoterState
 	// MetadataLog is the end position of another surviving node's metadata log.
 	MetadataLog = restore.MetadataLog
-	// MovedPartition is a partition that had replicas only on lost nodes and is assigned to a surviving broker.
+	// MovedPartition is a partition that is assigned to a surviving broker, because all its replicas were on lost nodes or
+	// because it was missing from the surviving metadata log.
 	MovedPartition = restore.MovedPartition
 	// BehindPartition is a partition whose surviving replicas may lack acknowledged records.
 	BehindPartition = restore.BehindPartition
-	// OffsetGap is a partition whose new records skip the offsets that lost records may have had.
+	// OffsetGap is a partition whose new records start at Ceiling or above, so that they do not reuse the offsets of lost
+	// records.
 	OffsetGap = restore.OffsetGap
 	// FoundHistory is a partition whose remote segments in the bucket differ from those in the metadata log.
 	FoundHistory = restore.FoundHistory

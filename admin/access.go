@@ -48,7 +48,8 @@ type Access struct {
 // identity is the authenticated caller of a request.
 type identity struct {
 	audit.Who
-	// holds reports whether the caller's session, password or token is still valid. It is nil if the caller sent none.
+	// holds reports whether the caller's session, password or token is still valid. It is nil if the caller is anonymous
+	// or was identified by its certificate.
 	holds func() bool
 }
 

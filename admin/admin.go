@@ -49,7 +49,8 @@ type Options struct {
 	// behalf of a caller.
 	Routes []call.Route
 	Kafka  call.Kafka
-	// Service, if it is not nil, is served in place of all routes.
+	// Service, if it is not nil, makes the listener serve a separate API, such as the schema registry, in place of all
+	// routes.
 	Service Service
 }
 
@@ -93,7 +94,7 @@ func New(options Options) *Server {
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	requests, cancelRequests := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelRequests()
-	if s.options.Service != nil { // cancel a Service's requests at once: they may outlast the grace period
+	if s.options.Service != nil { // on shutdown, cancel a Service's requests at once: they may outlast the grace period
 		requests = ctx
 	}
 	s.server.BaseContext = func(net.Listener) context.Context { return requests }

@@ -23,7 +23,8 @@ func plain(pattern string, permission call.Permission, handler http.HandlerFunc,
 	}
 }
 
-// Table returns all routes that the listener serves.
+// Table returns the listener's routes: the built-in ones and, if Options.Metadata is set, Options.Routes. A listener
+// with a Service does not use them.
 func (s *Server) Table() []call.Route {
 	metrics := plain("GET /metrics", call.Public, promhttp.HandlerFor(s.options.Gatherer, promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, // one failing collector must not hide the other metrics

@@ -41,15 +41,17 @@ type target struct {
 
 // job is the cleaner's state for the local or the remote copy of one log. It persists across passes.
 type job struct {
-	cleaning     bool
-	forced       bool      // true from a call of Compact until nothing is left to clean or a pass fails
+	cleaning bool
+	// True from a call of Compact until nothing is left to clean, or a pass ends as setAside or interrupted.
+	forced       bool
 	forcedAt     time.Time // time of the last call of Compact
-	backoffUntil time.Time // end of the backoff after an interrupted pass
+	backoffUntil time.Time // end of the backoff after a pass that failed transiently, or during which the log changed
 	failure      error     // why the copy is uncleanable, or nil
 	retryAt      time.Time // when to retry after failure; zero if that failure is not retried on a timer
 	// toldWithoutKey is set in the local copy's job once the removal of records without keys has been logged.
 	toldWithoutKey bool
-	// lastInterruption is the transient error that interrupted the last pass, or nil.
+	// lastInterruption is the transient error that interrupted the last pass, or nil. A pass that was abandoned because
+	// the log changed leaves it nil.
 	lastInterruption error
 	// begin is the base offset of the first segment at the time of the failure. When the first segment changes, the
 	// failure is cleared, because the bad segment may have been deleted.
@@ -323,8 +325,7 @@ func (c *Cleaner) job(at target) *job {
 	return known
 }
 
-// forget drops the idle jobs of logs that are not in partitions. It does nothing unless there are more jobs than
-// partitions. The caller holds mu.
+// forget drops the idle jobs of logs that are not in partitions. The caller holds mu.
 func (c *Cleaner) forget(partitions []kafka.TopicPartition) {
 	there := make(map[kafka.TopicPartition]struct{}, len(partitions))
 	for _, tp := range partitions {

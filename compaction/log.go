@@ -69,9 +69,11 @@ type LogState struct {
 	CleanedElsewhere int64
 	// Replicated is set if other replicas may build their producer state from the batches of this copy.
 	Replicated bool
-	// Awaited is set if more sealed segments will soon be cleanable. A requested pass waits for them.
+	// Awaited is set if some sealed segments cannot be cleaned until they are uploaded, replicated or backed up. A pass
+	// requested through Cleaner.Compact waits for them.
 	Awaited bool
-	// Held forbids all cleaning passes. Deferred allows only those requested through Cleaner.Compact.
+	// Held forbids all cleaning passes, as under a legal hold. Deferred allows only the passes requested through
+	// Cleaner.Compact.
 	Held, Deferred bool
 	Settings       Settings
 }
@@ -102,8 +104,8 @@ type Settings struct {
 	DeleteRetentionMs int64   // delete.retention.ms
 	SegmentBytes      int64   // segment.bytes
 	IndexBytes        int64   // segment.index.bytes
-	// Codec is the codec that compression.type names, if any, and Level its compression level. Batches with another codec
-	// were compressed by the producer, at an unknown level.
+	// Codec and Level are the topic's codec and compression level if compression.type is gzip, lz4 or zstd. Otherwise
+	// Codec is record.None. Batches with another codec are recompressed at the default level.
 	Codec record.Codec
 	Level int
 }

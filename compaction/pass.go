@@ -37,7 +37,7 @@ type Stats struct {
 	RecordsKept   int64   // kept in the rewrite phase
 	WithoutKey    int64   // records removed because they had no key
 	GroupsWritten int64   // number of segment groups rewritten, each into one segment
-	BufferUsed    float64 // the fraction of the key map in use, 0 to 1
+	BufferUsed    float64 // the fraction of the key map's memory limit that its keys occupy, 0 to 1
 }
 
 // workspace is the memory that a worker reuses across passes.

@@ -9,7 +9,8 @@ type assessment struct {
 	EndOffset      int64
 	CleanBytes     int64 // the size of the segments before StartOffset
 	CleanableBytes int64 // the size of the dirty segments below EndOffset
-	DelayMs        int64 // how long the oldest dirty record has been waiting beyond max.compaction.lag.ms
+	// How long the oldest record of the dirty sealed segments has been waiting beyond max.compaction.lag.ms.
+	DelayMs int64
 	// SomeLeft and AllLeft concern the tombstones and markers that earlier passes left in the clean part. SomeLeft is true
 	// if a pass could now remove at least one, or set its delete horizon. AllLeft is true if they alone justify a pass:
 	// all are removable or a horizon can be set, and recent writes do not postpone the pass (see restMs).

@@ -19,8 +19,10 @@ type writing struct {
 	withoutKey   int64 // records without a key removed from the current segment group
 
 	// State of the current batch.
-	baseOffset   int64
-	tombstonesGo bool // true if the batch's delete horizon has passed, so that its tombstones are removed
+	baseOffset int64
+	// True if the batch's tombstones are removed: its delete horizon has passed, and all other copies of the log are
+	// cleaned past it.
+	tombstonesGo bool
 	leaves       leaving
 }
 

@@ -10,16 +10,18 @@ import (
 
 // Status is the compaction status of a log.
 type Status struct {
-	Waiting    bool // true if a pass requested through Compact is pending or still running
-	Running    bool
-	Failure    error // why the log is uncleanable, or nil
-	BrokenOff  error // the transient error that interrupted the last pass, or nil
+	Waiting bool // true if a pass requested through Compact is pending or still running
+	Running bool
+	Failure error // why the log is uncleanable, or nil
+	// The transient error that interrupted the last pass or prevents reading the remote copy's state, or nil.
+	BrokenOff  error
 	Stats      Stats // the progress of the current or last pass
-	Passes     int64 // completed passes since the broker started
+	Passes     int64 // completed passes over the local and the remote copy since the broker started
 	LastPassAt int64 // end of the last completed pass in Unix ms; −1 if none has completed since the broker started
 	DirtyRatio float64
 	DirtyBytes int64 // bytes that could be cleaned now
-	DelayMs    int64 // how long a record has been waiting beyond max.compaction.lag.ms
+	// How long a record has been waiting beyond max.compaction.lag.ms; 0 while compaction is forbidden or deferred.
+	DelayMs int64
 }
 
 // Status returns the compaction status of a log, combined over its copies.

@@ -63,8 +63,9 @@ func (t *transactions) data(b record.Batch) bool {
 
 // marker describes a control batch, for deciding whether to keep it.
 type marker struct {
-	idle    bool                        // true if no data batch of the marker's transaction remains in the log
-	aborted *storage.AbortedTransaction // the transaction index entry to keep with an abort marker, or nil
+	idle bool // true if no data batch of the marker's transaction remains in the log
+	// The transaction index entry to keep with an abort marker whose transaction still has data batches, or nil.
+	aborted *storage.AbortedTransaction
 }
 
 // control processes the next control batch and ends its producer's transaction. An empty control batch was cleaned by

@@ -190,8 +190,10 @@ func (l *locator) storeOwn(voters []image.Voter) {
 	s.options.Logger.Info("stored this voter's new address", "address", at.address, "previous", voters[own].Address)
 }
 
-// mayStore reports whether it is safe to store next.Address as the voter's address. known is how long ago the voter was
-// first found there.
+// mayStore reports whether it is safe to store next.Address as the voter's address in the metadata. The address must be
+// configured either for this voter or without an id. In the latter case it must not be the only configured address of
+// several voters and, if it is a voter's stored address, stale DNS records must have had time to expire. known is how
+// long ago the voter was first found there.
 func mayStore(next quorum.Voter, known time.Duration, stored []image.Voter, settings []quorum.Voter) bool {
 	switch {
 	case slices.Contains(settings, next):

@@ -43,7 +43,8 @@ func (s *Store) Ask(ctx context.Context, kind byte, question []byte) (response [
 	return response, outcome.err
 }
 
-// ErrBehind accompanies ErrUnknownOutcome if the controller has responded, but this node has not applied the result.
+// ErrBehind is returned by Store.Ask, together with ErrUnknownOutcome, if the controller has handled the request
+// successfully but this node has not caught up with the resulting changes.
 var ErrBehind = errors.New("this node's metadata is behind")
 
 // Ask is like Store.Ask, but does not wait for this node to apply the changes.

@@ -22,7 +22,7 @@ const (
 
 // CatchUp waits until this node has applied, and delivered to its watchers, every command that any node had made
 // visible or acknowledged before the call. It gives up after two seconds, and fails at once with ErrNotLeader if this
-// node neither leads the quorum nor has recently heard from a leader.
+// node neither leads the quorum nor has recently heard from a leader. On a standalone node, it returns nil at once.
 func (s *Store) CatchUp(ctx context.Context) error {
 	if s.options.Cluster == nil {
 		return nil // a standalone node is always current

@@ -140,8 +140,8 @@ func (t *transition) findDeleted(id kafka.TopicID) (*image.DeletedTopic, error) 
 }
 
 // reservable returns a partition's tier state if a broker may reserve uploads for it in the given leader epoch. For a
-// live partition it makes the same checks as t.opened. For a deleted partition whose final upload is not done, it
-// accepts any epoch above the last leader epoch.
+// live partition, epoch must be the current leader epoch and tiering must have started. For a deleted partition whose
+// final upload is not done, it accepts any epoch above the last leader epoch.
 func (t *transition) reservable(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (image.TierState, error) {
 	if p, found := t.image.DeletedPartition(tp); found && epoch > p.Epoch {
 		if deleted, _ := t.image.Deleted(tp.ID); !deleted.Uploads[tp.Partition].Done {

@@ -48,7 +48,8 @@ func (t *transition) saveOffsets(cmd command.SaveOffsets) {
 	t.delta.DeletedChanged = append(t.delta.DeletedChanged, cmd.TopicID)
 }
 
-// undoEnds holds the end offset of each partition of a topic at the time when its deletion was undone.
+// undoEnds holds the end offset of each partition of a topic at the time when its deletion was undone. Groups' saved
+// offsets are capped at these offsets; math.MaxInt64 means no cap.
 type undoEnds struct {
 	atMs    int64 // the time of the undo in Unix milliseconds: the deletion time plus the elapsed time since
 	offsets []int64
@@ -108,8 +109,8 @@ func (s *Store) SavedOffsets(topic kafka.TopicID) ([]command.SavedGroup, error) 
 }
 
 // UndoEnds returns when a topic's deletion was last undone, in Unix milliseconds, and the end offset of each partition
-// at that time. A quorum recovery can also record these values. offsets is empty if there has been neither an undo nor
-// such a recovery.
+// at that time, or math.MaxInt64 if committed offsets need no cap, as in a linked topic. A quorum recovery can also
+// record these values. offsets is empty if there has been neither an undo nor such a recovery.
 func (s *Store) UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err error) {
 	var ends undoEnds
 	err = s.scanTier(topicKey(keyUndoEnds, topic), func(_, value []byte) (err error) {

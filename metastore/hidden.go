@@ -31,7 +31,7 @@ func (t *transition) hideRecords(cmd command.HideRecords) (any, error) {
 }
 
 // advanceVisibleStart applies AdvanceStart. It refuses to advance the start of a partition with hidden records, which
-// must expire first, unless crossesGap reports true.
+// must expire first, unless a cluster link is skipping a gap in its source's log (see crossesGap).
 func (t *transition) advanceVisibleStart(cmd command.AdvanceStart) (any, error) {
 	if tier, err := t.opened(cmd.Partition, cmd.LeaderEpoch); err == nil && tier.Undo.Hides() && cmd.Start > tier.Start &&
 		!t.crossesGap(cmd, tier) {

@@ -23,14 +23,14 @@ type Cluster struct {
 	// to one node.
 	Voters  []quorum.Voter
 	Network network.Network
-	// Listener accepts connections from other nodes, which start with peer.Magic. The store closes it. It is nil on a node
-	// without a controller listener.
+	// Listener accepts connections from other nodes, which start with peer.Magic. The store closes it. It is nil if the
+	// node has no controller listener or failed to open an optional one, and during a quorum recovery.
 	Listener net.Listener
 	// Directory is the id in the metadata directory's meta.properties, or zero if it has none yet.
 	Directory kafka.UUID
 	// Features are the feature levels that this binary supports.
 	Features []command.FeatureRange
-	// InitialLevel is the highest level of command.Feature at which a new cluster with this node may start.
+	// InitialLevel is the highest feature level at which a new cluster with this node may start.
 	InitialLevel int16
 	// Owner is the cluster that the log directories belong to, or zero if they are new.
 	Owner kafka.UUID
@@ -39,8 +39,8 @@ type Cluster struct {
 	// OwnAddress is this node's advertised address. It is set if Voters is a single address without a node id, and the
 	// settings show that this address belongs to this node.
 	OwnAddress string
-	// DiskTimeout is how long a write to the metadata disk may take before this node suspends its participation in the
-	// quorum. 0 means no limit.
+	// DiskTimeout is how long a write to the metadata disk may take before the disk counts as stalled. The node then
+	// suspends its participation in the quorum, unless it is the only voter. 0 means no limit.
 	DiskTimeout time.Duration
 	// EarlyElections lets a voter start an election before raft's timeout if a majority agrees that the leader is dead or
 	// silent.
@@ -106,7 +106,8 @@ func (s *Store) storedID(key string) (kafka.UUID, error) {
 	return id, err
 }
 
-// Directory returns the id of the metadata directory, which meta.properties must match.
+// Directory returns the id by which the quorum knows the metadata directory, and which a new meta.properties takes. A
+// standalone store picks a new random id each time it is opened.
 func (s *Store) Directory() kafka.UUID { return s.identity.Load().Directory }
 
 // self returns this node's identity. A formerly standalone node has its cluster id only in the metadata.

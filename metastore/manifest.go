@@ -24,7 +24,8 @@ func (t *transition) items(tp kafka.TopicIDPartition) []command.Item {
 	return items
 }
 
-// totals returns the segment count and size of items, excluding the part below the log start offset.
+// totals returns the segment count and object size of items, minus below, which describes the segments below the log
+// start offset.
 func totals(items []command.Item, below command.Below) (segments, bytes int64) {
 	if len(items) == 0 {
 		return 0, 0
@@ -34,7 +35,8 @@ func totals(items []command.Item, below command.Below) (segments, bytes int64) {
 }
 
 // belowStart returns the segments and bytes of items that lie below the log start offset, computed as the totals of
-// items minus the totals in tier. Such segments exist only if the first item is a reference that contains that offset.
+// items minus the totals in tier. Such segments exist only if the first item is a command.Reference, a part of the
+// manifest that is stored in the bucket, and contains that offset.
 func belowStart(items []command.Item, tier image.TierState) command.Below {
 	segments, bytes := totals(items, command.Below{})
 	if segments == tier.Segments {
@@ -45,7 +47,8 @@ func belowStart(items []command.Item, tier image.TierState) command.Below {
 	}
 }
 
-// referenceAt returns the first item if it is a reference that begins below start, or else the zero value.
+// referenceAt returns the first item if it is a reference to a part of the manifest in the bucket and begins below
+// start. Otherwise it returns the zero value.
 func referenceAt(items []command.Item, start int64) command.Reference {
 	if len(items) == 0 {
 		return command.Reference{}

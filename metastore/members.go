@@ -23,7 +23,8 @@ const (
 	// reportInterval is how often a node reports to the leader once it has joined the quorum in its intended role, voter
 	// or observer.
 	reportInterval = time.Second
-	// joinInterval is how often a node reports to the leader while it is still joining the quorum.
+	// joinInterval is how often a node tries to report to the leader while it is still joining the quorum, or after a
+	// report has failed.
 	joinInterval = 100 * time.Millisecond
 	// silentAfter is the age at which a node's last report is stale.
 	silentAfter = 5 * time.Second

@@ -149,8 +149,8 @@ func (s *Store) awaitVote(ctx context.Context, id kafka.BrokerID, timeout time.D
 	return false
 }
 
-// RemoveVoter removes a node from the voters. Only AddVoter can add it again, regardless of its settings. directory is
-// the id of the node's metadata directory, as Quorum returns it.
+// RemoveVoter removes a node from the desired voters. Being listed in the configured voters does not make it a voter
+// again. directory is the id of the node's metadata directory, as Quorum returns it.
 func (s *Store) RemoveVoter(ctx context.Context, id kafka.BrokerID, directory kafka.UUID) error {
 	state, err := s.quorumToChange(ctx)
 	if err != nil {

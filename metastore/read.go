@@ -174,7 +174,7 @@ func (s *Store) Reserved(tp kafka.TopicIDPartition) ([]kafka.UUID, error) {
 	return all, nil
 }
 
-// Pins lists the ranges whose objects must be kept, in no particular order.
+// Pins lists the pins, in no particular order. An expired pin is listed until a LapseReservations command removes it.
 func (s *Store) Pins() ([]command.Pin, error) {
 	var all []command.Pin
 	err := s.scanTier([]byte{keyPin}, func(_, value []byte) error {

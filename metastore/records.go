@@ -344,7 +344,7 @@ type reservation struct {
 	leaderEpoch kafka.LeaderEpoch
 	lowest      int64 // lower bound on the base offset of the uploaded object
 	deadlineMs  int64
-	rewrite     bool // the object may replace other items, and may be a sealed manifest
+	rewrite     bool // the object may replace manifest items, and may be a part of the manifest instead of a segment
 }
 
 func (r reservation) encode() []byte {

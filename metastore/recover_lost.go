@@ -17,8 +17,8 @@ type MovedPartition struct {
 }
 
 // Lose removes brokers that were lost with their disks. It assigns partitions without a surviving replica to the
-// remaining brokers, where they resume from the bucket or start empty, and returns those partitions. If no broker
-// remains, no partition is changed.
+// remaining brokers, where they resume from the bucket or start empty, and returns those partitions. If no broker with
+// a log directory remains, no partition is changed.
 func (r *Recovery) Lose(lost []kafka.BrokerID) (moved []MovedPartition, err error) {
 	err = r.change(func(t *transition) error {
 		for _, id := range lost {

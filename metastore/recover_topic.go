@@ -183,8 +183,8 @@ func (r *Recovery) AddOffsets(id kafka.TopicID, groups []command.SavedGroup, new
 	})
 }
 
-// mergeOffsets merges two lists of offsets, sorted by partition. If a partition is in both, the offset in preferred
-// wins.
+// mergeOffsets merges two lists of offsets, and sorts the result by partition. If a partition is in both, the offset in
+// preferred wins.
 func mergeOffsets(preferred, others []command.SavedOffset) []command.SavedOffset {
 	all := slices.Concat(preferred, others)
 	slices.SortStableFunc(all, func(a, b command.SavedOffset) int { return int(a.Partition) - int(b.Partition) })

@@ -44,7 +44,8 @@ func (s *Store) report(running *raft.Raft) {
 	}
 }
 
-// once sends one report, and returns whether this node has its intended role in the quorum.
+// once sends one report. It returns true if the leader has responded and this node is in raft's configuration, as a
+// voter if it is meant to be one.
 func (r *reporter) once(running *raft.Raft) (settled bool) {
 	s := r.store
 	ctx, cancel := context.WithTimeout(s.running, askTimeout)

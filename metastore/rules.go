@@ -56,7 +56,8 @@ func (t *transition) checkState(cmd command.Command) error {
 }
 
 // enforced returns the topic states whose rules the state machine enforces: those that every release at the cluster's
-// feature level knows. Other states can occur if a restore brings their settings into a cluster at a lower level.
+// feature level knows. Other states can occur if a restore brings their settings into a cluster at a lower feature
+// level.
 func (t *transition) enforced() image.States {
 	level := t.image.FeatureLevel(command.Feature)
 	return image.AllStates &^ image.Held.If(level < feature.LegalHold) &^ image.Registry.If(level < feature.SchemaRegistry)

@@ -24,11 +24,12 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// Errors of Propose and WaitReady, in addition to those of the state machine.
+// Errors of Store methods such as Propose, Ask and WaitReady, in addition to those of the state machine.
 var (
 	// ErrUnknownOutcome: the command may have been applied, may be applied later, or never. Read the state to find out.
 	ErrUnknownOutcome = fmt.Errorf("the outcome of the command is unknown: %w", kafka.RequestTimedOut)
-	// ErrNotLeader means that the command was not applied, because it did not reach a node that leads the metadata quorum.
+	// ErrNotLeader means that a request did not reach a node that is ready to act as the leader of the metadata quorum, or
+	// that the term to which it was bound has ended. A command that fails with it was not applied.
 	ErrNotLeader = fmt.Errorf("this node is not the leader of the metadata quorum: %w", kafka.NotController)
 	// ErrStopped: the command was not applied, because the store has stopped.
 	ErrStopped = fmt.Errorf("the metadata store has stopped: %w", kafka.NotController)
@@ -76,7 +77,7 @@ type Store struct {
 	raft     atomic.Pointer[raft.Raft] // nil until the node belongs to a cluster
 	leads    atomic.Bool               // this node leads and has applied all earlier entries
 	reign    atomic.Uint64             // the term in which this node last became the leader
-	// This node created the cluster, and a majority of the desired voters cannot vote yet.
+	// founding is true if this node created the cluster, and a majority of the desired voters cannot vote yet.
 	founding atomic.Bool
 	changed  signal // raised when leads or founding changes
 	// leaderFound is the leader that the reporter last located. It is used while raft knows no leader, for example when a
@@ -222,8 +223,10 @@ func (s *Store) Image() *image.Image { return s.shown.Load() }
 // Told returns the index of the last command that every watcher has processed.
 func (s *Store) Told() uint64 { return s.watchers.told.Load() }
 
-// Watch registers tell, which is called with the current image (Delta.Reset) and then after each change, in order, on
-// one goroutine of Run. tell must return promptly. It must not wait for a proposal, because Propose waits for tell.
+// Watch registers tell, which is called with the current image (Delta.Reset) and then after each change with a
+// non-empty delta, in order, on one goroutine of Run. If a snapshot is installed or the watchers fall far behind, one
+// call with Delta.Reset replaces the missed changes. tell must return promptly. It must not wait for a proposal,
+// because Propose waits for tell.
 func (s *Store) Watch(tell func(*image.Image, image.Delta)) { s.watchers.add(tell) }
 
 func serverID(node kafka.BrokerID) raft.ServerID {

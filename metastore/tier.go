@@ -13,8 +13,8 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// leads returns a partition after checking that epoch is its current leader epoch. Commands with an older or newer
-// epoch are always rejected.
+// leads returns a partition after checking that epoch is its current leader epoch, and that the topic's state allows
+// changes to its tier state.
 func (t *transition) leads(tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch) (*image.Partition, error) {
 	topic, found := t.image.TopicInfoByID(tp.ID)
 	if !found {
@@ -304,7 +304,8 @@ func expired(item command.Item) command.Garbage {
 	return garbage
 }
 
-// expiredPart returns the garbage entry for the part of a reference that the log start offset has passed.
+// expiredPart returns the garbage entry for the segments of a manifest tree that expire when the log start offset
+// advances from oldStart to newStart, an offset inside the tree.
 func expiredPart(tree command.Reference, gone command.Below, oldStart, newStart int64) command.Garbage {
 	from := max(oldStart, tree.BaseOffset)
 	return command.Garbage{

@@ -146,8 +146,8 @@ func (t *transition) note(err error) {
 	}
 }
 
-// observe records a command's elapsed time and returns the highest seen so far, so that time never goes back after a
-// leader change.
+// observe records a command's elapsed time (see image.Image.ElapsedMs) and returns the highest seen so far, so that
+// time never goes back after a leader change.
 func (t *transition) observe(elapsedMs int64) int64 {
 	if elapsedMs <= t.image.ElapsedMs {
 		return t.image.ElapsedMs

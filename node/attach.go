@@ -53,7 +53,8 @@ func attachEndpoints(b *base.Base) attachments.Endpoints {
 }
 
 // lendsCredentials returns a function that reports whether an attachment's URL sends the node's credentials to an
-// endpoint that a user, rather than the operator, has chosen.
+// endpoint that a user, rather than the operator, has chosen. The function always returns false if the node has no
+// authorizer, or has a list of allowed endpoints.
 func lendsCredentials(b *base.Base) func(url string) bool {
 	endpoints := attachEndpoints(b)
 	return func(url string) bool {

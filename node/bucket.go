@@ -129,8 +129,9 @@ func (h *history) verifySoon() {
 
 func (h *history) disowned() bool { return h.guard.Stopped() != nil }
 
-// flushedEnd returns the end offset of a log on a single node, for comparison with the bucket. It returns false in a
-// cluster, and with firn.log.flush.policy=os, where a power loss can remove records that were already uploaded.
+// flushedEnd returns the end offset of a log on a single node, for comparison with the bucket. It returns false if the
+// log is unavailable, in a multi-node cluster, and with firn.log.flush.policy=os, where a power loss can remove records
+// that were already uploaded.
 func flushedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {
 	log, err := b.Logs.Log(tp)
 	if err != nil || !isSingle(b.Meta.Image()) || b.Config.Log.FlushPolicy == config.FlushOS {

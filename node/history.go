@@ -41,7 +41,7 @@ type history struct {
 	guard       *owner.Guard
 	tier        *tiering.Manager
 	points      *backup.Gate                   // keeps uploads and deletions from passing the newest restore point
-	backup      atomic.Pointer[backup.Service] // nil until the partitions stage is created
+	backup      atomic.Pointer[backup.Service] // the continuous backup service; nil until newPartitions creates it
 	reads       *attach.Stores
 	attachments *attach.Service
 	configured  *attach.Configured

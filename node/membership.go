@@ -24,12 +24,14 @@ import (
 type membership struct {
 	base      *base.Base
 	registrar *registration.Registrar
-	probing   *registration.Probing // nil without early failover
+	// Lets the registrar detect lost brokers early; nil on a standalone node, or if early failover is disabled.
+	probing   *registration.Probing
 	member    *registration.Member
 	link      registration.Link  // the client for the active controller's registrar
 	listening []net.Addr         // the bound addresses of the listeners; set before the broker joins
 	listeners []command.Endpoint // the advertised endpoints; set before the broker joins
-	// hostless is set while a listener is registered without a host, which works only for a single broker.
+	// hostless is set if a listener is registered without a host, which works only for a single broker. describe clears it
+	// once a second broker has joined, even if it then finds no host name.
 	hostless atomic.Bool
 }
 
@@ -130,7 +132,7 @@ const drainTimeout = 5 * time.Second
 
 // run arranges for the controller to be notified when the broker shuts down. Call it before starting the logs:
 // components stop in reverse order, so the final notification is sent once the logs have stopped, or after
-// drainTimeout.
+// drainTimeout. Without controlled shutdown, the controller is notified only if drainTimeout expires.
 func (m *membership) run(parts *lifecycle.Parts) {
 	if !isBroker(&m.base.Config) {
 		return

@@ -33,7 +33,7 @@ import (
 // Dependencies are a node's interfaces to its environment. Tests replace them. The zero value uses the real ones.
 type Dependencies struct {
 	Logger *slog.Logger
-	// LogLevel is the level of Logger, if admin clients may change it (broker-loggers). It may be nil.
+	// LogLevel controls the log level of Logger, and lets admin clients change it (Kafka's broker-loggers). It may be nil.
 	LogLevel *slog.LevelVar
 	// Registry receives the node's metrics. Nodes must not share one.
 	Registry *prometheus.Registry

@@ -280,8 +280,8 @@ func producerIDBlock(ctx context.Context, b *base.Base) (first, end int64, err e
 }
 
 // newestCheckpoint reads the cluster's newest checkpoint from the bucket, or returns nil if there is none. It always
-// returns nil in a single-node cluster, which loses its coordinator state together with its metadata and is restored as
-// a whole.
+// returns nil on a standalone node (see image.Image.Alone), which loses its coordinator state together with its
+// metadata and is restored as a whole.
 func newestCheckpoint(
 	ctx context.Context, b *base.Base, bucket objectstore.Bucket,
 ) (*checkpoint.Checkpoint, error) {

@@ -14,8 +14,9 @@ import (
 	"github.com/firnlog/firn/internal/retry"
 )
 
-// ErrUnknown means that a log's segments are not known yet. This is normal just after startup, so the log is skipped
-// without a warning.
+// ErrUnknown means that a log's segments are not known at the moment, for example just after startup, while its
+// manifest changes, or because the log is no longer on this broker. This is normal, so the log is skipped without a
+// warning.
 var ErrUnknown = errors.New("the log's segments are not known yet")
 
 // Log is retention's interface to a log.
@@ -28,8 +29,8 @@ type Log interface {
 	Roll() error
 	// MoveLogStart advances the log start offset. The leader of a tiered log commits it to the metastore.
 	MoveLogStart(ctx context.Context, offset int64) error
-	// MoveLocalStart deletes the local segments that end at or before offset, but keeps any that hold the only copy of
-	// hidden records.
+	// MoveLocalStart deletes the local segments that end at or before offset. It keeps those with records at or above the
+	// log start offset, including hidden ones, that the bucket may lack.
 	MoveLocalStart(offset int64) error
 }
 
@@ -42,7 +43,8 @@ type Options struct {
 	// Tiered and Untiered list the logs with and without remote storage. Only operations on tiered logs may block on the
 	// bucket.
 	Tiered, Untiered func() []kafka.TopicPartition
-	// Find returns a log, or nil if it is gone.
+	// Find returns a partition's log, or nil if the partition has no open log on this broker or is attached from another
+	// cluster.
 	Find func(tp kafka.TopicPartition) Log
 	Now  func() time.Time // the wall clock; defaults to time.Now
 }

@@ -122,9 +122,9 @@ func (l CachedLog) pendingBytes() (total int64) {
 	return total
 }
 
-// overdue returns the partitions whose leaders should be asked to upload now. If the data awaiting upload exceeds twice
-// unsealedLimit, these are the logs with more than half the average backlog. Their leaders may have larger disks, or
-// may be delaying the uploads.
+// overdue returns the partitions whose leaders should be asked to upload now. If the data awaiting upload exceeds half
+// of the free or evictable space, excluding the reserve, these are the logs with more than half the average backlog.
+// Their leaders may have larger disks, or may be delaying the uploads.
 func (d Disk) overdue() (due []kafka.TopicPartition) {
 	var pending int64
 	for _, log := range d.Logs {

@@ -41,11 +41,12 @@ type PartitionState struct {
 	Tiered    bool
 	Remote    []Segment
 	RemoteEnd int64
-	// BytesAboveRemoteEnd is the size of the batches at or above RemoteEnd in the local segment that contains RemoteEnd.
-	// Replicas roll at different offsets, so the start of that segment may be a copy of remote segments.
+	// BytesAboveRemoteEnd is the size of the batches at or above RemoteEnd in the local segment that straddles RemoteEnd,
+	// or 0 if there is no such segment or it cannot be read. Replicas roll at different offsets, so the start of that
+	// segment may be a copy of remote segments.
 	BytesAboveRemoteEnd int64
 	// UncommittedBytes is the size of the batches that are not committed yet. They do not count towards retention.bytes,
-	// because a leader change may discard them.
+	// because a leader change may discard them. It is left 0 on a follower, and if there is no size limit.
 	UncommittedBytes int64
 	Limits           Limits
 	// Follower is set if another broker leads the partition. LeaderStart is the leader's last known log start offset.
@@ -58,7 +59,7 @@ type PartitionState struct {
 }
 
 // timestamp returns the segment's largest record timestamp, capped at the time of the last append, so that a producer
-// whose clock is ahead cannot keep data forever (KAFKA-6482).
+// whose clock is ahead cannot keep data forever (KAFKA-6482). If one of the two times is unknown, it returns the other.
 func (s Segment) timestamp() int64 {
 	if s.MaxTimestamp < 0 {
 		return s.LastAppendedAt
@@ -69,8 +70,8 @@ func (s Segment) timestamp() int64 {
 	return s.MaxTimestamp
 }
 
-// Expired reports whether all records of the segment are older than maxAge ms. It is false if the segment has no
-// timestamp.
+// Expired reports whether all records of the segment are older than maxAge ms, by their timestamps or by the time of
+// the last append. It is false if both are unknown, or if maxAge is Unlimited.
 func (s Segment) Expired(maxAge, now int64) bool {
 	at := s.timestamp()
 	return maxAge != Unlimited && at >= 0 && now-at > maxAge

@@ -77,8 +77,9 @@ func (m *Manager) dropUploaded(ctx context.Context, log *storage.Log) error {
 	return log.DropCorrupt(end)
 }
 
-// uploadedEnd returns the offset below which a local log's records are also in the bucket. It returns 0 if tiering is
-// disabled or the bucket has failed the ownership check.
+// uploadedEnd returns the offset below which a local log's records are also in the bucket. It returns 0 if the
+// partition has no tier state, its topic has tiering disabled or invalid settings, or the bucket has failed the
+// ownership check.
 func (m *Manager) uploadedEnd(id kafka.TopicIDPartition, log *storage.Log) int64 {
 	img := m.options.Metadata.Image()
 	partition, found := img.PartitionByID(id)

@@ -43,7 +43,7 @@ type parkedState struct {
 	trimmed bool
 	backoff retry.Backoff
 	retryAt time.Time
-	cancel  context.CancelFunc // nil unless an attempt runs
+	cancel  context.CancelFunc // cancels the running attempt; nil if there is none
 	done    chan error         // buffered; receives the result of the attempt
 }
 

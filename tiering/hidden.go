@@ -94,7 +94,8 @@ func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, off
 }
 
 // mayRemove caps a new log start offset at the log start offset in the newest restore point. Otherwise a stream
-// processing job restored to that point would be missing input that it had not yet processed then.
+// processing job restored to that point would be missing input that it had not yet processed then. There is no cap if
+// the backup is off, does not cover the partition, or has stalled (see backup.Gate).
 func (m *Manager) mayRemove(tp kafka.TopicIDPartition, start int64) int64 {
 	if m.options.Points == nil || breakage.BackupRemovalDoesNotWait {
 		return start

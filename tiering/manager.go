@@ -116,7 +116,8 @@ func (m *Manager) CollectWithoutCheckpoint() { m.collector.WaiveCheckpoints() }
 // including their parts from the bucket.
 const manifestCacheBytes = 64 << 20
 
-// SetConcurrency sets the limit on concurrent bucket requests for remote reads; 0 means no limit.
+// SetConcurrency sets the limit on concurrent bucket requests for remote reads. 0 leaves the limit to the object
+// store's scheduler.
 func (m *Manager) SetConcurrency(reads int) { m.reader.SetConcurrency(reads) }
 
 // SetUploadLimits changes the upload limits at run time.

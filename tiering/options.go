@@ -72,13 +72,14 @@ type Options struct {
 	Parked ParkedLogs // the logs of deleted topics that await their final upload; nil if none are kept
 	// Damaged persists the list of missing and corrupt objects across restarts. It may be nil.
 	Damaged repair.Store
-	// Checkpointed, if not nil, blocks until a checkpoint in the bucket has the topic's current state. No segment of the
-	// topic is committed before then.
+	// Checkpointed, if not nil, blocks until a checkpoint in the bucket includes the topic's latest definition (see
+	// checkpoint.Writer.Await). Upload tasks call it before they commit a segment.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 	Points       RestorePoints // if nil, uploads and removals do not wait for restore points
-	// Reports whether a log directory is about to reject writes for lack of space; required if Points is set.
+	// DiskShort reports whether a log directory is too full for uploads to wait for the next restore point. It is required
+	// if Points is set.
 	DiskShort func(dir string) bool
-	Cache     *cache.Cache  // disk cache for remote reads, started by Run; may be nil
+	Cache     *cache.Cache  // disk cache for remote reads, started by Run; may be nil unless PurgeCaches is used
 	Heavy     *heavy.Budget // throttles reads that count as background work; may be nil
 	Packer    *pack.Packer  // if nil, segments are uploaded unpacked and without a storage class
 	// Layers returns the broker settings that provide the defaults for topic settings.
@@ -99,13 +100,14 @@ type Options struct {
 
 // Config holds the tiered storage settings. Package node/config defines their names.
 type Config struct {
-	TaskInterval     time.Duration // how often an idle task checks for segments to upload
-	Uploads          upload.Limits
-	UploadDeadline   time.Duration  // how long an upload may go without progress or renewal
-	Reservation      time.Duration  // how long an upload id is reserved; exceeds UploadDeadline
-	Grace            time.Duration  // how long an unreferenced object is kept
-	Checkpoints      int            // durable checkpoints that must omit an object before its deletion
-	FetchConcurrency int            // concurrent bucket requests for reads; 0 means no limit
+	TaskInterval   time.Duration // how often an idle task checks for segments to upload
+	Uploads        upload.Limits
+	UploadDeadline time.Duration // how long an upload may go without progress or renewal
+	Reservation    time.Duration // how long an upload id is reserved; exceeds UploadDeadline
+	Grace          time.Duration // how long an unreferenced object is kept
+	Checkpoints    int           // durable checkpoints that must omit an object before its deletion
+	// Concurrent bucket requests for reads; 0 leaves the limit to the object store's scheduler.
+	FetchConcurrency int
 	FetchMemoryBytes int64          // memory for cached and in-flight reads
 	FetchKeptBytes   int64          // see fetch.Options.KeptBytes
 	ReadAheadBytes   int64          // see fetch.Options.ReadAheadBytes

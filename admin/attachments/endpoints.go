@@ -12,7 +12,7 @@ import (
 
 // Endpoints decides which endpoints may receive the node's object store credentials.
 type Endpoints struct {
-	// Own are the URLs of the stores in the node's configuration.
+	// Own holds the URLs in the node's firn.object.store and firn.attach settings. Their endpoints are allowed.
 	Own []string
 	// Allowed is firn.attach.allowed.endpoints. If it is empty, any S3 endpoint is allowed, because an S3 request
 	// signature, unlike a bearer token, cannot be reused elsewhere by its recipient.

@@ -68,8 +68,8 @@ func (c *Caller) User() string {
 	return c.Who.Principal
 }
 
-// Reserve waits for memory from the node's budget. Release it before reserving again, sending a Kafka request or
-// writing the response. A nil Caller never waits.
+// Reserve waits for memory from the node's budget, and fails with Busy if ctx ends or callTimeout passes first. Release
+// the memory before reserving again, sending a Kafka request or writing the response. A nil Caller never waits.
 func (c *Caller) Reserve(ctx context.Context, bytes int64) (release func(), err error) {
 	if c == nil || bytes <= memory.Free {
 		return func() {}, nil

@@ -38,7 +38,8 @@ type Caller struct {
 	rules Rules
 	route string
 	holds func() bool
-	// authorized is set once a permission check has passed.
+	// authorized is set once the authorizer has allowed an operation in Need or NeedSome. Guard then lets the handler read
+	// a large request body.
 	authorized atomic.Bool
 }
 

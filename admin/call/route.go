@@ -19,9 +19,11 @@ type Route struct {
 	Pattern    string // an http.ServeMux pattern, including the method
 	Permission Permission
 	Handler    Handler
-	// StreamsBody is set if the handler does not keep the body, and bounds its own memory.
+	// StreamsBody exempts the request body from the listener's memory limit. Set it if the handler processes the body as
+	// it arrives, and bounds its own memory use.
 	StreamsBody bool
-	// Needs names the permission for docs/reference/http-api.md, if the handler checks it.
+	// Needs describes the permission that the handler itself checks. It is documentation for docs/reference/http-api.md,
+	// and is not enforced.
 	Needs string
 	// Description is the route's Markdown text in docs/reference/http-api.md. [Name] links to a document of package view.
 	Description string

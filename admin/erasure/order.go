@@ -144,7 +144,7 @@ func readBody(body io.Reader, format keylist.Format, alias keylist.Alias, resume
 	return keylist.Reread(in, format, alias, string(bytes.TrimSpace(salt)))
 }
 
-// notes returns warnings about data that an erasure request may fail to erase.
+// notes returns warnings for the user about an erasure request, such as table rows that it may fail to erase.
 func notes(request erase.Request) []string {
 	list := request.List.Notes()
 	for _, copies := range request.Unreached {

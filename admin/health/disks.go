@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// largeBatch is the free space that a disk needs beyond its reserve to accept produce requests.
+	// largeBatch is the size of a large record batch. A disk is reported as full if it has less free space than this
+	// beyond its reserve.
 	largeBatch = 2 << 20
 	// fillingWithin is the warning horizon: a disk is reported if it is projected to fill within this time, which is long
 	// enough to get a larger disk.
@@ -41,8 +42,9 @@ func (h History) With(at time.Time, free int64) History {
 	return append(slices.DeleteFunc(h, func(s Sample) bool { return at.Sub(s.At) > maxWatched }), Sample{at, free})
 }
 
-// Growth returns the sustained growth of disk usage. It compares the maximum free space in each third of the history
-// and takes the smaller drop, which ignores both retention cycles and a single large import.
+// Growth returns the sustained growth of disk usage and the period over which it was measured, or zeros if the history
+// is shorter than minWatched. It compares the maximum free space in each third of the history and takes the smaller
+// drop, which ignores both retention cycles and a single large import.
 func (h History) Growth() (bytesPerSecond float64, watched time.Duration) {
 	if len(h) < 3 || h[len(h)-1].At.Sub(h[0].At) < minWatched {
 		return 0, 0

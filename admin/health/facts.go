@@ -32,7 +32,8 @@ type Facts struct {
 	Cordoned []kafka.BrokerID
 	// Attachments is the state of the attached clusters, as reported by the controller.
 	Attachments []view.Attachment
-	// EndpointsUnrestricted is true if this node has an authorizer but does not set firn.attach.allowed.endpoints.
+	// EndpointsUnrestricted is true if this node has an authorizer but does not set firn.attach.allowed.endpoints. A user
+	// who attaches a bucket can then make the node send its object store credentials to any S3 endpoint.
 	EndpointsUnrestricted bool
 	// UnlistedEndpoint reports whether to warn that a store URL sends the nodes' credentials to an endpoint that is not in
 	// the node's configuration. It returns false unless EndpointsUnrestricted is true. The field may be nil.
@@ -69,14 +70,15 @@ type Report struct {
 	// uncleanable, overdue uploads, and new replicas of a reassignment that make no progress.
 
 	Offline, SetAside, Uploads, StuckMoves []Trouble
-	// Lost lists the node's directories that preserve committed records which a new leader lacked. Each Reason is a path.
+	// Lost lists, by topic, the directories in which the node has saved committed records that a new leader lacked. Each
+	// Reason is the path of one such directory.
 	Lost []Trouble `json:",omitempty"`
 	// Unkept is like Lost, but lists the partitions for which the node has no complete copy of the lost records.
 	Unkept []Trouble `json:",omitempty"`
 	// Corrupt lists the partitions that the node leads and whose records were already corrupt before their upload.
 	Corrupt []Trouble `json:",omitempty"`
-	// Disabling lists the partitions that the node leads and that still have remote segments although tiered storage is
-	// disabled.
+	// Disabling lists the partitions that the node leads and whose remote segments cannot be deleted yet, although tiered
+	// storage is disabled.
 	Disabling []Trouble `json:",omitempty"`
 	// Outrun lists the tiered partitions, among those that the node leads, that have grown beyond the offset margin of the
 	// last checkpoint. A cluster restored from the bucket would reuse some of their offsets.
@@ -94,7 +96,8 @@ type Report struct {
 	// of partitions.
 	StreamsNotReady []Trouble `json:",omitempty"`
 
-	// MetadataAge is the time since the node last heard from the controller, or 0 while they are in contact.
+	// MetadataAge is the time since the node last heard from the controller. It is 0 if that time is below the broker
+	// session timeout, if there has been no contact yet, or if the node is the controller.
 	MetadataAge time.Duration
 	// Followers lists the lagging followers of the partitions that the node leads. FetchFailures lists the node's own
 	// failures as a follower.
@@ -148,7 +151,7 @@ type Verified struct {
 	Whole bool
 	Depth int
 	Bad   []Trouble // objects that are missing or damaged
-	Stray int       // unreferenced objects
+	Stray int       // number of objects in the bucket that belong to no partition
 	// Metadata is the last comparison of the nodes' metadata, or nil.
 	Metadata *command.Comparison `json:",omitempty"`
 	// Earlier holds comparisons older than Metadata, each of which is still the latest result for some node.
@@ -157,9 +160,10 @@ type Verified struct {
 
 // Trouble describes a problem with one topic or group on a node.
 type Trouble struct {
-	Name   string
-	Count  int           // number of affected partitions or objects
-	Amount int64         `json:",omitempty"` // size of the backlog, in bytes or records
+	Name  string
+	Count int // number of affected partitions or objects
+	// Total backlog in bytes or records; in Report.Outrun, the number of offsets at risk of reuse.
+	Amount int64         `json:",omitempty"`
 	For    time.Duration `json:",omitempty"` // how long the problem has lasted, in the longest case
 	Reason string        `json:",omitempty"` // the cause or detail of one example case
 	// Topic is set for a stuck group, and names one topic in which it is stuck.

@@ -8,7 +8,8 @@ import (
 
 // Search is the result of a broker's search of its log directories for records of partitions without a leader.
 type Search struct {
-	// Found lists records that are on the broker's disks but are not served. Each Reason is their path.
+	// Found lists the topics with records that are on the broker's disks but are not served. Each Reason is the path of
+	// one such log.
 	Found []Trouble
 }
 

@@ -22,19 +22,22 @@ type Risk struct {
 	// record's topic.
 	Oldest time.Duration
 	Topic  string
-	// These counts have the same meaning as in view.Risk.
+	// Unchecked counts the partitions that could not be checked, Untiered the topics without tiered storage, and Uncovered
+	// the tiered topics that the enabled backup does not cover.
 	Unchecked, Untiered, Uncovered int
 
 	Interval time.Duration // time between backups; 0 while the backup is off
-	Rounds   *Rounds       // nil while the backup is off, or if the controller has not responded
-	Setup    BackupSetup
+	// State of the controller's backup rounds; nil while the backup is off, or if the controller has not responded.
+	Rounds *Rounds
+	Setup  BackupSetup
 }
 
 // BackupSetup summarizes a node's settings for the continuous backup.
 type BackupSetup struct {
 	HasStore bool // firn.object.store is set
 	Wanted   bool // firn.backup.interval.ms is above 0
-	// Undecided is true if firn.backup.interval.ms is not set, although the cluster has an object store of its own.
+	// Undecided is true if the health check should suggest enabling the backup: firn.backup.interval.ms is not set,
+	// although tiered storage is enabled and the cluster has an object store of its own.
 	Undecided bool
 }
 

@@ -20,7 +20,7 @@ const (
 type Table struct {
 	Topic         string
 	Lag, Interval time.Duration
-	RetentionMs   int64 // negative if no record expires
+	RetentionMs   int64 // the topic's retention.ms; negative if records do not expire by age, or if it is unknown
 	Failures      int   // number of consecutive failed exports
 	Waiting       bool  // the export is waiting because it has reached hidden records
 	Reason        string

@@ -123,7 +123,8 @@ func (s *subject) id() string {
 
 const day = 24 * time.Hour
 
-// span formats a duration in the largest unit in which its value is at least 2, such as "90 minutes" or "3 days".
+// span formats a duration in the largest unit in which its value is at least 2, such as "90 minutes" or "3 days". The
+// smallest unit is seconds.
 func span(d time.Duration) string {
 	switch {
 	case d >= 2*day:

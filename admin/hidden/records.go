@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	// ErrNothingHidden means that a topic has no hidden records whose undo period is still running.
+	// ErrNothingHidden means that a topic has no hidden records that can still be brought back.
 	ErrNothingHidden = errors.New("no hidden records can be brought back")
 	// ErrRetention means that the topic's settings would immediately hide the restored records again.
 	ErrRetention = errors.New("the records would be hidden again")
@@ -49,7 +49,7 @@ type Range struct {
 	TopicID   kafka.TopicID
 	Partition int32
 	From, To  int64
-	LeftMs    int64 // time until the records are permanently removed; 0 if the undo period has ended
+	LeftMs    int64 // time left in the undo period; 0 if it has ended
 	Held      bool  // a legal hold keeps the records even after LeftMs
 }
 

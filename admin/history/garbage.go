@@ -20,8 +20,10 @@ import (
 const garbageVersion = 1
 
 const (
-	collectNow               = 1
-	collectWithoutCheckpoint = 2 // a controller of release 0.5 ignores this action and only returns the status
+	collectNow = 1
+	// Collect expired records and deleted topics without waiting for a checkpoint; a controller of release 0.5 only
+	// returns the status.
+	collectWithoutCheckpoint = 2
 )
 
 // A collectWithoutCheckpoint request waits up to roundTimeout for the garbage collection to finish, so that the

@@ -150,7 +150,8 @@ func add(sum *view.HistoryUse, use view.HistoryUse) {
 }
 
 // complete fills in the pins, verification results and record timestamps of the rows on the displayed page. It returns
-// the end time of the last verification if that succeeded and covered all topics, and otherwise 0.
+// the end time of the last verification if that ran to completion, covered all topics and checked at least one object.
+// Otherwise it returns 0.
 func (a *API) complete(ctx context.Context, rows []*row, logs *survey.Logs) (verifiedAt int64, err error) {
 	pins, err := a.Pins.list()
 	if err != nil {

@@ -28,7 +28,8 @@ type Pins struct {
 	Metadata PinStore
 	Collect  func() // starts garbage collection
 	Leaders  *survey.Leaders
-	Store    string // URL of the object store; empty if there is no URL that a client could use
+	// URL from which clients read pinned objects; empty if the bucket was passed in through node.Dependencies.
+	Store string
 }
 
 // unpinTimeout limits how long create tries to remove a pin after a failure.
@@ -159,7 +160,8 @@ func (p *Pins) extend(ctx context.Context, id kafka.UUID, lease time.Duration) e
 	return err
 }
 
-// unpin ends a pin, or returns command.ErrNoPin. Objects that only the pin kept may be deleted at once.
+// unpin removes a pin, and succeeds even if the pin does not exist. Objects that only the pin kept may be deleted at
+// once.
 func (p *Pins) unpin(ctx context.Context, id kafka.UUID) error {
 	_, err := p.Metadata.Propose(ctx, command.Unpin{ID: id})
 	if err == nil {

@@ -81,7 +81,8 @@ func (l limits) itemsToOpen(start int64, items []command.Summary) (count int64) 
 		case s.Level == command.LevelLeaf:
 			count += s.Segments
 		default:
-			// An inner node: count its list of leaves, plus one leaf per month boundary (by append time, which has no outliers).
+			// An inner node of the manifest tree: count its list of leaves, plus the segments of one leaf per month boundary.
+			// Use append times, because record timestamps may have outliers.
 			count += 1 + s.Segments/leaf
 			if s.FirstAppendedAt >= 0 && s.LastAppendedAt >= s.FirstAppendedAt {
 				count += min(s.Segments, leaf*int64(monthOf(s.LastAppendedAt)-monthOf(s.FirstAppendedAt)))
@@ -178,7 +179,8 @@ func (t *tally) addTopLevel(tier *image.TierState, items []command.Summary) {
 			continue
 		}
 		expired := int64(0)
-		if s.BaseOffset < tier.Start { // the tier state counts only what is left of the first item
+		// Part of the first item has expired: derive the size of the rest from the tier state's totals.
+		if s.BaseOffset < tier.Start {
 			segments, bytes := tier.Segments, tier.Bytes
 			for _, later := range items[i+1:] {
 				segments, bytes = segments-later.Segments, bytes-later.ObjectBytes

@@ -93,7 +93,8 @@ func (a *API) get(r *http.Request, c *call.Caller) (view.Link, error) {
 	return view.Link{}, notFound(name)
 }
 
-// stored brings the node's metadata up to date, and returns the link that a request names.
+// stored brings the node's metadata up to date, and returns the link named in the request path. It fails with 404 if
+// there is no such link.
 func (a *API) stored(r *http.Request) (*image.Link, error) {
 	if err := a.Metadata.CatchUp(r.Context()); err != nil {
 		return nil, fmt.Errorf("failed to reach the controller: %w", err)

@@ -34,7 +34,8 @@ type viewer struct {
 	budget   schema.Budget
 	schemas  bool   // whether keys and values may have a schema
 	format   string // the requested display format; "" auto-detects it
-	limit    int    // rowBytes or wholeBytes; the latter also indents JSON
+	// Display limit in bytes, which starts as rowBytes or wholeBytes; with wholeBytes, JSON is also indented.
+	limit int
 	// mayRead reports whether the caller may read a schema registry subject. It is nil if the caller may see all schemas.
 	mayRead func(subject string) bool
 }

@@ -37,7 +37,7 @@ const (
 type query struct {
 	start      string
 	offsets    records.OffsetRange
-	partitions []int32 // the requested partitions, sorted
+	partitions []int32 // the requested partitions, sorted; nil selects all
 	filter     records.Filter
 	committed  bool
 	markers    bool

@@ -35,8 +35,8 @@ type reader struct {
 	bytes *limit.Bytes
 }
 
-// callLimit returns the node-wide number of running requests at which a user's next request is rejected. userCalls is
-// the number of that user's running requests.
+// callLimit returns how many read requests the node may run in total, including a user's new request. userCalls is the
+// number of requests that this user is already running.
 func callLimit(userCalls int, administrator bool) int {
 	switch {
 	case administrator:

@@ -175,8 +175,8 @@ func (r *reading) whole(ctx context.Context) ([]search.Span, error) {
 	return r.spans(ctx)
 }
 
-// cursorOf encodes spans as the cursor for a line of the response. It returns "" if there are no spans, or if there are
-// more than maxCursorSpans and this is not the last line.
+// cursorOf encodes spans as the cursor with which a client can resume after a line of the response. It returns "" if
+// there are no spans, or if there are more than maxCursorSpans and this is not the last line.
 func (r *reading) cursorOf(spans []search.Span, last bool) string {
 	if len(spans) == 0 || !last && len(spans) > maxCursorSpans {
 		return ""

@@ -31,7 +31,7 @@ type replay struct {
 	view.Replay
 	producer *search.Producer
 	checks   []recordCheck
-	rate     *limit.Bytes // counts records, not bytes
+	rate     *limit.Bytes // rate limiter for RecordsPerSecond; despite its type, it counts records
 	done     view.ReplayUpdate
 	left     []search.Span // source ranges that the destination has not acknowledged yet
 	added    search.Span   // partition and next offset, in the source, of the last record added to the producer

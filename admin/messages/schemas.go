@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/schema/subjectname"
 )
 
-// decodeFrame calls decodePermitted. If that fails and the record names an alternative schema, it tries that schema and
-// updates *frame.
+// decodeFrame decodes a schema-encoded key or value with decodePermitted. If that fails and Frame.Instead finds a
+// second schema id in the record, it updates *frame and tries that schema.
 func (v viewer) decodeFrame(ctx context.Context, frame *schema.Frame) (schema.Decoded, error) {
 	ctx = schema.WithBudget(ctx, v.budget)
 	decoded, err := v.decodePermitted(ctx, *frame)

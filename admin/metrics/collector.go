@@ -254,7 +254,7 @@ func (c *Collector) measure(now time.Time) map[groupPartition]topicLag {
 	for at, one := range committed {
 		log, ok := bounds[at.TopicPartition]
 		if !ok {
-			continue // the topic is being deleted, or its log is offline
+			continue // no bounds: the topic is being deleted, its log is offline, or its leader has not responded
 		}
 		// Records that retention has deleted do not count as lag.
 		first := max(one.offset, log.Start)

@@ -33,8 +33,8 @@ type NodeCollector struct {
 	elected, eligible, unclean *prometheus.Desc
 }
 
-// NewNodeCollector returns a NodeCollector. state is nil on a dedicated controller. Elections are counted from the
-// first Apply.
+// NewNodeCollector returns a NodeCollector. state returns the broker's lifecycle state, and is nil on a dedicated
+// controller. Elections are counted from the first call of Apply.
 func NewNodeCollector(node kafka.BrokerID, img func() *image.Image, state func() BrokerState) *NodeCollector {
 	controller := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("kafka_controller_kafkacontroller_"+name, help, nil, nil)

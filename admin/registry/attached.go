@@ -43,7 +43,7 @@ func (s *Stores) reader(id kafka.UUID, c *call.Caller) *Reader {
 }
 
 // choose returns a Reader for the registry of the given attached cluster. If cluster is empty, it uses the registry of
-// the topic in the request's schema.TopicHeader.
+// the topic in the request's schema.TopicHeader or, without that header, the default registry.
 func (s *Stores) choose(r *http.Request, cluster string, c *call.Caller) (*Reader, error) {
 	img := s.Image()
 	if cluster == "" {
@@ -93,7 +93,8 @@ func (r *Reader) linked() bool {
 	return found && topic.Linked()
 }
 
-// mode returns the mode that applies to a subject.
+// mode returns the registry mode, such as READWRITE, that applies to a subject. Attached and linked registries are
+// read-only.
 func (r *Reader) mode(state *registry.State, subject string) string {
 	if r.readOnly() {
 		return registry.ReadOnly

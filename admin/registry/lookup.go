@@ -22,7 +22,8 @@ func (r *Reader) byID(ctx context.Context, l registry.Lookup) (*registry.Version
 	return versions[0], nil
 }
 
-// cached is like resolve, but uses only this node's cached state. It returns nil unless the result is certain.
+// cached looks up a schema id or GUID like resolve, but uses only this node's cached state. It returns nil unless the
+// cache has a definite match that the caller may read.
 func (r *Reader) cached(l registry.Lookup) []*registry.Version { return r.loaded(l, r.linked()) }
 
 // loaded looks up l in this node's cached state, and returns nil unless the result is final and the caller may read it.
@@ -58,7 +59,7 @@ func (r *Reader) resolve(ctx context.Context, l registry.Lookup) ([]*registry.Ve
 		incomplete = r.store.AwaitSource(ctx)
 	}
 	copying := !errors.Is(incomplete, registry.ErrSourceUnknown)
-	if !copying { // the link's source is down: serve the schemas that are already copied
+	if !copying { // the link has stopped or its source is down: serve the schemas that are already copied
 		if versions := r.loaded(l, false); versions != nil {
 			return versions, nil
 		}

@@ -23,8 +23,8 @@ func onSubject(operation access.Operation) permission {
 	return func(r *request) error { return r.needSubject(operation, r.subject) }
 }
 
-// onResults is a permission check that always passes. It is for routes that read no body, and whose handlers return
-// only the schemas and subjects that the caller may read.
+// onResults is a permission check that always passes. It is for routes whose handlers check permissions on their
+// results, or return nothing that needs a permission.
 func onResults(*request) error { return nil }
 
 // serve authorizes a request and calls the handler. For an alias it checks the permissions on the target subject, but a

@@ -29,7 +29,7 @@ type Reader struct {
 	topic  string // the topic whose records are being decoded, without topicPrefix; may be empty
 
 	// For the registry of an attached cluster, source is that cluster's id, and topicPrefix the prefix of its topics'
-	// local names. image is nil unless the Reader was created by Stores.
+	// local names. image returns the current metadata; it is nil unless the Reader was created by Stores.
 
 	source      kafka.UUID
 	topicPrefix string

@@ -12,9 +12,9 @@ import (
 	planning "github.com/firnlog/firn/tiering/restore"
 )
 
-// maxQuickPartitions is the largest number of tiered partitions for which a preview with ?quick=true computes a real
-// plan instead of an estimate. Each partition costs two bucket requests and enlarges the checkpoint, which is read in
-// full even for one topic.
+// maxQuickPartitions is the largest number of tiered partitions for which a preview with ?quick=true reads its plan
+// from the bucket instead of estimating it. Each partition costs two bucket requests and enlarges the checkpoint, which
+// is read in full even for one topic.
 const maxQuickPartitions = 200
 
 // A quick preview falls back to an estimate if replaying the backup's committed offsets would read more objects or

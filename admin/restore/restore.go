@@ -53,13 +53,14 @@ type API struct {
 	last    *reading    // the cached plan; nil once it has expired
 }
 
-// reading is a cached restore plan, as of one metadata index.
+// reading is a restore plan for the preview, either read from the bucket or estimated. A plan from the bucket is cached
+// by metadata index, restore point and topics.
 type reading struct {
 	index       uint64
 	pointAt     int64 // time of the newest restore point, which can change while index does not
 	topics      []string
 	checkpoints []checkpoint.Listed
-	plan        *planning.Plan // nil: nothing can be restored
+	plan        *planning.Plan // nil if a restore is impossible; the field impossible then holds the reason
 	ahead       []planning.ChangelogAhead
 	impossible  string
 	estimated   bool // the plan was estimated from the metadata, not read from the bucket
@@ -129,7 +130,7 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	shown.VerifiedAt, damaged = a.options.Nodes.LastVerification(r.Context())
 	for _, one := range rows {
 		if one.Fate == "restored" {
-			one.Damaged = max(one.Damaged, damaged[one.Name]) // the two counts may overlap
+			one.Damaged = max(one.Damaged, damaged[one.Name]) // the plan and the nodes may have counted the same damaged objects
 		}
 		shown.Lost, shown.Damaged = shown.Lost+one.Lost, shown.Damaged+one.Damaged
 	}

@@ -23,7 +23,8 @@ const (
 )
 
 const (
-	// leadersAtOnce limits the concurrent requests of one search.
+	// leadersAtOnce limits the concurrent requests of one operation on many partitions, such as a fetch or an offset
+	// lookup.
 	leadersAtOnce = 8
 	// fullPartitions is the size limit of a Fetch response, as a multiple of the per-partition limit.
 	fullPartitions = 4

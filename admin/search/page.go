@@ -58,8 +58,10 @@ type lane struct {
 	// window is the number of offsets that the next backward read covers. offsetBytes estimates the bytes per offset, from
 	// the last fetch.
 	window, offsetBytes int64
-	crowded             int64  // offset at which a backward window last exceeded maxWindowBytes, or 0
-	first               *Chunk // the first chunk, prefetched by Pager.begin; nil once consumed
+	// Offset at which a backward scan last abandoned a window that exceeded maxWindowBytes, or 0; it limits the size of
+	// later windows.
+	crowded int64
+	first   *Chunk // the first chunk, prefetched by Pager.begin; nil once consumed
 }
 
 // match is a buffered matching record.

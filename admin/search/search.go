@@ -68,7 +68,7 @@ type Search struct {
 	MatchErr error
 	// Markers includes transaction markers as records.
 	Markers bool
-	// Whole makes the search fail if a partition is unavailable at the start.
+	// Whole makes Resolve fail if a partition is unavailable, instead of skipping that partition.
 	Whole bool
 	Heavy *heavy.Budget
 	// Pause, if set, is called between reads with the number of bytes read since its previous call. It may block to
@@ -87,7 +87,7 @@ type Search struct {
 // Progress counts the work that a search has done so far.
 type Progress struct {
 	Offsets, Bytes int64 // offsets scanned and bytes read
-	Found          int64 // matches, including those that a Tail has dropped
+	Found          int64 // matches delivered so far, plus those that a Tail has dropped
 	At             int64 // timestamp of the last scanned record; valid if Offsets > 0
 	// sampleBytes and sampleOffsets total the scanned batches, to estimate the size per offset. Bytes and Offsets would
 	// give a wrong ratio, because a page reads whole batches but uses few of their records.
@@ -113,7 +113,8 @@ type Hit struct {
 }
 
 const (
-	// maxNotes limits the notes of each kind, since thousands of partitions may have the same problem.
+	// maxNotes limits how many notes of each kind a search shows to the user, since thousands of partitions may have the
+	// same problem.
 	maxNotes = 8
 	// firstBytes and mostBytes are the initial and maximum fetch sizes. Fetches start small, because a page usually needs
 	// few records from each partition.

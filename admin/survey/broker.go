@@ -25,11 +25,12 @@ type Options struct {
 	Groups    *group.Coordinator
 	Shares    *share.Manager
 	Manifests *manifest.Manifests
-	// metastore.Store.SummaryAt: the manifest summary at an offset.
+	// SummaryAt returns the summary of the manifest item that contains an offset. See metastore.Store.SummaryAt.
 	SummaryAt func(kafka.TopicIDPartition, int64) (command.Summary, bool, error)
 	Quotas    *quota.Quotas
 	Audit     *audit.Log
-	// Disks returns the total and free bytes of the disks that hold the log directories, or −1 if unknown.
+	// Disks returns the total and free bytes of the disk under each log directory, summed over the directories. A
+	// directory whose sizes are unknown counts as 0.
 	Disks func() (total, free int64)
 	// StoreRequests returns the number of object store requests since the node started.
 	StoreRequests func() (writes, reads float64)

@@ -42,7 +42,7 @@ type logsAnswer struct {
 }
 
 // Log is a leader's report on one partition: its offsets and size, and depending on the Depth, upload statistics and
-// timestamps. A value of −1 means unknown.
+// timestamps. Unknown values are −1, except that UploadLagBytes and Uploads are then 0.
 type Log struct {
 	ID                     kafka.TopicIDPartition
 	Start, LocalStart, End int64 // End is the high watermark
@@ -113,7 +113,8 @@ type Node struct {
 	ID                    kafka.BrokerID
 	TotalBytes, FreeBytes int64
 	Traffic               []Sample
-	// StoreWrites and StoreReads are the object store requests per hour, averaged since the node started.
+	// StoreWrites and StoreReads are the object store requests per hour, averaged over the node's uptime but over at least
+	// one hour.
 	StoreWrites, StoreReads float64
 }
 

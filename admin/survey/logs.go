@@ -165,7 +165,7 @@ func (b *Broker) stamp(ctx context.Context, place Place, lookups *int) (stamp St
 }
 
 // itemAt returns the summary of the top-level manifest item that contains an offset. After maxLookups lookups, it may
-// return a coarser summary of several items. found is false after an error.
+// return a coarser summary of several items. found is false if no item contains the offset, or after an error.
 func (b *Broker) itemAt(tp kafka.TopicIDPartition, offset int64, lookups *int) (item command.Summary, found bool) {
 	overview, _ := b.options.Manifests.Overview(tp)
 	rest, _ := overview.After(offset)

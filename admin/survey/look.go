@@ -32,7 +32,8 @@ type Look struct {
 	silent  []int32
 }
 
-// Silent returns the brokers that did not respond. The result is never nil.
+// Silent returns the sorted ids of the brokers that did not respond to a query, or responded with an error. The result
+// is never nil.
 func (l *Look) Silent() []int32 {
 	silent := append([]int32{}, l.silent...)
 	slices.Sort(silent)
@@ -46,7 +47,7 @@ type Logs struct {
 	unknown Log
 }
 
-// Of returns a partition's log state. If none was reported, all values are unknown.
+// Of returns a partition's log state. If none was reported, the offsets, size and timestamps are −1.
 func (l *Logs) Of(topic kafka.TopicID, partition int32) *Log {
 	if log := l.logs[kafka.TopicIDPartition{ID: topic, Partition: partition}]; log != nil {
 		return log

@@ -15,7 +15,8 @@ const riskRPC = rpc.Method[kafka.TopicID, riskResponse](rpc.SurveyRisk)
 
 type riskResponse struct {
 	Partitions []backup.Risk
-	// Rounds and Point are set only by the controller, which takes the restore points.
+	// Rounds is the state of the continuous backup, and Point its newest restore point. Only the controller, which takes
+	// the restore points, sets them.
 	Rounds *health.Rounds
 	Point  backup.Summary
 }

@@ -26,8 +26,8 @@ type ShareStates map[kafka.TopicPartition]sharestate.State
 
 // Share is the progress of a share group.
 type Share struct {
-	States   ShareStates                      // from its coordinator
-	Holdings map[kafka.TopicPartition]Holding // from the leaders that have a share session
+	States   ShareStates                      // persisted delivery state, from the group's coordinator
+	Holdings map[kafka.TopicPartition]Holding // in-flight records, from the leaders that have the share partition open
 }
 
 func newShare() Share { return Share{ShareStates{}, map[kafka.TopicPartition]Holding{}} }

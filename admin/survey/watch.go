@@ -76,18 +76,19 @@ type Watch struct {
 	// Only Run accesses the fields from here up to mu.
 
 	owed map[kafka.TopicPartition]owedUpload
-	// Progress marker: sum of the log end offsets, plus one each, of the replicas being added to this broker.
+	// copied is used to detect a stuck reassignment. It is the number of replicas being added to this broker plus the sum
+	// of their log end offsets, so it changes whenever they make progress.
 	copied      int64
 	copiedAt    time.Time // when copied last changed
 	committed   map[position]bool
-	waiting     map[position]time.Time // since when each position has had unconsumed records
+	waiting     map[position]time.Time // when each unchanged committed offset was first seen to lag
 	rebalancing map[string]time.Time
 
 	mu        sync.Mutex // guards the fields below
 	free      map[string]health.History
-	evictable map[string]int64    // bytes per disk, at the last sample
+	evictable map[string]int64    // size of the uploaded segments that can be evicted, by directory, at the last sample
 	seen      health.Report       // the findings of the last sample
-	bucketAt  time.Time           // when the object store last responded
+	bucketAt  time.Time           // when askBucket last reached the object store
 	stalled   map[stall]time.Time // when each stall was first seen
 }
 

@@ -21,7 +21,8 @@ const (
 	// session timeout, and stays below the timeout of the command line.
 	uploadsTimeout = 12 * time.Second
 	uploadsPoll    = 20 * time.Millisecond
-	// placedAtOnce is the most partitions that one call of API.Place accepts. Larger topics are placed in chunks.
+	// placedAtOnce is the largest number of partitions passed to one call of API.Place. Larger topics are placed in
+	// chunks.
 	placedAtOnce = 10_000
 )
 

@@ -25,7 +25,8 @@ type API struct {
 	// SavedOffsets returns the groups' committed offsets that were saved when the topic was deleted.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Ceilings returns, for each partition of a deleted topic, the lowest offset that a new record may get after the undo.
-	// See command.UndoDeletion.Ceilings.
+	// It returns nil if no partition can have lost records, or if the feature level is too low. See
+	// command.UndoDeletion.Ceilings.
 	Ceilings func(context.Context, *image.Image, *image.DeletedTopic, []command.SavedGroup) []int64
 	// Place assigns the replicas of new partitions.
 	Place func(img *image.Image, first, partitions int32, replicationFactor int16) ([]command.NewPartition, error)

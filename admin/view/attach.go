@@ -19,7 +19,7 @@ type NewAttachment struct {
 	Prefix  string `json:"prefix,omitempty"`  // prepended to the source's topic names
 }
 
-// Attachments lists the attached clusters.
+// Attachments lists the clusters whose topics this cluster serves as a read replica.
 type Attachments struct {
 	Attachments []Attachment `json:"attachments"`
 	Change      Action       `json:"change"` // whether the caller may attach and detach

@@ -21,17 +21,19 @@ type Erasure struct {
 	Topic string `json:"topic"`
 	// The current stage. The stages are, in order: rewriting, dropping, verifying, collecting, confirming, finishing,
 	// done.
-	State     string          `json:"state"`
-	Principal string          `json:"principal"`  // the user who requested the erasure
-	OrderedAt int64           `json:"ordered_at"` // when the erasure was requested, in Unix milliseconds
-	ByOffset  bool            `json:"by_offset"`  // whether the uploaded file listed offsets instead of keys
-	Entries   int64           `json:"entries"`    // number of distinct keys or offsets in the uploaded file
-	Records   int64           `json:"records"`    // number of records removed from the topic so far
-	Objects   int64           `json:"objects"`    // number of objects rewritten so far
-	Percent   int             `json:"percent"`    // percentage of the offsets that the current or last pass has read
-	Waiting   []string        `json:"waiting"`    // what the erasure is waiting for
-	Blocked   bool            `json:"blocked"`    // whether the erasure is stuck and may need an operator
-	Receipt   *ErasureReceipt `json:"receipt"`    // null until the erasure is done
+	State     string `json:"state"`
+	Principal string `json:"principal"`  // the user who requested the erasure
+	OrderedAt int64  `json:"ordered_at"` // when the erasure was requested, in Unix milliseconds
+	ByOffset  bool   `json:"by_offset"`  // whether the uploaded file listed offsets instead of keys
+	Entries   int64  `json:"entries"`    // number of distinct keys or offsets in the uploaded file
+	Records   int64  `json:"records"`    // number of records removed from the topic so far
+	Objects   int64  `json:"objects"`    // number of objects rewritten so far
+	// Percentage of the offsets that the partition leaders have read in the current stage; 100 in stages without such a
+	// scan.
+	Percent int             `json:"percent"`
+	Waiting []string        `json:"waiting"` // what the erasure is waiting for
+	Blocked bool            `json:"blocked"` // whether the erasure is stuck and may need an operator
+	Receipt *ErasureReceipt `json:"receipt"` // null until the erasure is done
 	// The salt of the receipt's input_digest. It is only in the response that starts the erasure; the cluster does not
 	// keep it.
 	Salt string `json:"salt,omitempty"`

@@ -12,13 +12,15 @@ type Groups struct {
 
 // GroupRow summarizes a group.
 type GroupRow struct {
-	Name       string  `json:"name"`
-	State      string  `json:"state"`       // Kafka's group state, such as `Stable` or `Empty`
-	Type       string  `json:"type"`        // `classic`, `consumer`, `share` or `streams`
-	Members    int     `json:"members"`     // -1 without Describe on the group
-	Topics     int     `json:"topics"`      // number of topics with committed offsets
-	Lag        int64   `json:"lag,string"`  // in offsets; -1 without Describe on the group
-	LagSeconds float64 `json:"lag_seconds"` // age of the oldest unconsumed record
+	Name    string `json:"name"`
+	State   string `json:"state"`   // Kafka's group state, such as `Stable` or `Empty`
+	Type    string `json:"type"`    // `classic`, `consumer`, `share` or `streams`
+	Members int    `json:"members"` // -1 without Describe on the group
+	// Number of topics with committed offsets, among those that the caller may describe; 0 without Describe on the group.
+	Topics int `json:"topics"`
+	// Total lag in offsets, in the topics that the caller may describe; -1 without Describe on the group.
+	Lag        int64   `json:"lag,string"`
+	LagSeconds float64 `json:"lag_seconds"` // age of the oldest unconsumed record; -1 if unknown
 }
 
 // Group describes a group, its members and its offsets.
@@ -53,13 +55,14 @@ type GroupMember struct {
 
 // GroupPartition is the position of a group in a partition.
 type GroupPartition struct {
-	Topic      string  `json:"topic"`
-	Partition  int32   `json:"partition"`
-	Committed  int64   `json:"committed,string"` // committed offset; -1 if there is none
-	Start      int64   `json:"start,string"`     // log start offset
-	End        int64   `json:"end,string"`       // high watermark
-	Lag        int64   `json:"lag,string"`       // in offsets: an upper bound on the number of records
-	LagSeconds float64 `json:"lag_seconds"`      // age of the first unconsumed record, by its timestamp
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed,string"` // committed offset; -1 if there is none
+	Start     int64  `json:"start,string"`     // log start offset
+	End       int64  `json:"end,string"`       // high watermark
+	// In offsets: an upper bound on the number of unconsumed records; -1 if unknown.
+	Lag        int64   `json:"lag,string"`
+	LagSeconds float64 `json:"lag_seconds"` // age of the first unconsumed record, by its timestamp
 	// True if `lag_seconds` is only a lower bound, because the first unconsumed record is no longer on local disk.
 	AtLeast bool   `json:"at_least"`
 	Member  string `json:"member"` // id of the assigned member; empty if there is none

@@ -11,7 +11,8 @@ type History struct {
 	Total    HistoryUse    `json:"total"`    // sum over all pages
 	Prices   *Prices       `json:"prices"`   // null unless `firn.console.prices` is set
 	Requests StoreRequests `json:"requests"`
-	// When the last verification ended, if it succeeded and covered all topics; otherwise 0.
+	// When the last verification ended, if it ran to completion, covered all topics and checked at least one object;
+	// otherwise 0. It may have found problems.
 	VerifiedAt int64          `json:"verified_at"`
 	Silent     []int32        `json:"silent"` // brokers that did not respond
 	Actions    HistoryActions `json:"actions"`
@@ -61,9 +62,11 @@ type HistoryRow struct {
 	// Age of the topic's oldest record that a restore would lose; see `age_ms` of a [Risk].
 	AtRiskMs int64 `json:"at_risk_ms"`
 	Pins     int   `json:"pins"` // number of pins
-	// When the last verification ended, if it succeeded and covered the topic; otherwise 0.
+	// When the last verification ended, if it ran to completion and covered objects of the topic; otherwise 0. It may have
+	// found problems: see `findings`.
 	VerifiedAt int64 `json:"verified_at"`
-	Findings   int   `json:"findings"` // number of problems that the last verification found in the topic
+	// Number of problems that the last verification found in the topic, among its first 1,000 findings.
+	Findings int `json:"findings"`
 }
 
 // TopicHistory describes the tiered storage of one topic.

@@ -92,7 +92,8 @@ type LinkProgress struct {
 	RecordsBehind  int64 `json:"records_behind"`
 	SecondsBehind  int64 `json:"seconds_behind"` // time since the copy last had all records
 	BytesPerSecond int64 `json:"bytes_per_second"`
-	SecondsLeft    int64 `json:"seconds_left"` // estimated time to catch up; -1 while the lag is not shrinking
+	// Estimated time to catch up; -1 if it is unknown, for example because the lag is not shrinking.
+	SecondsLeft int64 `json:"seconds_left"`
 }
 
 // LinkTopic is the status of a linked topic.
@@ -110,7 +111,7 @@ type LinkTopic struct {
 	WrittenAtSource int64 `json:"written_at_source"`
 }
 
-// LinkSkipped is a topic of the source that matches the link but cannot be copied.
+// LinkSkipped is a topic of the source that matches the link's patterns but is not copied.
 type LinkSkipped struct {
 	Topic  string `json:"topic"`
 	Reason string `json:"reason"`
@@ -158,7 +159,7 @@ type LinkEvent struct {
 
 // LinkChange is a request to promote, pause or resume topics of a link.
 type LinkChange struct {
-	Topics []string `json:"topics,omitempty"` // by default all
+	Topics []string `json:"topics,omitempty"` // the topics to change; by default all topics of the link
 	// For a promotion: how long to wait; by default 1 minute, at most 30 minutes.
 	TimeoutMs int64 `json:"timeout_ms,omitempty"`
 	Now       bool  `json:"now,omitempty"`       // for a promotion: do not wait for the source

@@ -11,8 +11,8 @@ type MessagesUpdate struct {
 	Notes []string `json:"notes,omitempty"`
 	// In the first line: the same search as a `firn consume` command, whose filters see raw bytes and ignore schemas.
 	Command string `json:"command,omitempty"`
-	// Pass it as `cursor` with the same search to continue after these messages. Omitted when nothing is left. With more
-	// than 256 partitions, only the last line has it.
+	// A token to pass as `cursor` with the same search, to continue after these messages. Omitted when nothing is left.
+	// While more than 256 partitions remain to be searched, only the last line has it.
 	Cursor string `json:"cursor,omitempty"`
 	// In the last line: `done`, `limit`, `budget` (the request reached its size or time limit) or `error`.
 	End   string `json:"end,omitempty"`
@@ -92,7 +92,7 @@ const (
 
 // NewMessage is a record to produce.
 type NewMessage struct {
-	// By default chosen from the key, as in Kafka's Java client.
+	// The partition to write to. By default it is chosen from the key, as in Kafka's Java client.
 	Partition     *int32      `json:"partition,omitempty"`
 	Key           *string     `json:"key"`
 	Value         *string     `json:"value"`

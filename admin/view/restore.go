@@ -27,7 +27,8 @@ type RestorePreview struct {
 	// The Kafka Streams applications whose state would be ahead of their input after `--rewind-groups complete`. Empty in
 	// an estimate.
 	ChangelogsAhead []RestoreChangelog `json:"changelogs_ahead"`
-	Point           *RestorePoint      `json:"point,omitempty"` // only if a restore would use the continuous backup
+	// The restore point that a restore would use; omitted if it would not use the continuous backup.
+	Point *RestorePoint `json:"point,omitempty"`
 	// The records that a restore from the bucket would lose, in the whole cluster.
 	Risk *Risk `json:"risk"`
 }
@@ -69,8 +70,8 @@ type RestoreCheckpoint struct {
 // RestoreTopic describes a topic after a restore.
 type RestoreTopic struct {
 	Name string `json:"name"`
-	// `restored`; `empty` if it is not tiered; `missing` if it is newer than the checkpoint; `revived` if it was deleted
-	// after the checkpoint.
+	// What a restore would do to the topic: `restored`; `empty` if it is not tiered; `missing` if it is newer than the
+	// checkpoint; `revived` if it was deleted after the checkpoint.
 	Fate     string `json:"fate"`
 	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
 	Bytes    int64  `json:"bytes"`           // total size of the restored records

@@ -10,13 +10,14 @@ type Scrub struct {
 
 // BrokerScrub reports one broker's last requested check of its sealed segments for corruption.
 type BrokerScrub struct {
-	Broker       int32  `json:"broker"`
-	Error        string `json:"error,omitempty"` // why the broker did not respond
-	RequestedAt  int64  `json:"requested_at"`    // 0 if there was no request since the broker started
-	Running      bool   `json:"running"`
-	Bytes        int64  `json:"bytes"`
-	CheckedBytes int64  `json:"checked_bytes"`
-	Failed       int    `json:"failed"` // number of segments, logs and log directories that failed the check
+	Broker int32  `json:"broker"`
+	Error  string `json:"error,omitempty"` // why the broker did not respond
+	// When the scrub was requested; 0 if there was no request since the broker started.
+	RequestedAt  int64 `json:"requested_at"`
+	Running      bool  `json:"running"`
+	Bytes        int64 `json:"bytes"`
+	CheckedBytes int64 `json:"checked_bytes"`
+	Failed       int   `json:"failed"` // number of segments, logs and log directories that failed the check
 	// The first 100 failures, without topics that the caller may not describe.
 	Findings []ScrubFinding `json:"findings"`
 }

@@ -2,7 +2,8 @@ package view
 
 // StreamsGroup contains the status and the tasks of a streams group.
 type StreamsGroup struct {
-	Status  []string        `json:"status"` // why the group does not run its tasks; empty if it does
+	// Conditions that hold the group up, such as missing topics, a delayed assignment or a requested shutdown.
+	Status  []string        `json:"status"`
 	Threads []StreamsThread `json:"threads"`
 }
 

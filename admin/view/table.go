@@ -4,7 +4,7 @@ package view
 // from zero when a broker takes over the export.
 type TopicTable struct {
 	Table    string `json:"table"`    // NAMESPACE.TABLE
-	Location string `json:"location"` // empty until the first export has ended
+	Location string `json:"location"` // where the table's files are stored; empty until an export has reported it
 	Broker   int32  `json:"broker"`   // the exporting broker, which leads partition 0; -1 if there is none
 	// `starting` until the first export has ended; `current`; `incomplete` if there are more misfits than
 	// `firn.export.max.misfits`; `waiting` if the export has reached hidden records; `failing`; or `unknown` if the broker

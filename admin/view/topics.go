@@ -29,8 +29,9 @@ type TopicRow struct {
 	GroupCount  int        `json:"group_count"`  // number of groups with committed offsets in it
 	Groups      []GroupLag `json:"groups"`       // the three groups with the highest lag
 
-	Attached bool   `json:"attached,omitempty"` // whether the topic is served from another cluster's bucket
-	Link     string `json:"link,omitempty"`     // name of the link that copies the topic; omitted after its promotion
+	Attached bool `json:"attached,omitempty"` // whether the topic is served from another cluster's bucket
+	// Name of the link that copies the topic; omitted once the topic is promoted.
+	Link string `json:"link,omitempty"`
 }
 
 // GroupLag is the lag of a group in one topic.
@@ -56,9 +57,11 @@ type Topic struct {
 	Partitions []TopicPartition `json:"partitions"`
 	Silent     []int32          `json:"silent"` // brokers that did not respond
 	Actions    TopicActions     `json:"actions"`
-	Table      *TopicTable      `json:"table,omitempty"` // only with `firn.export.table`
+	// The status of the topic's Iceberg table; only with `firn.export.table`.
+	Table *TopicTable `json:"table,omitempty"`
 
-	Source *TopicSource `json:"source,omitempty"` // only for an attached topic
+	// The cluster and topic that it is served from; only for an attached topic.
+	Source *TopicSource `json:"source,omitempty"`
 }
 
 // TopicActions lists the operations that the caller can perform on a topic.

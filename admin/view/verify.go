@@ -16,8 +16,8 @@ type Verification struct {
 	Verified   int              `json:"verified"`   // number of partitions verified so far
 	Objects    int64            `json:"objects"`    // number of objects checked
 	Bytes      int64            `json:"bytes"`      // bytes read from these objects
-	StartedAt  int64            `json:"started_at"` // 0 if no verification has run
-	EndedAt    int64            `json:"ended_at"`   // 0 if it has not ended
+	StartedAt  int64            `json:"started_at"` // when the verification started; 0 if none has run
+	EndedAt    int64            `json:"ended_at"`   // when the verification ended; 0 if it has not ended
 	Found      map[string]int64 `json:"found"`      // number of findings by kind
 	Findings   []Finding        `json:"findings"`   // the first 1,000 findings
 	// Why the verification cannot continue at the moment, or was stopped.
@@ -68,6 +68,7 @@ type Garbage struct {
 	Due         int    `json:"due"`             // ready to be deleted
 	At          int64  `json:"at"`              // time of the controller's last check; 0 if none since it started
 	Error       string `json:"error,omitempty"` // why the last collection failed
-	// True in the response to a request with `without_checkpoint=true`, if the controller supports that option.
+	// Confirms that the controller has honored the request's `without_checkpoint=true`. Omitted if the request lacks that
+	// option, or the controller does not support it.
 	WithoutCheckpoint bool `json:"without_checkpoint,omitempty"`
 }

@@ -60,8 +60,8 @@ func (h *Handlers) admit(ctx context.Context, req *wire.Request, budget *memory.
 	return h.withReservation(ctx, req, cost, handle)
 }
 
-// authorizeEarly checks the permissions that concern a whole request. Handlers check the permissions for individual
-// entries.
+// authorizeEarly checks the permissions that need no decoding of the request: the API's cluster permission, or Read on
+// the group of a member's request. Handlers check all other permissions.
 func (h *Handlers) authorizeEarly(req *wire.Request, size wire.Size) error {
 	if needed := h.rights[req.Key]; !needed.open {
 		return needed.check(h.caller(req))

@@ -7,7 +7,7 @@ import (
 )
 
 // agreed returns the cluster-wide value of a setting, so that the result of a request does not depend on the node that
-// handles it. It falls back to own, the value in this node's options.
+// handles it. If the cluster has no such value, it returns own, the value in this node's options.
 func agreed[T bool | int16 | int32](h *Handlers, name string, own T) T {
 	return settings.AgreedOr(h.options.Layers(h.options.Metadata.Image()), name, own)
 }

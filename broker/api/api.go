@@ -54,9 +54,9 @@ type Options struct {
 	Audit *audit.Log
 	// Forwarder sends requests to the controller. If it is nil, they are handled locally.
 	Forwarder Forwarder
-	// Routes returns a substitute image from which to report partition leaders while this broker cannot follow the
-	// metadata log, and nil at other times. rejected is true if the client's records were rejected because the broker is
-	// cut off (wire.Conn.Rejected). The field may be nil.
+	// Routes returns a substitute image from which to report partition leaders when this broker's own metadata may be out
+	// of date, or nil to use the broker's own image. rejected is true if the client's records were rejected because the
+	// broker is cut off (wire.Conn.Rejected); the image may then include presumed leaders. The field may be nil.
 	Routes func(rejected bool) *image.Image
 	// Questions serves internal RPCs from other brokers. It may be nil.
 	Questions Questions
@@ -90,10 +90,11 @@ type Options struct {
 	Quorum         Quorum
 	// HTTP returns this node's HTTP listener. If it is nil, none is advertised.
 	HTTP func() httpaddr.Listener
-	// RegistryListener returns the listener of this node's schema registry, and whether it is open. The field is nil if
-	// the node has no such listener.
+	// RegistryListener returns the listener of this node's schema registry, or false if the node has no such listener
+	// open. The field may be nil.
 	RegistryListener func() (httpaddr.Listener, bool)
-	// MetadataAge returns how long this node has been out of contact with the controller. It may be nil.
+	// MetadataAge returns how long this node has been out of contact with the controller. It returns 0 until that time
+	// reaches the session timeout, before the first contact, and on the controller itself. The field may be nil.
 	MetadataAge func() time.Duration
 	// Features are firn's own features that this binary supports, in addition to Kafka's.
 	Features []command.FeatureRange
@@ -120,7 +121,8 @@ type Options struct {
 	// ExportsTables is true if topics may set firn.export.table. It is false on an embedded node, which cannot start the
 	// export process.
 	ExportsTables bool
-	// WritesTable reports whether a topic's last export to its table succeeded. It must be set if ExportsTables is true.
+	// WritesTable reports whether a topic is known to write to its table: an export has reported the table's location, and
+	// the export is not failing. It must be set if ExportsTables is true.
 	WritesTable func(ctx context.Context, img *image.Image, topic *image.Topic) bool
 }
 

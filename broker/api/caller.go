@@ -15,8 +15,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// caller identifies the sender of a request for authorization. It stays valid after the request's frame is released.
-// Without an authorizer, connAuthorization is nil and everything is allowed.
+// caller identifies the sender of a request for authorization. It stays valid after the request's frame is released. If
+// connAuthorization is nil, as it is without an authorizer and for some internal requests, everything is allowed.
 type caller struct {
 	*connAuthorization
 	key int16 // the API key, for the audit log

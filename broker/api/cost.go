@@ -7,8 +7,10 @@ import "github.com/firnlog/firn/broker/wire"
 type price struct {
 	outer, inner int64 // bytes per entry of a top-level list, and of a nested list
 	name         int64 // bytes per byte of wire.Size.Names
-	lossy        int64 // bytes per name containing U+FFFD, which makes the handler search all groups or transactions
-	// member is true if the request starts with a group id, and the caller needs Read permission on that group.
+	// Bytes per name that contains U+FFFD; resolving such a name searches all groups or transactions (see groupNamed).
+	lossy int64
+	// member is true for a group member's request that starts with the group id. authorizeEarly can then check Read on the
+	// group before the request is decoded.
 	member bool
 	// parks is true if the response waits for other group members. During that wait, the group coordinator accounts for
 	// the request's memory.

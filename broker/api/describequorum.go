@@ -22,15 +22,17 @@ const controllerListener = "CONTROLLER"
 
 // Quorum describes the metadata quorum and changes its voters.
 type Quorum interface {
-	// Quorum returns the quorum's state. Without a leader, it returns this node's local view.
+	// Quorum returns the quorum's state as its leader sees it. If no leader responds, it returns this node's local view,
+	// with kafka.NoBroker as the leader.
 	Quorum(ctx context.Context) (image.Quorum, error)
 	// AddVoter adds a node that becomes a voter once it has caught up with the metadata log. If timeout is not 0, AddVoter
 	// waits that long for the node to catch up, and undoes the addition on a timeout.
 	AddVoter(ctx context.Context, id kafka.BrokerID, address string, timeout time.Duration) error
 	// RemoveVoter removes a voter. directory is the id of its metadata directory.
 	RemoveVoter(ctx context.Context, id kafka.BrokerID, directory kafka.UUID) error
-	// CheckLevel returns an error unless all other running nodes, and all controller-only nodes whether running or not,
-	// support the feature level.
+	// CheckLevel checks whether a feature can be raised to level. It returns an error if another running node does not
+	// support the level, or if a controller-only node has not recently reported its supported levels. In a cluster, it
+	// must be called on the active controller.
 	CheckLevel(name string, level int16) error
 }
 

@@ -16,7 +16,7 @@ import (
 // Elections chooses partition leaders.
 type Elections interface {
 	// ElectUnclean returns the changes that elect leaders for the leaderless partitions in wanted, even if that loses
-	// acknowledged records.
+	// acknowledged records. It skips partitions without a candidate, and elects no leaders on a standalone node.
 	ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
 	// ElectPreferred returns the changes that move each wanted partition's leadership to its first replica, if that
 	// replica is in sync, healthy and able to lead. It skips leaderless partitions.
@@ -95,7 +95,8 @@ func possible(err error) bool {
 	return errors.Is(err, kafka.EligibleLeadersNotAvailable) || errors.Is(err, kafka.PreferredLeaderNotAvailable)
 }
 
-// elected reports whether a partition that needed an election now has the wanted leader.
+// elected reports whether a partition that needed an election has the wanted leader in the image after. before is the
+// result of the function election for the image before the election.
 func elected(after *image.Image, tp kafka.TopicPartition, before error) bool {
 	partition, found := after.Partition(tp)
 	switch {

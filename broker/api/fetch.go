@@ -36,7 +36,7 @@ type fetchCall struct {
 	response           wire.FetchResponse
 	partitionResponses []wire.FetchPartitionResponse
 	hints              leaderHints
-	quotas             *quota.Client // nil if no quota applies
+	quotas             *quota.Client // the consumer's quotas; nil for a follower, or if no quota applies
 }
 
 // fetchCalls is a pool of reusable fetchCall values.

@@ -75,7 +75,7 @@ func (k sessionKey) entryBytes() int64 { return 400 + int64(len(k.topic)) }
 type sessionEntry struct {
 	subscription   replica.Subscription
 	wanted         fetchPartition
-	topic          string // the topic's name, once resolved; for sessions that use topic ids
+	topic          string // the topic's name, once resolved; staleID uses it to detect a recreated topic
 	missing        bool   // the last lookup did not find the partition
 	highWatermark  int64
 	logStartOffset int64
@@ -225,7 +225,7 @@ func eachPartition(request *kmsg.FetchRequest, visit func(fetchPartition)) {
 // sessionCache holds the fetch sessions of all clients. Consumer sessions are limited in number and in total memory.
 type sessionCache struct {
 	slots  int
-	memory *memory.Ledger // may be nil
+	memory *memory.Ledger // accounts for the memory of consumer sessions; may be nil
 
 	mu        sync.Mutex // guards the fields below; acquired before fetchSession.mu
 	sessions  map[int32]*fetchSession

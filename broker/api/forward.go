@@ -190,7 +190,7 @@ func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
 const (
 	forwardedAnonymous  = 1
 	forwardedWithCaller = 2
-	forwardedWithFence  = 3 // see withUndoFence
+	forwardedWithFence  = 3 // a forwarded DeleteTopics request that withUndoFence has wrapped
 )
 
 // The flags of the forwarding broker's authorization policy for the client.

@@ -51,8 +51,8 @@ func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request)
 	})
 }
 
-// dependsOnImage reports whether the outcome of a change depends on the current settings, so that it needs up-to-date
-// metadata. All other changes must work on a broker with stale metadata, because they may be needed to repair that
+// dependsOnImage reports whether a settings change needs up-to-date metadata: a change to a topic, or an APPEND or
+// SUBTRACT. All other changes must work on a broker with stale metadata, because they may be needed to repair that
 // broker.
 func dependsOnImage(asked kmsg.IncrementalAlterConfigsRequestResource) bool {
 	return asked.ResourceType == kmsg.ConfigResourceTypeTopic ||

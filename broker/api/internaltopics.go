@@ -17,7 +17,8 @@ import (
 type InternalTopic struct {
 	Partitions        int32
 	ReplicationFactor int16 // the target; a new topic gets at most one replica per live broker
-	MinInsyncReplicas int16 // capped at the replication factor; 0 inherits the broker's setting
+	// The topic's min.insync.replicas, capped at the replication factor; 0 inherits the broker's setting.
+	MinInsyncReplicas int16
 	Configs           map[string]string
 }
 

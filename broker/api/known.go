@@ -9,9 +9,10 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// decodeNamed is like decode, but also catches up with the metadata if the request names an unknown topic or partition.
-// The client may have learned of the topic from another broker, and many clients give up on an unknown topic. This
-// blocks subsequent requests on the connection, whose responses would have to wait for this one anyway.
+// decodeNamed is like decode, but also catches up with the metadata if the request names an unknown topic or partition,
+// asks for all topics, or needs this broker to lead a partition that it does not lead. The client may have newer
+// metadata from another broker, and many clients give up on an unknown topic. This blocks subsequent requests on the
+// connection, whose responses would have to wait for this one anyway.
 func decodeNamed[T kmsg.Request](h *Handlers, req *wire.Request, into T) (T, error) {
 	request, err := decode(req, into)
 	if err == nil {
@@ -35,7 +36,7 @@ func (h *Handlers) catchUp(conn *wire.Conn) {
 type named struct {
 	handlers *Handlers
 	image    *image.Image
-	missing  bool // a lookup failed, so the metadata may be stale
+	missing  bool // the request needs fresh metadata, because a lookup failed or it asks for all topics
 }
 
 func (n *named) look(request kmsg.Request) {

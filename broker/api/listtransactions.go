@@ -25,7 +25,8 @@ func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.R
 		return malformed(err)
 	}
 	c := h.caller(req)
-	if journals := wire.InquiredJournals(request); len(journals) > 0 { // an inquiry from another broker
+	// Another broker asks about the transactions in these __transaction_state partitions.
+	if journals := wire.InquiredJournals(request); len(journals) > 0 {
 		if err := c.need(access.ClusterAction, acl.Cluster()); err != nil {
 			return rejected(req, request, err)
 		}

@@ -53,8 +53,8 @@ func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
 	})
 }
 
-// metadataResponse builds the response from the newest metadata image. failed maps topic names to the error codes of
-// their auto-creation.
+// metadataResponse builds the response from the image that h.leaders returns. failed maps topic names to the error
+// codes of their auto-creation.
 func (h *Handlers) metadataResponse(c caller, request *kmsg.MetadataRequest, conn *wire.Conn,
 	failed map[string]int16,
 ) *kmsg.MetadataResponse {

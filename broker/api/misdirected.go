@@ -62,7 +62,8 @@ func (h *Handlers) ledElsewhere(conn *wire.Conn, code kafka.Errno, name string, 
 	return p != nil && p.Leader != kafka.NoBroker && p.Leader != h.options.BrokerID
 }
 
-// misdirected reports whether other brokers lead all partitions of the request.
+// misdirected reports whether all partitions of the request were rejected because other brokers lead them (see
+// ledElsewhere).
 func (c *produceCall) misdirected() bool {
 	if !c.failed {
 		return false
@@ -78,7 +79,8 @@ func (c *produceCall) misdirected() bool {
 	return true
 }
 
-// misdirected reports whether other brokers lead all partitions of a consumer's request.
+// misdirected reports whether all partitions of a consumer's fetch were rejected because other brokers lead them (see
+// ledElsewhere).
 func (c *fetchCall) misdirected() bool {
 	if c.replicates || len(c.results) == 0 {
 		return false

@@ -28,8 +28,9 @@ func (w *ownWrites) await(replicas *replica.Manager, timeout time.Duration) <-ch
 	return w.commit.Done()
 }
 
-// unseen returns an error if p's earlier appends were not committed in time. Call it after the wait has ended. Failing
-// is safer than responding without those records, because the client retries an error but trusts a result.
+// unseen returns an error if the wait for p's earlier appends has failed, for example by timing out. Call it after the
+// wait has ended. Failing is safer than responding without those records, because the client retries an error but
+// trusts a result.
 func (w *ownWrites) unseen(p *replica.Partition) error {
 	for i := range w.items {
 		if w.items[i].Partition != p {

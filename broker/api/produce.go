@@ -254,8 +254,8 @@ func (c *produceCall) fail(result *wire.ProducePartitionResponse, p *replica.Par
 	}
 }
 
-// logStartFor returns the log start offset to report with an error. As in Kafka, it is −1 for errors that are raised
-// before the log validates the records.
+// logStartFor returns the log start offset to report with a Produce error. It is −1 if p is nil or has no open log and,
+// as in Kafka, for errors such as lost leadership, an oversized or corrupt batch, or a storage failure.
 func logStartFor(p *replica.Partition, err error) int64 {
 	if p == nil || errors.Is(err, record.ErrNotOneBatch) {
 		return -1

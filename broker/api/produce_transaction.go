@@ -188,8 +188,8 @@ func (c *produceCall) unverified(entry int, err error) error {
 	return err
 }
 
-// verifiedFor returns the verification result of a request entry, or the zero value if it needed none. Call it in
-// request order.
+// verifiedFor returns the verification result of a request entry, or the zero value if no verification was begun for
+// it. Call it in request order.
 func (c *produceCall) verifiedFor(entry int) verifiedPartition {
 	for len(c.verified) > 0 && c.verified[0].entry < entry {
 		c.verified = c.verified[1:]

@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/internal/memory"
 )
 
-// reservation is the working memory reserved for one request. A request that merely waits releases it, so as not to
-// delay other requests, and is accounted for in the ledger of waiting requests instead.
+// reservation is the working memory reserved for one request. A request that has to wait can release it with park, so
+// as not to delay other requests, and is then accounted for in the ledger of waiting requests instead.
 type reservation struct {
 	release func() // releases the reserved working memory
 	waiting *memory.Ledger

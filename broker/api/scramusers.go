@@ -145,7 +145,7 @@ func userChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) (changes []user
 // commitUsers atomically commits the changes that have no error, and returns the commit's error. It sets the err field
 // of a change that deletes an unknown credential.
 func (h *Handlers) commitUsers(ctx context.Context, who audit.Who, changes []userChange) error {
-	// An empty command brings the image up to date, so that an existing user is never reported as unknown.
+	// Commit an empty command first to bring the image up to date, so that an existing user is not reported as unknown.
 	var cmd command.AlterCredentials
 	if _, err := h.options.Metadata.Propose(ctx, cmd); err != nil {
 		return err

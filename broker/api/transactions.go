@@ -17,8 +17,8 @@ const (
 	bumpingTransactions int16 = 2
 )
 
-// The first API versions that support PRODUCER_FENCED. Older clients get INVALID_PRODUCER_EPOCH, which is also fatal
-// for them.
+// The first API versions that support PRODUCER_FENCED. producerFencedFrom applies to AddPartitionsToTxn,
+// AddOffsetsToTxn and EndTxn. Older clients get INVALID_PRODUCER_EPOCH, which is also fatal for them.
 const (
 	producerFencedFrom               = 2
 	initProducerIDProducerFencedFrom = 4

@@ -65,7 +65,8 @@ func readUndoFence(ctx context.Context, data []byte) (context.Context, []byte, e
 }
 
 // undoFence returns the value for command.DeleteTopic.Fence, which keeps a delayed command from deleting a topic that
-// an undo has since restored. It returns an error if the request was forwarded before the topic's latest undo.
+// an undo has since restored. The value is 0 below feature level feature.UndoFence. It returns an error if the broker
+// that forwarded the request had not seen the topic's latest undo.
 func undoFence(ctx context.Context, img *image.Image, topic *image.Topic) (kafka.LeaderEpoch, error) {
 	if known, forwarded := ctx.Value(knownUndosKey{}).(knownUndos); forwarded && known[topic.ID] < topic.FirstEpoch {
 		return 0, command.UndoneError(topic.Name)

@@ -31,7 +31,8 @@ type Bounds struct {
 	End           int64 // the log end offset
 	Cleaned       int64 // below it the log cleaner may have removed tombstones
 	Replicated    bool  // another broker has a replica
-	AlwaysInSync  bool  // the log has never missed or lost a committed record
+	// This replica has been in the ISR, without a restart, since the first leader epoch, so it has every committed record.
+	AlwaysInSync bool
 }
 
 // Journal is this broker's replica of one partition of an internal topic.
@@ -43,7 +44,7 @@ type Journal interface {
 	// Read returns whole batches below the high watermark, starting with the batch that contains offset. It returns up to
 	// maxBytes, but includes the first batch even if it is larger. At the high watermark it returns no data.
 	Read(ctx context.Context, offset int64, maxBytes int) ([]byte, error)
-	// Bounds returns a consistent snapshot of the offsets.
+	// Bounds returns the journal's current offsets, or the zero value if its log is not open.
 	Bounds() Bounds
 	// EpochEnd returns the largest leader epoch at or below epoch, and its end offset, like OffsetForLeaderEpoch.
 	EpochEnd(epoch kafka.LeaderEpoch) epochs.End

@@ -46,7 +46,7 @@ type Runtime struct {
 
 	mu         sync.RWMutex // guards the fields below
 	topic      kafka.TopicID
-	partitions int32            // 0 as long as the topic does not exist
+	partitions int32            // the internal topic's partition count; 0 as long as the topic does not exist
 	shards     map[int32]*Shard // partitions that this broker leads
 	followed   map[int32]*Shard
 	last       map[int32]*Shard // the latest shard of each partition, in any state
@@ -107,7 +107,7 @@ func (r *Runtime) SetTopic(id kafka.TopicID, partitions int32) {
 }
 
 // Lead makes this broker the leader of a partition in an epoch. A new shard replaces any earlier one, and loads in the
-// background. A second call with the same epoch keeps the shard.
+// background. A second call with the same epoch keeps the shard. After Drain, Lead starts no new shard.
 func (r *Runtime) Lead(partition int32, epoch kafka.LeaderEpoch, journal Journal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,8 +180,8 @@ func (r *Runtime) Advanced(partition int32) {
 	}
 }
 
-// Applied returns the offset up to which a partition's view has applied the journal. Tombstones at or above it must not
-// be compacted away.
+// Applied returns the offset up to which a partition's view has applied the journal, or 0 if this broker neither leads
+// nor follows the partition. Tombstones at or above it must not be compacted away.
 func (r *Runtime) Applied(partition int32) int64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

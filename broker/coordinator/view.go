@@ -106,7 +106,7 @@ func parseApplied(stored []byte) (applied int64, epoch kafka.LeaderEpoch, err er
 	return int64(binary.BigEndian.Uint64(stored[1:])), kafka.LeaderEpoch(binary.BigEndian.Uint32(stored[9:])), nil
 }
 
-// open reads the view's applied offset and staged keys. exists is false if it has never been written.
+// open reads the view's applied offset and staged keys. exists is false if the store has no view of the journal.
 func (v *view) open() (exists bool, err error) {
 	v.staged.reset()
 	stored, err := v.store.Get(v.key(appliedKind, nil))

@@ -8,8 +8,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// initialBackoff is the first retry delay. It is roughly the difference in time with which a metadata change reaches
-// different brokers.
+// initialBackoff is a partition's first retry delay after a transient error. It is roughly how much later one broker
+// may learn of a metadata change than another.
 const initialBackoff = 10 * time.Millisecond
 
 // backoffAfter returns a partition's retry delay after an error. last is the previous delay, and backoff the maximum.

@@ -24,7 +24,7 @@ const (
 // Failure describes an ongoing failure to replicate from a leader.
 type Failure struct {
 	Leader kafka.BrokerID
-	// Partition is zero if the leader does not respond, which affects all its partitions.
+	// Partition is the failing partition. It is zero if the leader does not respond, which affects all its partitions.
 	Partition kafka.TopicPartition
 	For       time.Duration
 	Err       error

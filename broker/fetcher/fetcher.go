@@ -61,8 +61,8 @@ type Options struct {
 	BrokerEpoch func() int64
 	// Open connects to a leader.
 	Open func(ctx context.Context, leader kafka.BrokerID) (Line, error)
-	// Changed signals that Take should be called. Take returns the partitions whose leadership has changed since its
-	// previous call.
+	// Changed signals that Take should be called. Take returns the partitions that the Fetcher must look at again, for
+	// example because their leader has changed since the previous call.
 	Changed <-chan struct{}
 	Take    func() []Partition
 }

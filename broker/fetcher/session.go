@@ -18,24 +18,28 @@ import (
 type session struct {
 	id, epoch  int32 // for the next request; epoch 0 asks for a new session
 	partitions map[kafka.TopicIDPartition]*followed
-	responses  uint64      // counts the responses for which the leader created no session
-	wanted     int         // number of partitions to fetch
-	changed    []*followed // partitions that may have to be in the next request
-	served     []*followed // scratch buffer for worker.handOut
+	// responses counts the responses for which the leader created no session. It is the clock for followed.advanced.
+	responses uint64
+	wanted    int         // number of partitions to fetch
+	changed   []*followed // partitions that may have to be in the next request
+	served    []*followed // scratch buffer for worker.handOut
 }
 
 // followed is a partition that a worker replicates, with its state in the fetch session.
 type followed struct {
 	partition  Partition
 	next, sent replica.NextFetch
-	wanted     bool   // the partition is to be fetched
-	listed     bool   // the partition is in the leader's session, with the values in sent
-	changed    bool   // the partition is in session.changed
-	left       bool   // the partition was removed from this worker
-	advanced   uint64 // session.responses when the fetch offset last changed
+	wanted     bool // the partition is to be fetched
+	listed     bool // the partition is in the leader's session, with the values in sent
+	changed    bool // the partition is in session.changed
+	left       bool // the partition was removed from this worker
+	// advanced is the value of session.responses when the fetch offset last changed. A request for a new session lists the
+	// partitions with the lowest value first, so that none is starved.
+	advanced uint64
 
-	lastBackoff time.Duration // its last backoff; 0 after a successful response
-	failed      bool          // the partition is backing off after a failure
+	// The partition's last backoff; reset to 0 by a successful response, or when the Fetcher updates the partition.
+	lastBackoff time.Duration
+	failed      bool // the partition is backing off after a failure
 }
 
 func newSession() session { return session{partitions: map[kafka.TopicIDPartition]*followed{}} }

@@ -32,11 +32,15 @@ type worker struct {
 	order []order
 	hurry context.CancelFunc // cancels untilOrders
 	// Only the worker changes connectionErr and failures, so it reads them without the lock.
-	connectionErr error // the last request's error, or nil
+	// connectionErr is the error of the last failed dial or request. It is cleared when a fetch succeeds or the worker has
+	// nothing to fetch.
+	connectionErr error
 	failures      map[*followed]partitionFailure
 
-	begun       time.Time
-	responseDue atomic.Int64 // when the response becomes overdue, in nanoseconds since begun; 0 if none is awaited
+	begun time.Time
+	// responseDue is when the leader's response becomes overdue, in nanoseconds since begun, or 0 if none is awaited.
+	// Retries after a connection failure do not postpone it.
+	responseDue atomic.Int64
 
 	untilOrders context.Context // canceled when partitions change, which interrupts the worker's waits
 	line        Line            // nil while disconnected

@@ -170,8 +170,8 @@ func (r *registry) writeOffsets(s *slot, producer *coordinator.Producer, list []
 	}
 	for _, one := range list {
 		s.appended[string(one.Key)] = end
-		// A tombstone may delete the last offset of a group that exists only through its offsets, so the slot may no longer
-		// match the view.
+		// A tombstone may delete the last offset of a group that has no other records, and so the group itself. The slot must
+		// then not be kept in the cache of idle groups.
 		s.asLoaded = s.asLoaded && one.Value != nil
 	}
 	r.await(s, end, func(err error) {

@@ -41,8 +41,8 @@ type Options struct {
 	ShareIntervals func(group string) consumer.Intervals
 	// AwaitTopics waits until Cluster has every topic whose creation any broker had acknowledged before the call.
 	AwaitTopics func(context.Context) error
-	// Recall returns offsets from another source, such as a checkpoint, for a journal that has lost its records. It may be
-	// nil.
+	// Recall returns the offsets and share group states, such as those in a checkpoint, with which to refill a journal
+	// that may have lost its records. The result may be empty. If Recall is nil, journals are not refilled.
 	Recall     func(ctx context.Context, journal int32) ([]Committed, error)
 	Undo       Undo    // if nil, the offsets of deleted topics are not saved for an undo
 	Sources    Sources // if nil, no topic is treated as a read replica's topic
@@ -57,7 +57,7 @@ type Options struct {
 type Coordinator struct {
 	options Options
 	runtime *coordinator.Runtime
-	sweep   chan struct{} // signalled when unswept is not empty
+	sweep   chan struct{} // wakes the background sweep for offsets of deleted topics
 	// sweeping is true while a journal may hold offsets of deleted topics that have not yet been saved for an undo. It is
 	// changed with mu held.
 	sweeping atomic.Bool

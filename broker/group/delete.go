@@ -169,8 +169,9 @@ func (r *registry) offsetKeys(s *slot) ([][]byte, error) {
 	return keys, nil
 }
 
-// remove deletes an empty group and the offsets with the given keys, and calls done once the view has applied that. It
-// deletes the offsets first, so that the call can be repeated after a failure.
+// remove deletes an empty group, its share partition states, and the offsets with the given keys. Unless it returns an
+// error, it calls done once the view has applied the deletion or the deletion has failed. The group's own records are
+// deleted last, so that the call can be repeated after a failure.
 func (r *registry) remove(s *slot, keys [][]byte, done func(error)) error {
 	if err := r.deleteShareStates(s, func(kafka.TopicID) bool { return true }); err != nil {
 		return err

@@ -37,8 +37,9 @@ func (c *Coordinator) StartCopy(group string) (Copy, error) {
 
 // CopyResult lists the source's offsets that Store could not store yet.
 type CopyResult struct {
-	Pending  []SourceOffset
-	unstored map[kafka.TopicPartition]SourceOffset // offsets for which SourceOffset.Safe was stored instead
+	Pending []SourceOffset
+	// unstored holds the source's offsets that were held back because they are ahead of their SourceOffset.Safe.
+	unstored map[kafka.TopicPartition]SourceOffset
 }
 
 // storedTopic holds a group's stored offsets in one topic, by partition.

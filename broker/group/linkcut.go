@@ -84,7 +84,8 @@ func (c Copy) StoreCuts(ctx context.Context) error {
 		var list []coordinator.Record
 		staged := r.stagedOffsets(c.group)
 		err := r.eachOffset(c.group, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
-			// A newer record would win over an open transaction's offset.
+			// Skip offsets with a commit in flight or in an open transaction, because the rewritten record would override that
+			// commit.
 			if _, appended := s.appended[string(encoded)]; appended || staged[string(encoded)] {
 				return nil
 			}

@@ -12,7 +12,8 @@ import (
 )
 
 // removeDeleted deletes the copied offsets that the link's source has deleted, and the group itself if that leaves it
-// without offsets and members. It does nothing if the group was used in this cluster.
+// without offsets and members. It does nothing for a share group, or if the group was used in this cluster or has
+// offset writes in progress.
 func (c Copy) removeDeleted(ctx context.Context, offsets []SourceOffset) error {
 	deleted := deletedIn(offsets)
 	if len(deleted) == 0 {
@@ -47,8 +48,9 @@ func (c Copy) removeDeleted(ctx context.Context, offsets []SourceOffset) error {
 	})
 }
 
-// removeDeletedShare removes a share group if the source has deleted all its start offsets. Otherwise it returns the
-// start offsets to store. Deletions are ignored if the group was used in this cluster.
+// removeDeletedShare removes a share group that has no members and no writes in flight, if the link's source has
+// deleted all its start offsets. Otherwise it returns the start offsets to store. removed is also true if the group
+// does not exist and starts lists only deletions. Deletions are ignored if the group was used in this cluster.
 func (c Copy) removeDeletedShare(r *registry, s *slot, starts []SourceOffset) (
 	rest []SourceOffset, removed bool, err error,
 ) {

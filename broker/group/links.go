@@ -28,11 +28,14 @@ type Links interface {
 
 // LinkedPartition is the link state of a partition that a link copies or has copied.
 type LinkedPartition struct {
-	Linked      bool  // the topic has a link and is not promoted
+	// Linked is true if the topic has a link whose promotion has not been decided. For a promoted topic that is being
+	// linked again, it stays false while that may still fail.
+	Linked      bool
 	LinkedAt    int64 // when the topic was linked, in Unix milliseconds; 0 unless Linked
 	LeaderEpoch kafka.LeaderEpoch
-	// PromotedAt is the time of the last promotion in Unix milliseconds, or 0. Records from CutOffset on were written in
-	// this cluster after it, with a leader epoch of at least CutEpoch.
+	// PromotedAt is the time of the last promotion in Unix milliseconds, or 0 if there was none or the partition was added
+	// after it. Records from CutOffset on were written in this cluster after the promotion, with a leader epoch of at
+	// least CutEpoch.
 	PromotedAt int64
 	CutOffset  int64
 	CutEpoch   kafka.LeaderEpoch
@@ -40,12 +43,17 @@ type LinkedPartition struct {
 
 // Lookup is a request for a group's current offsets at the sources of links.
 type Lookup struct {
-	Group  string
-	Share  bool
-	Topics []string // nil means all topics, as admin tools request; such a lookup does not wait for an unavailable source
-	// This cluster already stores offsets of the group in Topics or, if Topics is nil, the group exists here.
+	Group string
+	Share bool
+	// Topics lists the topics to look up. Nil means all topics, as admin tools request. Such a lookup skips a source that
+	// is known to be failing.
+	Topics []string
+	// HasCopy is true if this cluster already stores offsets of the group in Topics or, if Topics is nil, if the group
+	// exists here.
 	HasCopy bool
-	Members bool // the group has members in this cluster
+	// Members is true if the group has members in this cluster, or one is about to join. It is not set for a share group,
+	// or if Topics is nil.
+	Members bool
 	Joins   bool // a member is about to join, and will fetch these offsets next
 	Stable  bool // the client asks for stable offsets, as most consumers and few tools do
 	// Copied lists the partitions of Topics whose local offsets are copies that the link still updates.

@@ -114,8 +114,9 @@ func (c Copy) planStarts(group *share.Group, name string, starts []SourceOffset,
 	return updates
 }
 
-// startAfter returns the share start offset to store for o. stored is the start offset previously copied from the
-// source.
+// startAfter returns the share start offset to store: sharestate.Undecided if the source has deleted it, and otherwise
+// o.Offset. If o.Safe is set, the result is capped at the higher of o.Safe.Offset and stored, the start offset that was
+// copied before.
 func (o SourceOffset) startAfter(stored int64) int64 {
 	switch {
 	case o.Deleted:

@@ -38,13 +38,15 @@ type slot struct {
 	footprint footprint
 	// appended maps the key of each offset that is appended, but not yet applied to the view, to its batch's end offset.
 	appended map[string]int64
-	// asLoaded is set if the group is stored in the view, and has had only offset commits since it was loaded.
+	// asLoaded is true if the group is stored in the view, and has had only offset commits since it was loaded. Only such
+	// a group may enter the cache of idle groups.
 	asLoaded bool
 	// inFlight counts the calls of registry.await that still wait for the view to apply the group's records. The slot is
 	// kept until it is 0.
 	inFlight int
-	awaited  int64 // end offset of the last in-flight batch
-	// uncommitted is the end offset of the last step's records. It is 0 once the view has applied them.
+	awaited  int64 // the highest journal offset passed to registry.await for this slot
+	// uncommitted is the end offset of the records that carryOut last appended, or 0 once the view has applied them. The
+	// replies of a step with AfterEarlier wait for it.
 	uncommitted int64
 
 	timer *time.Timer // calls tick; nil until the group first has a deadline

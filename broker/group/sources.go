@@ -13,12 +13,13 @@ import (
 // Sources describes the attached topics of a read replica.
 type Sources interface {
 	// Commits returns a group's committed offsets in the source clusters, capped at the end of each partition's remote
-	// segments. The offsets of each topic are adjacent in the result.
+	// segments. The offsets of each topic are adjacent in the result. It fails with COORDINATOR_LOAD_IN_PROGRESS while the
+	// manifest of one of these partitions is not loaded.
 	Commits(group string) ([]Committed, error)
 	// Ahead reports whether a position is ahead of an attached partition: offset is beyond the end of its remote segments,
 	// epoch is above its leader epoch, or its manifest is not loaded yet.
 	Ahead(tp kafka.TopicPartition, offset int64, epoch kafka.LeaderEpoch) bool
-	// LeaderEpoch returns the current leader epoch of a partition, or -1.
+	// LeaderEpoch returns the current leader epoch of a partition, or -1 if the partition does not exist.
 	LeaderEpoch(tp kafka.TopicIDPartition) kafka.LeaderEpoch
 }
 
@@ -101,8 +102,9 @@ func fetchInherited(asked *kmsg.OffsetFetchRequestGroup, commits []Committed) *k
 	return response
 }
 
-// dropEpochAhead clears the leader epoch of a committed offset that lies beyond the end of a read replica's partition.
-// Given that epoch, a consumer would conclude that the log was truncated, or ignore metadata with a lower epoch.
+// dropEpochAhead clears the leader epoch of a committed offset that is ahead of a read replica's partition, as defined
+// by Sources.Ahead. Given that epoch, a consumer would conclude that the log was truncated, or ignore metadata with a
+// lower epoch.
 func (c *Coordinator) dropEpochAhead(key records.Key, value *kmsg.OffsetCommitValue) {
 	tp := kafka.TopicPartition{Topic: key.Topic, Partition: key.Partition}
 	if c.options.Sources != nil && c.options.Sources.Ahead(tp, value.Offset, kafka.LeaderEpoch(value.LeaderEpoch)) {

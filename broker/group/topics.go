@@ -101,7 +101,8 @@ func (c *Coordinator) sweepTopics(ctx context.Context) error {
 }
 
 // sweepShard removes a journal's offsets of deleted topics, after saving those that an undo would need. It returns an
-// error if offsets remain because they could not be saved yet.
+// error if offsets could not be saved, have changed meanwhile, or must wait for an open transaction. Other failures are
+// only logged.
 func (c *Coordinator) sweepShard(ctx context.Context, shard *coordinator.Shard) error {
 	orphans, kept, err := c.orphans(shard)
 	if err != nil {

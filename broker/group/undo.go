@@ -205,7 +205,8 @@ func (c *Coordinator) awaitsOffsets(asked *kmsg.OffsetFetchRequestGroup) bool {
 	return len(returning)+len(returned.Unread) > 0 && (asked.Topics == nil || slices.ContainsFunc(asked.Topics, unknown))
 }
 
-// hasReturned reports whether an undo has left saved offsets that must be committed again.
+// hasReturned reports whether a topic restored by an undo has saved offsets that must be committed again, or that could
+// not be read.
 func (c *Coordinator) hasReturned() bool {
 	if c.options.Undo == nil {
 		return false
@@ -282,7 +283,7 @@ func (c *Coordinator) step(ctx context.Context, shard *coordinator.Shard, id str
 }
 
 // commitSaved appends the given offsets, except for partitions in which the group already has an offset. It returns
-// errChanged if such an offset belongs to another topic of the same name.
+// errChanged if an existing offset belongs to another topic of the same name. It does nothing for a share group.
 func (r *registry) commitSaved(s *slot, offsets []Committed) error {
 	var list []coordinator.Record
 	if s.isShare() { // a share group has taken the group's name

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// Client holds the quotas that apply to one connection. Its methods return the throttle time.
+// Client holds the quotas that apply to one connection, and computes its throttle times.
 type Client struct {
 	principal, id string
 	epoch         uint64

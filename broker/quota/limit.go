@@ -40,7 +40,8 @@ func (l *Limit) configure(bytesPerSecond int64, window Window) {
 	l.bucket.setRate(float64(max(bytesPerSecond, 1)), time.Now())
 }
 
-// Wait returns the current throttle time.
+// Wait returns how long traffic must pause to get back within the limit. It returns 0 if the limit is not exceeded or
+// not set.
 func (l *Limit) Wait() time.Duration {
 	if !l.set.Load() {
 		return 0

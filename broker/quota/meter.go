@@ -7,8 +7,9 @@ import (
 	"github.com/firnlog/firn/internal/access"
 )
 
-// meterID identifies a meter by quota key and entity. Default names in the entity are replaced by the client's own,
-// unless maxMeters has been reached.
+// meterID identifies a meter by quota key and entity. Under a default quota, the entity names the actual user, client
+// id or address, so that each has its own meter. Once maxMeters is reached, new clients share the default entity's
+// meter.
 type meterID struct {
 	entity access.Entity
 	key    access.QuotaKey

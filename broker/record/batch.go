@@ -140,7 +140,8 @@ func Next(data []byte) (batch Batch, rest []byte, err error) {
 	return Batch(data[:size:size]), data[size:], nil
 }
 
-// BaseOffset is the offset of the first record the batch was written with; 0 in a producer's request.
+// BaseOffset returns the first offset of the batch's range, even if compaction has removed that record. It is 0 in a
+// producer's request.
 func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b[atBaseOffset:])) }
 
 // LastOffset is the offset of the last record the batch was written with; compaction does not change it.
@@ -208,7 +209,8 @@ func (b Batch) ProducerEpoch() int16 { return int16(binary.BigEndian.Uint16(b[at
 // BaseSequence is the producer's sequence number of the first record.
 func (b Batch) BaseSequence() int32 { return int32(binary.BigEndian.Uint32(b[atBaseSequence:])) }
 
-// LastSequence is the sequence number of the last record; sequences wrap to 0.
+// LastSequence returns the sequence number at LastOffset, or NoSequence if the batch has no base sequence. Sequences
+// wrap to 0.
 func (b Batch) LastSequence() int32 {
 	base := b.BaseSequence()
 	if base == NoSequence {

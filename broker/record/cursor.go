@@ -135,7 +135,7 @@ func (c *cursor) number() int64 {
 	return 0
 }
 
-// skipBytes skips a length-prefixed field, and returns false if it is null.
+// skipBytes skips a length-prefixed field. It returns false if the field is null or the cursor has failed.
 func (c *cursor) skipBytes() (present bool) {
 	length := c.number()
 	if length > 0 {

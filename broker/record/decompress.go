@@ -104,7 +104,7 @@ func (s *source) piece() (piece []byte, err error) {
 	return take(&s.plain)
 }
 
-// take returns all of data on the first call, and io.EOF afterwards.
+// take returns *data and sets it to nil. It returns io.EOF if *data is empty.
 func take(data *[]byte) ([]byte, error) {
 	piece := *data
 	*data = nil

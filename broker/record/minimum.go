@@ -24,7 +24,8 @@ func (m Minimum) With(other Minimum) Minimum {
 	return Minimum{Ms: min(m.Ms, other.Ms), Known: true}
 }
 
-// HeaderMinimum returns a batch's smallest timestamp, which is unknown unless the header alone determines it.
+// HeaderMinimum returns a batch's smallest timestamp without reading its records. The result is known only for an empty
+// batch, a control batch, or one that uses LogAppendTime.
 func (b Batch) HeaderMinimum() Minimum {
 	switch {
 	case b.Count() == 0:

@@ -4,7 +4,9 @@ import "math"
 
 // Options are the topic settings and request parameters for validating a batch.
 type Options struct {
-	MaxBytes int32 // max.message.bytes: limits the stored size of the batch, after compression
+	// MaxBytes is max.message.bytes. It limits the compressed size of the batch, both as received and after any
+	// recompression.
+	MaxBytes int32
 	// MaxRecordBytes is max.decompressed.message.bytes, the limit on the length of one record in a compressed batch.
 	// MaxBytes already limits uncompressed batches. 0 means no limit.
 	MaxRecordBytes     int32

@@ -9,7 +9,7 @@ import (
 )
 
 // maxRecodeBytes limits the decompressed size of a batch that is recompressed. Unlike validation, recompression holds
-// the whole batch in memory.
+// the whole batch in memory. If the topic stores batches uncompressed, Options.MaxBytes is the limit instead.
 const maxRecodeBytes = 128 << 20
 
 // recode validates the records of a batch, and returns a copy of the batch that is compressed with the topic's codec.

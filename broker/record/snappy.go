@@ -21,7 +21,7 @@ const (
 	xerialHeader      = len(xerialMagic) + 8
 	xerialSizeLen     = 4
 	xerialBlockSize   = 32 << 10 // uncompressed bytes per block, as in Java's library
-	snappyMaxRatio    = 22       // the largest expansion factor: a 3-byte copy element produces at most 64 bytes
+	snappyMaxRatio    = 22       // an upper bound on the expansion factor: a 3-byte copy element produces at most 64 bytes
 	snappyMinOverhead = 64       // slack in the snappyMaxRatio check, so that it does not reject tiny blocks
 )
 

@@ -59,9 +59,9 @@ type idRange struct {
 
 func rangeOf(context string, id int32) idRange { return idRange{context, id / 100_000} }
 
-// mayBeDeleted reports whether a schema with the given id may have been permanently deleted from some context: the
-// context's ids have reached id, but none of its versions has it. holders are the versions with that id in all
-// contexts.
+// mayBeDeleted reports whether a schema with the given id may have been permanently deleted from some context. That is
+// the case if the context has used this or a higher id in the same idRange, but none of its versions has the id now.
+// holders are the versions with that id in all contexts.
 func (s *State) mayBeDeleted(id int32, holders []*Version) bool {
 	contexts := s.Contexts()
 	s.mu.RLock()

@@ -51,8 +51,8 @@ func (d *Draft) Close() {
 	delete(d.state.drafts, d)
 }
 
-// Decide returns the records for the drafted change, like State.Decide. It fails with ErrStaleDraft if anything that
-// the draft depends on has changed.
+// Decide returns the records for the drafted change, like State.Decide. A registration fails with ErrStaleDraft if
+// anything that it depends on has changed, or if s is not the State that created the draft.
 func (d *Draft) Decide(s *State, lastID int64) (Decision, error) {
 	if d.change.Operation != Register {
 		return s.Decide(d.change, lastID)

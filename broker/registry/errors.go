@@ -6,7 +6,7 @@ import (
 )
 
 // ErrSourceUnknown means that a registry that is copied by a link cannot tell whether it has all schemas of the source
-// cluster.
+// cluster, because the copy has stopped or the source does not respond.
 var ErrSourceUnknown = errors.New("the schemas of the link's source are unknown")
 
 // The error codes of the REST API. The first three digits are the HTTP status.

@@ -61,8 +61,10 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
 }
 
-// provisional computes Match.Provisional for the best match. Among other cases, it is false if best belongs to the
-// lookup's topic and there is only the default context, so that this common lookup never depends on a link's source.
+// provisional reports whether a context that a link has yet to copy could hold a better match than best. It is false
+// for a lookup by GUID, with an explicit context, or with neither subject nor topic. It is also false if best belongs
+// to the lookup's subject or topic, unless a topic is given and there are several contexts. The common lookup therefore
+// does not depend on a link's source.
 func (s *State) provisional(l Lookup, best *Version) bool {
 	if _, name := subjectname.Split(l.Subject); l.GUID != "" || name != l.Subject || name+l.Topic == "" {
 		return false

@@ -55,7 +55,7 @@ func (s *Schema) ServedAsStored() bool {
 func (v *Version) ServedBefore() *string { return v.served.Load() }
 
 // Served returns the text of a version to send to clients. It is the stored text, except that a Protobuf schema that
-// protoc would reject is rewritten.
+// protoc may reject is rewritten, provided that it parses.
 func (s *State) Served(v *Version) string {
 	if text := v.served.Load(); text != nil {
 		return *text

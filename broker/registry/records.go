@@ -77,7 +77,7 @@ type schemaValue struct {
 	MD5        []byte          `json:"md5,omitempty"` // the GUID that Confluent computed before encrypting the metadata
 }
 
-// smallValue is the value of a MODE, DELETE_SUBJECT or NOOP record.
+// smallValue is the value of a _schemas record other than SCHEMA and CONFIG, such as MODE, DELETE_SUBJECT or NOOP.
 type smallValue struct {
 	Subject   string `json:"subject,omitempty"`
 	Mode      string `json:"mode,omitempty"`

@@ -36,8 +36,9 @@ type State struct {
 // Stats holds the registry's counts for health checks and metrics. They include soft-deleted subjects and versions.
 type Stats struct {
 	Subjects, Versions int
-	Skipped            int   // invalid records, and those of unknown types
-	HighestID          int32 // the highest schema id of the default context
+	Skipped            int // invalid records, and those of unknown types
+	// The highest schema id ever used in the default context, including permanently deleted and skipped schemas.
+	HighestID int32
 }
 
 // index maps a key to its versions, in the order in which they were applied.

@@ -158,7 +158,7 @@ func (s *leadership) ceiling() int64 {
 	return s.tier.Ceiling
 }
 
-// checkInsyncReplicas rejects acks=all when too few replicas are in sync.
+// checkInsyncReplicas rejects acks=all if too few replicas are in sync, or if the leader is isolated (see ErrIsolated).
 func (p *Partition) checkInsyncReplicas(state *leadership) error {
 	if p.isolated.Load() {
 		return ErrIsolated

@@ -186,8 +186,8 @@ func (m *Manager) open(fresh []opening) {
 	}
 }
 
-// apply updates leadership, settings and tier state from the image. If the partition's leadership struct has changed,
-// it rechecks the delayed operations.
+// apply updates the partition's leadership, settings and tier state from the metadata. If that changes the content of
+// p.state, such as the leader or the ISR size, it rechecks the delayed operations.
 func (p *Partition) apply(spec *image.Partition, cfg *settings.TopicConfig) {
 	previous := p.state.Load()
 	topic, _ := p.manager.newest().TopicInfoByID(p.id.ID)

@@ -25,7 +25,7 @@ type cleanedReplicas struct {
 
 type cleanedReplica struct {
 	broker kafka.BrokerID
-	offset int64 // 0 until the replica has reported one
+	offset int64 // the offset up to which the replica's log is compacted; 0 until it reports one in this leader epoch
 }
 
 // assign updates the replica set and the leader epoch.

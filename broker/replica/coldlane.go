@@ -48,7 +48,8 @@ type coldJob struct {
 	recheck   bool
 	ctx       context.Context
 	done      func(storage.RemoteReadResult, error)
-	// others are the callbacks of further readers, called once the records are in the page cache.
+	// others are the callbacks of further readers. When the read ends, they get an empty result and the read's error, if
+	// any.
 	others []func(storage.RemoteReadResult, error)
 }
 

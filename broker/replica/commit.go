@@ -15,9 +15,9 @@ type CommitItem struct {
 	LeaderEpoch kafka.LeaderEpoch
 }
 
-// Commit is a delayed operation that waits for the high watermarks of some partitions to reach given offsets. It serves
-// acks=all, and requests that must see all earlier appends: ListOffsets for the latest offset, and DeleteRecords up to
-// the high watermark.
+// Commit is a delayed operation that waits for the high watermarks of some partitions to reach given offsets. Its uses
+// include acks=all, transaction markers, and requests that must see all earlier appends, such as ListOffsets for the
+// latest offset.
 type Commit struct {
 	items []CommitItem
 	done  chan struct{}

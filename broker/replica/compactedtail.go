@@ -19,8 +19,8 @@ import (
 // because a former leader that rejoins has diverged in a recent epoch.
 const maxEpochsAhead = 256
 
-// epochsAhead returns the leader epochs from a follower's fetch offset on, or nil if the follower has reached the
-// current epoch.
+// epochsAhead returns the leader epochs from a follower's fetch offset on, limited to the newest maxEpochsAhead. It
+// returns nil if the follower has reached the current leader epoch or, for a linked partition, the log's latest epoch.
 func epochsAhead(log *storage.Log, f *FetchPartition) epochs.History {
 	if f.LastFetchedEpoch >= f.CurrentLeaderEpoch || f.Partition.Linked() && f.LastFetchedEpoch >= log.LatestEpoch() {
 		return nil

@@ -38,7 +38,7 @@ func (p *Partition) damage() error {
 }
 
 // uploadedEnd returns the offset below which the local log's records can be read from remote segments instead. It is 0
-// without tiered storage.
+// without tiered storage, for internal topics, and for a follower whose log is found to contradict the bucket.
 func (p *Partition) uploadedEnd() int64 {
 	state := p.state.Load()
 	if state == nil || state.tier == nil || !p.Config().RemoteStorageEnable {

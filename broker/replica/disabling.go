@@ -69,7 +69,8 @@ func (s survey) completeReplicas(ctx context.Context, from int64) {
 	case err != nil:
 		s.warn("cannot disable tiered storage yet; the remote segments stay readable: see `firn cluster health`", from,
 			"err", err)
-	case s.HiddenEnd() != 0: // wait while records are hidden: an emptied log would restart at the remote end again
+	case s.HiddenEnd() != 0:
+		// Wait while records are hidden: a re-replicated log would start at the remote end, and still lack the records.
 	case s.log.LocalLogStartOffset() > from:
 		s.handOver(ctx, from)
 	default:

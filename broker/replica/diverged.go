@@ -1,6 +1,7 @@
 package replica
 
-// recoveryEpochs is the jump in leader epochs that indicates a quorum recovery. A recovery skips twice as many.
+// recoveryEpochs is the smallest jump in leader epochs that is taken as a sign that the metadata quorum was recovered
+// after a loss. Such a recovery skips twice as many epochs.
 const recoveryEpochs = 500
 
 // keepDiverged is called before a new leader discards a log that contradicts the bucket. If the log holds committed

@@ -69,7 +69,7 @@ type Fetch struct {
 	// the partition that is being counted.
 	tallies map[tallyKey]storage.Tally
 	tally   storage.Tally
-	counts  []partitionCount // the sizes cached by fallsShort, parallel to partitions
+	counts  []partitionCount // the bytes that fallsShort last counted in each element of partitions
 
 	mu        sync.Mutex // guards the fields below, and the values of cold
 	cold      map[*Partition]*pendingRead
@@ -84,7 +84,7 @@ type tallyKey struct {
 
 // pendingRead is the state of one partition's read from the object store or the disk.
 type pendingRead struct {
-	upTo   int64 // the read request's UpTo
+	upTo   int64 // the offset below which the read was allowed to return records
 	result storage.RemoteReadResult
 	err    error
 	done   bool

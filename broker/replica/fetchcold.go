@@ -177,8 +177,8 @@ func (f *Fetch) abandonCold() map[*Partition]*pendingRead {
 
 // coldArrived reports whether enough disk and remote reads have completed to respond. The rest is left to the next
 // fetch, so that a consumer that lags on many partitions does not wait for the slowest. cold lists the reads that the
-// partitions would need now. A read that returned nothing, as in a compaction gap, completes the fetch only once cold
-// shows a higher UpTo for its partition.
+// partitions would need now. A read that returned nothing, as in a compaction gap, completes the fetch only once more
+// offsets of its partition have become readable.
 func (f *Fetch) coldArrived(cold []coldRead) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -23,9 +23,12 @@ type NextFetch struct {
 	LastEpoch      kafka.LeaderEpoch
 	LogStartOffset int64
 	LocalStart     LocalStart
-	Corrupt        bool  // the log has a corrupt segment, so the leader must not redirect consumers to this replica
-	Cleaned        int64 // the offset up to which the log is compacted; 0 unless the topic is compacted
-	// Throttled is set if the broker's replication quota applies to the replica. Wait is the delay before it may fetch.
+	// Corrupt is true if the log has a corrupt or missing segment that the bucket cannot replace. The leader then does not
+	// redirect consumers to this replica.
+	Corrupt bool
+	Cleaned int64 // the offset up to which the log is compacted; 0 unless the topic is compacted
+	// Throttled is set if the follower replication quota applies to the replica, and the replica is not in the ISR. Wait
+	// is the delay before it may fetch.
 	Throttled bool
 	Wait      time.Duration
 }
@@ -37,7 +40,7 @@ type Fetched struct {
 	Records        []byte
 	HighWatermark  int64
 	LogStartOffset int64
-	Cleaned        int64 // the lowest cleaned offset of the other replicas
+	Cleaned        int64 // the offset up to which all other replicas are compacted
 	// Epochs lists the start offsets of leader epochs. The follower cannot derive them from the batches, because
 	// compaction may have removed the first records of an epoch.
 	Epochs epochs.History

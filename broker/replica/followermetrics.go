@@ -54,7 +54,8 @@ func (c *followerCollector) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(c.copied, prometheus.CounterValue, float64(c.manager.copied.Load()))
 }
 
-// lag returns how far the log end offset is behind the high watermark in the leader's last response.
+// lag returns how far the log end offset is behind the high watermark in the leader's last response. follows is false
+// if the replica has no log, is the leader, or has no leader.
 func (p *Partition) lag() (lag int64, follows bool) {
 	state := p.state.Load()
 	if p.log == nil || state.leader == p.manager.options.BrokerID || state.leader == kafka.NoBroker {

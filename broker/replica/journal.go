@@ -63,8 +63,8 @@ func (j Journal) CheckAppend() error {
 // Replicated reports whether the partition has a replica on another broker.
 func (j Journal) Replicated() bool { return j.state.Load().replicas > 1 }
 
-// AlwaysInSync reports whether this log has every record that was ever committed: the broker has been running and in
-// the ISR since the first leader epoch.
+// AlwaysInSync reports whether the broker has been running and in the ISR since the first leader epoch, so that its log
+// cannot have missed a committed record.
 func (j Journal) AlwaysInSync() bool { return j.state.Load().alwaysInSync }
 
 // Cleaned is the offset below which the log cleaner may have removed tombstones.

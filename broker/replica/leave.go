@@ -69,7 +69,8 @@ func (s *leadership) absence() error {
 	return kafka.UnknownTopicOrPartition
 }
 
-// OffsetLag returns how far this replica's log end offset is behind the last high watermark from its leader.
+// OffsetLag returns how far this replica's log end offset is behind the last high watermark from its leader. It returns
+// 0 if the replica is the leader or has no log.
 func (p *Partition) OffsetLag() int64 {
 	if p.log == nil || p.Leader() == p.manager.options.BrokerID {
 		return 0

@@ -25,8 +25,9 @@ func (m *Manager) Bounds(tp kafka.TopicPartition) (start, highWatermark int64, o
 	return log.VisibleStartOffset(), log.HighWatermark(), true
 }
 
-// TimestampAt returns the base timestamp of the batch that contains offset, in Unix milliseconds. If that batch is only
-// in the bucket, it uses the first local batch instead. It does not decode the records.
+// TimestampAt estimates the timestamp of the record at offset, in Unix milliseconds, from the header of its batch. If
+// that batch is only in the bucket, it uses the first local batch instead. ok is false if no committed batch can be
+// read.
 func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool) {
 	log, ok := m.log(tp)
 	if !ok {
@@ -45,7 +46,7 @@ func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp 
 	}
 	batch := record.Batch(header[:])
 	if batch.TimestampType() == record.LogAppendTime || batch.HasDeleteHorizon() {
-		return batch.MaxTimestamp(), true // the base timestamp is not a record's
+		return batch.MaxTimestamp(), true // in such a batch, the base timestamp is not the first record's timestamp
 	}
 	return batch.BaseTimestamp(), true
 }

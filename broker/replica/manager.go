@@ -72,10 +72,11 @@ type Options struct {
 	MaxPartitionSeries int
 	// Committed is called when a partition's high watermark has moved; it must return at once. May be nil.
 	Committed func(tp kafka.TopicPartition)
-	// Seen returns the offset up to which a coordinator has read a partition, or math.MaxInt64 if none reads it. It may be
-	// nil.
+	// Seen returns the offset up to which this broker's coordinator has read a partition, or math.MaxInt64 if the topic
+	// does not store coordinator state. It caps the compaction progress that the replica reports. It may be nil.
 	Seen func(tp kafka.TopicPartition) int64
-	// Served is called when partitions that had failed to open come online without a metadata change. It may be nil.
+	// Served is called after a background retry has given a usable log to partitions whose log was missing, offline or
+	// corrupt. It may be nil.
 	Served func()
 	// Layers returns the broker settings that topics inherit, including the dynamic ones of the image.
 	Layers func(*image.Image) settings.BrokerLayers
@@ -92,7 +93,7 @@ type Manager struct {
 	isrQueue  *isrQueue
 	cold      *coldLane
 	draining  atomic.Bool
-	cutOff    atomic.Bool // InTouch last returned false
+	cutOff    atomic.Bool // the broker is not receiving metadata updates: Options.InTouch last returned false
 	led       leadersChanged
 	copies    leadersChanged
 	copied    atomic.Int64                   // bytes sent to followers

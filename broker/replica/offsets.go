@@ -29,7 +29,7 @@ type OffsetQuery struct {
 	Timestamp          int64
 	CurrentLeaderEpoch kafka.LeaderEpoch
 	Isolation          Isolation
-	// Debugging lets any replica respond, and includes uncommitted records.
+	// Debugging lets followers answer the query too, and makes it include uncommitted records.
 	Debugging bool
 }
 

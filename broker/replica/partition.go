@@ -43,7 +43,8 @@ type Partition struct {
 	throttled   throttled
 	first       firstBatches
 
-	leaderHighWatermark atomic.Int64 // on a follower, the high watermark in the leader's last response
+	// On a follower, the high watermark in the leader's last response; reset to 0 in each new leader epoch.
+	leaderHighWatermark atomic.Int64
 	leaderStable        atomic.Int64 // the leader's last stable offset; 0 while this follower is behind
 	// unprovedFrom is the first leader epoch in which the log may be replaced with an empty one: one more than the latest
 	// epoch in which this replica may have fetched into it. See mayBeReplaced.

@@ -138,7 +138,8 @@ func (m *Manager) readAsFollower(log *storage.Log, state *leadership, f *FetchPa
 	return referred(log, ToLeader, state.leader), nil
 }
 
-// hasNews reports whether the response would give a follower a new high watermark, which its own consumers wait for.
+// hasNews reports whether a follower's fetch should complete early to deliver a new high watermark, which that
+// follower's consumers wait for. It is false without Options.ReadByRack or a fetch session.
 func (f *Fetch) hasNews() bool {
 	if !f.manager.options.ReadByRack || f.params.Follower == nil || f.params.Session == nil {
 		return false

@@ -14,7 +14,8 @@ import (
 
 // FetchPartition is one partition of a Fetch request.
 type FetchPartition struct {
-	// Partition is nil if this broker does not have the partition. Err is then the error for the response.
+	// Partition is nil if this broker does not have the partition, or the client may not read it. Err is then the error
+	// for the response.
 	Partition *Partition
 	Err       error
 
@@ -48,10 +49,11 @@ type FetchResult struct {
 	// Cleaned is sent to followers of a compacted partition. It is the offset up to which all other replicas are
 	// compacted.
 	Cleaned int64
-	// Epochs lists, for a follower, the start offsets of the records' leader epochs.
+	// Epochs lists, for a follower, the start offsets of the records' leader epochs. It is nil once the follower has
+	// reached the latest epoch.
 	Epochs epochs.History
-	// AtEnd is set if the fetch offset is at or beyond the end of what the reader may read, so that there are no records
-	// to return.
+	// AtEnd means that the reader has nothing more to read, so a fetch session can skip the partition until it changes. It
+	// normally stays false for a consumer while the log has uncommitted records.
 	AtEnd bool
 	// Referral, if set, redirects the consumer to ReadReplica.
 	Referral    Referral

@@ -35,7 +35,7 @@ type remoteRead struct {
 	cancel   context.CancelFunc
 	ready    bool   // the records are cached; delivering them frees memory for other reads
 	fetch    *Fetch // the fetch that gets the result
-	rejected bool   // the records did not fit into the response, so the read returns none
+	rejected bool   // the response was full or already complete, so the read returns no records
 }
 
 // logView is the leader epoch and erasure state in which a read started. If it changes, the read's result may be stale.

@@ -33,7 +33,7 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			if retry.Sleep(ctx, openAgainMin) != nil {
 				return
 			}
-			// End the backoff early if another partition fails, so that it is not delayed by partitions that can never be
+			// End the backoff early if another partition fails, so that its retry is not delayed by partitions that can never be
 			// opened.
 			if retry.SleepUntil(ctx, wait-openAgainMin, m.unserved) != nil {
 				return

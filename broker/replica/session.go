@@ -23,9 +23,9 @@ type Session struct {
 	stale  []*Subscription // scratch buffer for Resolve
 	later  []*Subscription // scratch buffer for pending
 	closed bool            // no new subscriptions are accepted
-	// inSyncFirst is true for every second response to a follower. That response serves the partitions that producers wait
-	// for before those that are catching up. The other responses keep the queue order, because otherwise busy partitions
-	// could keep the rest out of the ISR forever.
+	// inSyncFirst is true for every second response to a follower. That response puts the partitions in which the follower
+	// has all committed records first, because producers may be waiting for them. The other responses keep the queue
+	// order, because otherwise busy partitions could keep the rest out of the ISR forever.
 	inSyncFirst bool
 }
 

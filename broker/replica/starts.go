@@ -24,10 +24,10 @@ func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 	return true
 }
 
-// AwaitDeletion waits until no future leader can bring back the records below offset. It waits for the in-sync
-// replicas, and the eligible ones on unfenced brokers, to delete them. If another replica still has the records, it
-// commits the offset to the metadata. It returns at once for a tiered log, whose start offset is already in the
-// metadata.
+// AwaitDeletion makes a DeleteRecords up to offset survive a change of leader. It waits for the in-sync replicas, and
+// the eligible ones on unfenced brokers, to delete the records. If another replica still has them, it commits the
+// offset to the metadata, unless the partition is linked or the feature level is too low. It returns at once for a
+// single replica, and for a tiered log, whose start offset is already in the metadata.
 func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
 	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
 		return nil

@@ -34,7 +34,8 @@ func (p *Partition) BeginVerification(start TransactionStart) (VerificationGuard
 	return log.BeginVerification(start), nil
 }
 
-// EndVerification records the coordinator's response. rejected means that the records can never be appended.
+// EndVerification ends a verification that BeginVerification started. If rejected is set, the log discards the guard,
+// unless another verification is still using it.
 func (p *Partition) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	if log, err := p.leaderLog(kafka.NoLeaderEpoch); err == nil {
 		log.EndVerification(producerID, epoch, guard, rejected)

@@ -37,7 +37,7 @@ type connection struct {
 	metrics  *listenerMetrics
 	requests int64  // number of requests handled
 	clientID string // client id of the last request
-	hurry    func() // Reply.Hurry of the last request; may be nil
+	hurry    func() // asks the last request's delayed reply to complete early when another request arrives; may be nil
 	// afterProduce is true if the previous request was a Produce request.
 	afterProduce  bool
 	queue         chan pendingReply
@@ -144,7 +144,7 @@ func (c *connection) serve() (closed bool) {
 }
 
 func (c *connection) startWriter() {
-	// -1 for the reply that the writer is working on.
+	// The queue is one shorter than the limit, because the reply that the writer is working on counts too.
 	c.queue = make(chan pendingReply, c.server.config.MaxInFlightReplies-1)
 	c.queuedBytes = semaphore.NewWeighted(c.server.config.MaxInFlightBytesPerConnection)
 	c.writer, c.holds = make(chan struct{}), make(chan struct{}, 1)

@@ -1,7 +1,7 @@
 package server
 
-// Disconnect cancels all connections, so that clients reconnect and retry. An active connection is closed even if its
-// handler is stuck. A parked idle connection is closed when it next wakes.
+// Disconnect closes all connections, including idle ones and those whose handler is stuck, so that clients reconnect
+// and retry. It does not wait for them to close.
 func (s *Server) Disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

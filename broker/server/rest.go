@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// restAfter is how long a connection is idle before it releases its goroutines. It exceeds the usual heartbeat
-	// interval.
+	// restAfter is the default of Config.RestAfter: how long a connection is idle before it releases its goroutines. It
+	// exceeds the usual heartbeat interval.
 	restAfter = 6 * time.Second
 	// greetings is the number of initial requests on a connection to which restAfter does not apply: after each of them,
 	// an idle connection releases its goroutines at once. Many connections only ever send ApiVersions and Metadata.

@@ -35,13 +35,14 @@ var errSendTimeout = errors.New("timed out sending a response to the client")
 // sender writes responses to a connection. It combines in-memory bytes into as few writes as possible, and sends large
 // file regions with sendfile if the connection is plain TCP. It is used by one goroutine at a time.
 type sender struct {
-	conn    net.Conn
-	raw     syscall.RawConn // nil where the socket cannot be used directly
-	tls     *tlsLayer       // nil without TLS
+	conn net.Conn
+	// The socket, for sendfile, non-blocking reads and epoll; nil unless the connection is TCP on Linux.
+	raw     syscall.RawConn
+	tls     *tlsLayer // nil without TLS
 	pool    *wire.Pool
 	metrics *listenerMetrics
 	stall   time.Duration // how long a write may make no progress
-	look    time.Duration // how often to check for progress
+	look    time.Duration // how often a blocked write wakes to check whether the client has stalled
 	// contended reports whether other connections wait for response memory.
 	contended func() bool
 

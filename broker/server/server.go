@@ -183,7 +183,7 @@ func (s *Server) drain() {
 
 const (
 	acceptBackoffMin = 5 * time.Millisecond
-	acceptBackoffMax = time.Second // a lack of file descriptors does not pass quickly
+	acceptBackoffMax = time.Second // up to a second, because a shortage of file descriptors tends to last
 )
 
 // accept accepts connections on l until ctx ends. connections is the parent of their contexts. It retries errors such

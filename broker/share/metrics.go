@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// keepStats is how long a group's counters are kept after its last share partition on this broker has closed.
+	// keepStats is how long a group's counters are normally kept after its last share partition on this broker has closed.
+	// It is also how long Problems reports dropped dead letters.
 	keepStats = time.Hour
 	// maxIdleStats limits the counters kept for idle groups. While more groups than this are tracked, a group's counters
 	// are dropped as soon as its last share partition closes.

@@ -48,12 +48,14 @@ type partition struct {
 	// The coordinator request that stores a newly chosen start offset; fetches wait until it succeeds.
 	opened  round
 	saveBy  time.Duration // when to write the changes that no request waits for; 0 if there are none
-	failing failure       // the current run of failed coordinator requests
+	failing failure       // the current series of failed coordinator requests or start offset lookups
 
 	history        [2]history // cached reads: one for new records, one for redeliveries
 	writingLetters bool
 	lettersFailing failure
-	payer          Quota // charged for dead letters: the quota of the last member to reject or acquire; may be nil
+	// payer is charged for dead letters, and may be nil. It is the quota of the last member that rejected records, or that
+	// acquired records while no dead letters were being written.
+	payer Quota
 
 	timer   *time.Timer
 	timerAt time.Duration // when timer fires; 0 if it is not set
@@ -65,8 +67,9 @@ func newPartition(m *Manager, group string, queue replica.Queue) *partition {
 	return p
 }
 
-// save schedules another request to the coordinator, and returns its sequence number. The caller holds mu, and must
-// call saver.flush later to send it.
+// save schedules another request to the coordinator, unless the partition is closed or its start offset is being looked
+// up. It returns the sequence number of the next request. The caller holds mu, and must call saver.flush later to send
+// it.
 func (p *partition) save() round {
 	if p.needed <= p.started && p.closed == nil && !p.deciding {
 		p.needed = p.started + 1

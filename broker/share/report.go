@@ -73,7 +73,8 @@ type Holding struct {
 	Members      map[string]int64 // acquired records by member id
 }
 
-// Holdings returns a Holding for each of a group's open share partitions on this broker, in no particular order.
+// Holdings returns a Holding for each of a group's share partitions that this broker leads and whose state it has
+// loaded, in no particular order.
 func (m *Manager) Holdings(group string) []Holding {
 	m.mu.Lock()
 	members := map[window.Owner]string{}

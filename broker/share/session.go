@@ -270,9 +270,10 @@ func (m *Manager) rotate(s *session, served *entry) {
 // item is one partition of a request.
 type item struct {
 	Result
-	entry     *entry
-	queue     replica.Queue
-	partition *partition // nil if the look-up failed
+	entry *entry
+	queue replica.Queue
+	// The share partition; nil if its lookup failed, or the session or leadership changed during the lookup.
+	partition *partition
 	acks      []window.Acknowledgement
 	tally     storage.Tally // counts the available bytes towards MinBytes
 
@@ -281,6 +282,7 @@ type item struct {
 	reopened bool
 	loading  bool // the partition's next records are being loaded from the disk or the bucket
 
-	stores round // the coordinator request that stores the acknowledgements; 0 if there are none
+	// The coordinator request that stores the acknowledgements; 0 if there are none, or they could not be applied.
+	stores round
 	proof  round // the coordinator request that must succeed before records are acquired
 }

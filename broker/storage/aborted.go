@@ -21,8 +21,9 @@ func (l *Log) AbortedTransactions(start, end int64) ([]AbortedTransaction, error
 	}
 }
 
-// withAborted adds the aborted transactions to the result of a read of s, or else releases it. If s has left the log
-// meanwhile, it returns errSegmentRemoved: the batches are still readable, but their index entries may be gone.
+// withAborted adds the aborted transactions to the result of a read of s. On an error, it releases the result. If s has
+// left the log meanwhile, it returns errSegmentRemoved: the batches are still readable, but their index entries may be
+// gone.
 func (l *Log) withAborted(read ReadResult, s *segment, offset int64) (_ ReadResult, err error) {
 	if read.Aborted, err = l.AbortedTransactions(offset, read.NextOffset); err == nil && !l.has(s) {
 		err = errSegmentRemoved

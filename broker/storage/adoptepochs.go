@@ -29,7 +29,7 @@ func (l *Log) AppendWithEpochs(epoch kafka.LeaderEpoch, records []byte, leaders 
 	if err == nil {
 		err = appendAll()
 	}
-	// Even after an error, because some batches may have been appended.
+	// Adopt the epochs even after an error, because some batches may have been appended.
 	if l.adoptEpochs(epoch, from, first.BaseOffset(), leaders) {
 		err = errors.Join(err, l.Flush())
 	}

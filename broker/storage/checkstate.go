@@ -17,9 +17,10 @@ import (
 // indexes.
 type checkState struct {
 	Size, EndOffset int64 // the segment's size and end offset when the checksums were computed
-	CheckedAt       int64 // time of the seal or last scrub, in ms; foundCorrupt for a corrupt segment
-	IndexCRC        uint32
-	Headers         headerSums
+	// When the checksums were last computed or verified, in Unix ms; foundCorrupt for a corrupt segment.
+	CheckedAt int64
+	IndexCRC  uint32
+	Headers   headerSums
 }
 
 const (

@@ -103,10 +103,11 @@ type RecoveryCut struct {
 // Events are optional callbacks. They run on the goroutine that caused the event, which may hold locks of the log, and
 // must not block.
 type Events struct {
-	SegmentRolled   func(tp kafka.TopicPartition, baseOffset int64)
-	RecoveryCut     func(cut RecoveryCut)
-	IndexRebuilt    func(segment string, reason error)
-	LogOffline      func(tp kafka.TopicPartition, err error)
-	LogDamaged      func(tp kafka.TopicPartition) // a segment is corrupt, but the log is online
+	SegmentRolled func(tp kafka.TopicPartition, baseOffset int64)
+	RecoveryCut   func(cut RecoveryCut)
+	IndexRebuilt  func(segment string, reason error)
+	LogOffline    func(tp kafka.TopicPartition, err error)
+	// Called when a segment is found corrupt or missing; the log stays online.
+	LogDamaged      func(tp kafka.TopicPartition)
 	DirectoryFailed func(dir string, err error)
 }

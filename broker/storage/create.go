@@ -16,9 +16,11 @@ type NewLog struct {
 	TopicPartition kafka.TopicPartition
 	TopicID        kafka.TopicID
 	Config         Config
-	// Directory is the id of the log directory. Zero selects the one with the fewest logs.
+	// Directory is the id of the log directory. Zero selects the one with the fewest logs. For a partition that is new to
+	// this broker, a directory requested earlier through Manager.Move takes precedence.
 	Directory kafka.UUID
-	// Replaceable is set if other replicas have every committed record. A corrupt log is then replaced with an empty one.
+	// Replaceable allows a corrupt log to be replaced with an empty one, because another broker leads and the partition no
+	// longer relies on this replica's records.
 	Replaceable bool
 	// LastCopy is set if other replicas may lack committed records, because of an unclean election. A corrupt log that is
 	// replaced is then preserved as lost records.

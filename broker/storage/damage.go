@@ -209,7 +209,7 @@ func (m *Manager) checkPartitionDirs(dir *directory) {
 	}
 	names, err := m.env.direct.List(dir.path)
 	if err != nil {
-		_ = dir.failIfDiskError(err) // a disk failure is reported by dir.err; other errors are retried at the next check
+		_ = dir.failIfDiskError(err) // dir.err reports a disk failure; after any other error, the next check tries again
 		return
 	}
 	var unlisted []*Log

@@ -155,8 +155,9 @@ func (m *Manager) RoomForLogs() error {
 	return nil
 }
 
-// openDirectory creates a log directory if necessary, locks it, and checks its owner. After a disk error it returns
-// the directory marked as failed. It returns an error if the directory is locked or has another owner.
+// openDirectory creates a log directory if necessary, locks it, and checks its owner. After a disk error it returns the
+// directory marked as failed. It returns an error if the directory is already locked, or if its meta.properties is
+// invalid or names another owner or directory id.
 func openDirectory(env *environment, wanted Directory, owner Owner) (*directory, error) {
 	dir := &directory{
 		path: wanted.Path, id: wanted.ID, env: env, lock: noLock{}, committer: newCommitter(),

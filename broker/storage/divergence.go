@@ -59,7 +59,9 @@ func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
 	return header.LeaderEpoch(), n == len(header)
 }
 
-// UploadedEnd returns the offset below which the local segments are known to be copies of the remote ones, or 0.
+// UploadedEnd returns the offset below which the remote segments can replace the local ones: remoteEnd, capped at the
+// high watermark. It returns 0 for an internal topic, and for a follower whose log reaches remoteEnd but diverges from
+// the bucket. The arguments are as for DivergesFrom.
 func (l *Log) UploadedEnd(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderEpoch) int64 {
 	if kafka.IsInternalTopic(l.topicPartition.Topic) { // the bucket is no substitute: coordinators read only the disk
 		return 0

@@ -23,7 +23,7 @@ type environment struct {
 	started        time.Time
 	trustWindow    time.Duration
 
-	savesProducerTimes func() bool // may be nil
+	savesProducerTimes func() bool // ManagerOptions.SavesProducerTimes; may be nil
 
 	damaged chan struct{} // signals that a segment was found corrupt or missing
 	// The times of the last warnings, in Unix nanoseconds; 0 means never.
@@ -51,8 +51,9 @@ type environment struct {
 	remote       func(id kafka.TopicIDPartition) (RemoteRange, bool)
 	assigned     func(id kafka.TopicIDPartition) kafka.UUID
 	expected     func(id kafka.TopicIDPartition) kafka.UUID
-	recalls      bool          // ManagerOptions.Recalls
-	recall       chan struct{} // signals that a log needs state from the bucket
+	// A log that restarts at the remote end reads its earlier state from the bucket; see ManagerOptions.Recalls.
+	recalls bool
+	recall  chan struct{} // signals that a log needs state from the bucket
 }
 
 func (e *environment) scan() *batchScan {

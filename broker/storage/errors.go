@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// ErrNotLocal means that an offset is between the log start offset and the local log start offset, so a remote segment
-// has it. It is never returned to clients.
+// ErrNotLocal means that an offset must be read from a remote segment, usually because it is between the log start
+// offset and the local log start offset. It is never returned to clients.
 var ErrNotLocal = errors.New("the offset is not on the local disk")
 
 // errSegmentRemoved means that a segment was removed between its lookup and its use. The caller repeats the lookup.
@@ -56,6 +56,6 @@ func storageError(doing string, err error) error {
 	return fmt.Errorf("%s: %w: %w", doing, kafka.KafkaStorageError, err)
 }
 
-// ErrNoSpace means that an append was rejected because a disk is nearly full. Appends succeed again once there is
-// space.
+// ErrNoSpace means that an append, or a copy of a log's files, was rejected because a disk is nearly full. The
+// operation can succeed again once there is space.
 var ErrNoSpace = fmt.Errorf("the disk is nearly full: %w", kafka.KafkaStorageError)

@@ -118,8 +118,8 @@ func (l *Log) postpone(work flushWork, reason error) error {
 // flushWork is a snapshot of what one flush must write and sync.
 type flushWork struct {
 	needed           bool
-	segments         []flushSegment // oldest first
-	epochFile        []byte         // nil if it need not be written
+	segments         []flushSegment // the segments that are not fully flushed, oldest first
+	epochFile        []byte         // the new content of the leader epoch file; nil if the file need not be written
 	epochStale       int64          // Log.epochsStale when the flush was planned
 	syncPartitionDir bool
 	syncParent       bool // sync the log directory too, for a new log

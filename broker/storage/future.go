@@ -53,7 +53,7 @@ type extent struct {
 	final     bool // the segment is sealed and flushed, and its indexes are on disk
 }
 
-// extents returns a snapshot of each segment, oldest first. It needs mu.
+// extents returns a snapshot of each segment, oldest first. The caller must hold mu.
 func (l *Log) extents() []extent {
 	extents := make([]extent, len(l.segments))
 	for i, s := range l.segments {

@@ -14,10 +14,12 @@ const headerBlockBytes = 4 << 20
 // cover. Comparing adjacent batches would not detect all corruption of these fields: compacted logs have offset gaps,
 // and an epoch can start at any batch.
 type headerSums struct {
-	marks   []headerMark // partial sums at the first batch of each headerBlockBytes block except block 0; append-only
-	total   uint32
-	gaps    bool // some batch does not start where the previous one ends
-	unknown bool // there are no sums: an earlier release wrote the segment, and it is still unchecked
+	marks []headerMark // partial sums at the first batch of each headerBlockBytes block except block 0; append-only
+	total uint32
+	gaps  bool // some batch does not start where the previous one ends
+	// unknown is true if the sums were not computed, because the segment was loaded without a scan. A view of the segment
+	// then uses the sums in its saved checkState, if there is one.
+	unknown bool
 }
 
 // headerMark is the sum of headerTerm over all batches before a file position.

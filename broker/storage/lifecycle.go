@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// stateToSave returns the log's offsets for the state database. It needs mu.
+// stateToSave returns the log's offsets for the state database. The caller must hold mu.
 func (l *Log) stateToSave() savedState {
 	flushed := l.flushedOffset.Load()
 	return savedState{

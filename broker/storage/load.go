@@ -79,7 +79,7 @@ func (m *Manager) Load(ctx context.Context, known Known) (LoadResult, error) {
 type loader struct {
 	*Manager
 	known Known
-	saved map[[logKeySize]byte]*savedLog // read only
+	saved map[[logKeySize]byte]*savedLog // each log's state from the state database, by key prefix; read-only
 }
 
 // loadDirectory opens the logs of one log directory, and resumes pending deletions of partition directories.
@@ -262,7 +262,7 @@ func (m *Manager) putOffline(dir *directory, tp kafka.TopicPartition, id kafka.T
 	m.noteOffline(OfflineLog{TopicPartition: tp, TopicID: id, Dir: dir.path, Err: err})
 }
 
-// noteOffline records a log that could not be opened. It needs mu.
+// noteOffline records a log that could not be opened. The caller must hold mu.
 func (m *Manager) noteOffline(offline OfflineLog) {
 	if _, known := m.offline[offline.TopicPartition]; !known {
 		m.env.metrics.offlineLogs.Inc()

@@ -32,13 +32,13 @@ type Log struct {
 	retired          atomic.Bool // mirrors the closed field, for reads without mu
 	suspect          atomic.Bool // a segment was found damaged or missing: see corrupt.go
 	failedReads      atomic.Int64
-	checksUnsaved    atomic.Bool // a segment has checkUnsaved set
+	checksUnsaved    atomic.Bool // some segment's checksums have yet to be written to the state database
 	needsRemoteState atomic.Bool // the log awaits leader epochs and producer state from the bucket: see recall.go
 	// The log start offset has moved back, and the older leader epochs are missing: see recallepochs.go.
 	lacksEpochs atomic.Bool
 	discarded   atomic.Pointer[discardedRange]
 
-	// Atomic copies of state that mu guards, for lock-free reads.
+	// The following fields are atomic, so that they can be read without mu.
 	logStart      atomic.Int64
 	visibleStart  atomic.Int64 // records below this offset are hidden; set from the metadata (see visible.go)
 	localStart    atomic.Int64 // base offset of the oldest local segment
@@ -48,7 +48,7 @@ type Log struct {
 	flushedOffset atomic.Int64
 	size          atomic.Int64
 	firstEpoch    atomic.Int32 // the epoch last recorded by MarkFirstEpoch
-	uploadsHeld   atomic.Bool  // see HoldUploads
+	uploadsHeld   atomic.Bool  // uploads are paused; see HoldUploads
 	cleaned       atomic.Pointer[[copies]Cleaned]
 
 	unsyncedStarts atomic.Int32 // number of log start offset changes that are not yet durable
@@ -238,7 +238,8 @@ func (l *Log) LatestEpoch() kafka.LeaderEpoch {
 	return l.epochs.entries.Latest()
 }
 
-// EpochAt is the leader epoch that the record at an offset was written under.
+// EpochAt returns the leader epoch of the record at an offset, or −1 if the leader epoch cache has no entry at or below
+// it.
 func (l *Log) EpochAt(offset int64) kafka.LeaderEpoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()

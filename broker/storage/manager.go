@@ -92,8 +92,8 @@ type Manager struct {
 	env      *environment
 	policy   FlushPolicy
 	dirs     []*directory
-	deleted  func(kafka.TopicIDPartition) bool     // may be nil
-	deletion func(kafka.TopicIDPartition) Deletion // may be nil
+	deleted  func(kafka.TopicIDPartition) bool     // ManagerOptions.Deleted; may be nil
+	deletion func(kafka.TopicIDPartition) Deletion // ManagerOptions.Deletion; may be nil
 	changed  chan struct{}                         // signals a new entry in removal
 	moveRate *limit.Bytes
 	toMove   chan struct{} // signals a move that has no goroutine yet
@@ -444,7 +444,8 @@ func (m *Manager) Close() error {
 		return errors.Join(append(errs, err, m.unlock())...)
 	}
 	for _, dir := range m.dirs {
-		// A log directory with a damaged log gets no clean shutdown marker, so the next startup recovers its logs.
+		// A log directory gets no clean shutdown marker if one of its logs is offline or failed to close, so that the next
+		// startup recovers its logs.
 		if loaded && !damaged[dir.path] && dir.err() == nil {
 			errs = append(errs, dir.leaveCleanMarker(m.brokerEpoch.Load()))
 		}

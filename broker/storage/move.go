@@ -134,7 +134,7 @@ func (m *Manager) moveOf(id kafka.TopicIDPartition, tp kafka.TopicPartition) *mo
 	return mv
 }
 
-// redirect changes the destination and cancels the running copy. It needs Manager.mu.
+// redirect changes the destination and cancels the running copy. The caller must hold Manager.mu.
 func (mv *move) redirect(to *directory) {
 	mv.to = to
 	if mv.interrupt != nil {
@@ -142,7 +142,7 @@ func (mv *move) redirect(to *directory) {
 	}
 }
 
-// resumeRequestedMove resumes the move of a log that has just been opened; it needs mu.
+// resumeRequestedMove resumes the move of a log that has just been opened. The caller must hold mu.
 func (m *Manager) resumeRequestedMove(l *Log, saved *savedLog) {
 	if saved == nil || saved.moveTarget.IsZero() {
 		return

@@ -44,7 +44,7 @@ func (c *openCache[T]) acquire(r *resource[T], from opener[T]) (T, error) {
 	}
 	value, err = from.open() // opening may read the disk, so mu is not held; two readers may open it at once
 	if err != nil {
-		// It may have been opened or removed meanwhile.
+		// Another goroutine may have opened or removed the resource meanwhile.
 		if value, found, meanwhile := c.tryAcquire(r); found || meanwhile != nil {
 			return value, meanwhile
 		}

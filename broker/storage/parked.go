@@ -34,8 +34,8 @@ type Deletion struct {
 	// Index is the deletion's index in the metadata log. A broker epoch below Index shows that the broker has not
 	// restarted since the deletion, so it cannot have lost records in a crash since then.
 	Index uint64
-	// FirstEpoch and FormerNames are set if a deletion was undone: they are the restored topic's first leader epoch and
-	// its earlier names. A log from before FirstEpoch, or under a former name, is outdated.
+	// FirstEpoch and FormerNames identify outdated logs of a topic whose deletion was undone: logs from before the
+	// restored topic's first leader epoch, or under one of its earlier names. FormerNames is empty while Deleted is set.
 	FirstEpoch  kafka.LeaderEpoch
 	FormerNames []string
 }
@@ -51,11 +51,11 @@ type parked struct {
 	tp      kafka.TopicPartition
 	dir     *directory
 	dirName string // the name of the partition directory
-	open    *Log   // nil unless OpenParked has returned it
+	open    *Log   // the log while a caller of OpenParked uses it; otherwise nil
 }
 
-// Predates reports whether all records of the log are from before a leader epoch. It returns false if the log is empty,
-// or if MarkFirstEpoch has recorded that epoch or a later one.
+// Predates reports whether all records of the log are known to be from before a leader epoch. It returns false if the
+// log is empty, if MarkFirstEpoch has recorded that epoch or a later one, or if that record is unreadable.
 func (l *Log) Predates(epoch kafka.LeaderEpoch) bool {
 	if epoch <= 0 || l.Size() == 0 {
 		return false
@@ -306,8 +306,8 @@ func (m *loader) takeUpParked(dir *directory, name string) error {
 	return nil
 }
 
-// settleDeleted parks or deletes the directory of a topic that was deleted while the broker was down. It returns false
-// if it has done neither.
+// settleDeleted handles the directory of a topic that was deleted while the broker was down: it either parks the
+// directory, keeping it for upload, or deletes it. It returns false if neither applies.
 func (m *loader) settleDeleted(dir *directory, tp kafka.TopicPartition, id kafka.TopicIDPartition) (bool, error) {
 	switch deletion := m.deletionOf(id); {
 	case deletion.Park && m.isHome(dir, id):
@@ -322,7 +322,8 @@ func (m *loader) settleDeleted(dir *directory, tp kafka.TopicPartition, id kafka
 	return false, nil
 }
 
-// isHome reports whether a partition's saved state describes its log in dir, rather than in another log directory.
+// isHome reports whether dir is the log directory that a partition's saved state names. It also returns true if no log
+// directory is recorded.
 func (m *loader) isHome(dir *directory, id kafka.TopicIDPartition) bool {
 	saved := m.saved[[logKeySize]byte(keysOf(id.ID, id.Partition).prefix)]
 	return saved == nil || saved.home.IsZero() || saved.home == dir.id

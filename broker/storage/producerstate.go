@@ -99,7 +99,8 @@ type producerState struct {
 	expireMs  *atomic.Int64 // producer.id.expiration.ms, shared by all logs
 	producers map[int64]*producer
 	unstable  []unstableTransaction // sorted by first offset
-	// verifications tracks the producers that are about to begin a transaction. It is not persisted.
+	// verifications tracks the transactions that the coordinator verifies before their first append (KIP-890). It is not
+	// persisted.
 	verifications map[producerEpoch]*verification
 	lastGuard     VerificationGuard
 }
@@ -273,9 +274,9 @@ func (s *producerState) expire(now int64) {
 	})
 }
 
-// maxCopiedProducers is the number of producers above which a log that a link copies expires them by record timestamp.
-// The state of all producers is saved with each sealed segment, so keeping every producer of a long history would make
-// the cost of the copy quadratic.
+// maxCopiedProducers is the number of producers above which a linked partition expires its producers by record
+// timestamp. The state of all producers is saved with each sealed segment, so keeping every producer of a long history
+// would make the cost of the copy quadratic.
 const maxCopiedProducers = 1000
 
 // expireCopied expires the producers of a linked log by the timestamp of their last batch, as Kafka does, if there are

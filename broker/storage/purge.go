@@ -17,14 +17,14 @@ import (
 type Leftover struct {
 	TopicPartition kafka.TopicPartition // parsed from the directory name; a long topic name may be shortened
 	TopicID        kafka.TopicID        // zero if it cannot be read
-	Unused         bool                 // the log is a stray, or was replaced or deleted
+	Unused         bool                 // the broker no longer needs the log: see isDisposable
 	Path           string
 }
 
 // Purge selects the directories that PurgeLeftovers deletes.
 type Purge struct {
-	// Below returns the offset below which a partition directory may hold erased records. No leftover segment may start
-	// below it.
+	// Below returns the offset below which a partition directory may hold erased records. Segments that start below it
+	// must be purged.
 	Below func(Leftover) int64
 	// Spare reports whether to keep a stray or lost log that would be deleted. It may be the only copy of its records.
 	Spare func(Leftover) (bool, error)

@@ -39,8 +39,9 @@ type ReadRequest struct {
 type ReadResult struct {
 	// Region is the part of the segment file that contains the batches. It holds a reference on the segment, and must be
 	// released exactly once. Releasing an empty region is harmless.
-	Region      vfs.Region
-	FirstOffset int64 // base offset of the first batch (may be below ReadRequest.Offset), or that offset if empty
+	Region vfs.Region
+	// Base offset of the first batch, which may be below ReadRequest.Offset; ReadRequest.Offset if the result is empty.
+	FirstOffset int64
 	NextOffset  int64 // the offset for the next read
 	Size        int
 	// Final is set if more records follow in a later segment, so that waiting cannot enlarge the result. It is only set

@@ -204,8 +204,8 @@ func (l *Log) recallNothing(start int64) error {
 	return nil
 }
 
-// errBegunAgain means that the log restarted at another offset while its state was being read from the bucket, so the
-// result is stale.
+// errBegunAgain means that the log was truncated or restarted while its leader epochs and producer state were being
+// restored from the bucket, so the attempt is stale.
 var errBegunAgain = errors.New("the log start has changed in the meantime")
 
 func (l *Log) stillForgetful() error {

@@ -33,7 +33,7 @@ func (l *Log) epochsBegin() int64 {
 	return l.epochs.entries[0].StartOffset
 }
 
-// retryEpochs calls RecallEpochs, and logs a failure.
+// retryEpochs calls RecallEpochs, and logs a failure unless ctx has ended.
 func (l *Log) retryEpochs(ctx context.Context, recall Recall) error {
 	err := l.RecallEpochs(ctx, recall)
 	if err != nil && ctx.Err() == nil {

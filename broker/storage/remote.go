@@ -19,7 +19,7 @@ type RemoteReadRequest struct {
 	Consumer any
 	// Claim reserves space in the fetch response. It is set for a read that may outlive its fetch. The read calls Claim
 	// with the size of its records once they are loaded. If Claim returns false, the result is empty and the records stay
-	// in memory for the consumer's next read. A read that has to wait calls Claim(0) first.
+	// in memory for the consumer's next read. Before it blocks, a read calls Claim(0) to release its reserved space.
 	Claim func(bytes int) bool
 }
 

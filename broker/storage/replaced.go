@@ -27,7 +27,8 @@ type committedEnd struct {
 	epoch    kafka.LeaderEpoch
 }
 
-// committedOf returns how far l was committed or, if l is nil, how far the offline log was.
+// committedOf returns the offset up to which a log's records are known to be committed. It uses l or, if l is nil, the
+// saved state of the offline log.
 func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 	var saved savedState
 	if l != nil {

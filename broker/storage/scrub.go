@@ -178,8 +178,8 @@ func (s *ScrubStatus) add(found Damaged) {
 	}
 }
 
-// run scrubs the segment, and returns nil if the segment is intact or no longer exists. Before reading each chunk it
-// calls pause with the chunk's size, for rate limiting.
+// run scrubs the segment. It returns nil if the segment is intact or no longer exists, or if its log is closed or
+// offline. Before reading each chunk it calls pause with the chunk's size, for rate limiting.
 func (j *scrubJob) run(ctx context.Context, pause func(bytes int64)) error {
 	l, repeated := j.log, false
 	for {

@@ -25,7 +25,7 @@ type segment struct {
 	offsetEntries  atomic.Int32 // number of entries in a sealed segment's offset index
 	timeEntries    atomic.Int32
 	abortedEntries atomic.Int32
-	rebuildIndexes atomic.Bool // the index files are invalid, and the next lookup rebuilds them
+	rebuildIndexes atomic.Bool // the index files are invalid; the next lookup rebuilds them, unless the segment is corrupt
 	indexInterval  int32       // index.interval.bytes when the segment was made or opened
 	trusted        trustedSpans
 	// The segment's checksums; nil until its indexes are written or it is first scrubbed.
@@ -33,7 +33,7 @@ type segment struct {
 	checkUnsaved    atomic.Bool
 	damage          atomic.Pointer[CorruptError]
 	missing         atomic.Bool  // its file was not found; the operator may restore it
-	unreadableSince atomic.Int64 // see staysUnreadable
+	unreadableSince atomic.Int64 // the environment.uptime at which reads began to fail, or 0: see staysUnreadable
 	// The bytes [doubtfulFrom, doubtfulTo) were found by recovery and may be only in the page cache: see writeAgain.
 	// Log.flushing guards these fields.
 	doubtfulFrom, doubtfulTo int64
@@ -46,11 +46,11 @@ type segment struct {
 	indexes  *memoryIndexes // nil once a sealed segment's indexes are on disk
 	headers  headerSums
 	entrySum int64         // bytes since the last index entry
-	recent   *recentPlaces // nil until a read with a Tally has searched the segment
+	recent   *recentPlaces // caches batch positions for reads with a Tally; allocated on first use
 	// guessed is set if state.MaxTimestampOffset is only the last offset of the batch with the largest timestamp.
 	guessed bool
-	// minTimestamp is the smallest record timestamp. It is known if this process has validated every batch, and saves an
-	// upload from decoding the batches again.
+	// minTimestamp is the smallest record timestamp, if known. It is collected as appends validate the batches, and saves
+	// an upload from decoding them again.
 	minTimestamp record.Minimum
 }
 
@@ -69,7 +69,7 @@ type segmentState struct {
 	AbortedEntries       int32
 	Sealed               bool
 	NextBaseOffset       int64 // base offset of the next segment, if sealed; at least EndOffset
-	maxTimestampPosition int64 // file position of the batch with MaxTimestamp
+	maxTimestampPosition int64 // file position of the batch with MaxTimestamp; not saved in the state database
 }
 
 // memoryIndexes are the indexes of a segment that is being written, in Kafka's file format. The slices are

@@ -26,7 +26,7 @@ type SegmentInfo struct {
 	Damaged            bool // the segment is known to be corrupt, which blocks its normal upload
 }
 
-// Segments lists the local segments, oldest first; the last is the active one.
+// Segments lists the local segments, oldest first; the last is the active one. It returns nil if the log is closed.
 func (l *Log) Segments() []SegmentInfo {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -55,9 +55,9 @@ func (l *Log) SyncLogStart() error {
 	return l.Err()
 }
 
-// RestoreLogStart moves the log start offset back to the start of the remote segments, if it is above that start. The
-// metastore owns the start offset of a tiered log, but a follower may have adopted a higher one before it learned of
-// the remote segments.
+// RestoreLogStart moves the log start offset back to the start of the remote segments, if it is above that start and no
+// gap separates them from the local segments. The metastore owns the start offset of a tiered log, but a follower may
+// have adopted a higher one before it learned of the remote segments.
 func (l *Log) RestoreLogStart() error {
 	start := l.logStart.Load() // read first: a new start offset reaches the metadata before the log
 	remote, tiered := l.remote()

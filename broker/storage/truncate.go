@@ -13,7 +13,8 @@ import (
 )
 
 // TruncateAs truncates a follower's log to the offset at which it diverges from the leader's. A batch that contains the
-// offset is removed entirely. It fails if the leader epoch has changed.
+// offset is removed entirely. If there is anything to remove, it fails unless the log is a follower in the given leader
+// epoch.
 func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 	allowed := func() error { return l.checkFollowing(epoch) }
 	var unreadable error
@@ -44,8 +45,8 @@ func (l *Log) TruncateAs(epoch kafka.LeaderEpoch, offset int64) error {
 	return l.cutTo(t, allowed)
 }
 
-// StartAs deletes all local segments and restarts the log at an offset: the leader's start offset, if a follower's log
-// ends below it, or the remote end offset. It fails if the leader epoch has changed.
+// StartAs deletes all local segments and restarts the log at an offset, such as the leader's log start offset or the
+// remote end offset. It fails if epoch is not the current leader epoch.
 func (l *Log) StartAs(epoch kafka.LeaderEpoch, offset int64) error {
 	return l.startAnew(offset, func() error { return l.checkEpoch(epoch) })
 }

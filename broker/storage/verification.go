@@ -83,9 +83,9 @@ func (s *producerState) beginVerification(start TransactionStart, now int64) Ver
 	return known.guard
 }
 
-// EndVerification records the coordinator's response to a verification. rejected means that the batch can never be
-// appended; the verification state is then dropped, unless other requests are pending. Otherwise the state is kept, so
-// that later batches cannot overtake a batch that will be retried.
+// EndVerification records the coordinator's response to a verification. If rejected is true, the verification state is
+// dropped, unless other requests are pending. Otherwise the state is kept, so that later batches cannot overtake a
+// batch that will be retried.
 func (l *Log) EndVerification(producerID int64, epoch int16, guard VerificationGuard, rejected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -92,7 +92,8 @@ func (c *Coordinator) eachShard(do func(*registry)) {
 	}
 }
 
-// abortOverdue aborts timed-out transactions and fences their producers.
+// abortOverdue aborts timed-out transactions and fences their producers. It sets the alarm for the other ongoing
+// transactions.
 func (r *registry) abortOverdue(now time.Time) {
 	for id, e := range r.ids {
 		if e.State != Ongoing {
@@ -103,7 +104,7 @@ func (r *registry) abortOverdue(now time.Time) {
 			continue
 		}
 		d := r.unused.use(e.Transaction, func(unused int64) Decision { return e.Fence(unused, r.nowMs()) })
-		if !d.Write { // a new producer id is needed, and is being fetched
+		if !d.Write { // the producer's epochs are exhausted, and a new producer id is still being allocated
 			continue
 		}
 		producer := e.Producer
@@ -220,7 +221,7 @@ func (r *registry) remove(ids []string, now time.Time, done func(error)) {
 // shard's lock, where the coordinator cannot wait for an id to be allocated.
 type unusedID struct {
 	mu     sync.Mutex // guards id; no other lock is taken under it
-	id     int64      // −1 for none
+	id     int64      // the spare producer id, or −1 if there is none
 	wanted chan struct{}
 }
 

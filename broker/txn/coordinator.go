@@ -113,11 +113,11 @@ const parkTime = 100 * time.Millisecond
 
 // call is a request in progress for one transactional id.
 type call struct {
-	user    string // empty if unknown
+	user    string // the user to whom the id's memory is charged; empty if unknown
 	id      string
 	event   func(Transaction) Decision
 	promise *Promise
-	parked  *time.Timer // nil until the call waits for markers
+	parked  *time.Timer // limits the wait for the previous transaction's markers to parkTime; nil until the call waits
 }
 
 // serve applies an event to a transactional id. The event may run again after pending markers are written.

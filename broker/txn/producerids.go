@@ -12,7 +12,8 @@ type BlockSource func(ctx context.Context) (first, end int64, err error)
 // unused ids of a block are lost when the broker stops, which is harmless with 63-bit ids.
 type ProducerIDs struct {
 	source BlockSource
-	// Usable reports whether an id may still be handed out. It may be nil, and is set before the first Next.
+	// Usable reports whether an id may still be handed out. If it may not, Next discards the current block. Nil allows all
+	// ids. Set it before the first call of Next.
 	Usable func(id int64) bool
 	// turn is the lock for the fields below, and is held while a block is fetched. It is a channel so that a context can
 	// cancel the wait.

@@ -34,7 +34,7 @@ func (c *Coordinator) InitProducerID(ctx context.Context, user, id string, timeo
 				return NoProducer, fmt.Errorf("%s: %w", err.Error(), kafka.CoordinatorNotAvailable)
 			}
 		case kafka.CodeOf(outcome.Err) == kafka.ConcurrentTransactions && !waited:
-			waited = true // the previous transaction was just aborted; wait once for its markers
+			waited = true // the previous transaction is still ending; retry once, which waits for its markers
 		default:
 			return outcome.Producer, outcome.Err
 		}

@@ -34,8 +34,9 @@ type Transaction struct {
 	// LastEpoch is the producer epoch before the last bump, or −1. A producer that missed the response to the bump may
 	// retry with it.
 	LastEpoch int16
-	// PreviousID is the producer id before the last state change. NextID is set if the current id's epochs are exhausted,
-	// and replaces that id once the markers are written. Each is −1 if there is none.
+	// PreviousID is the producer id before the last state change. NextID is set if ending the transaction requires an
+	// epoch bump, but the current id's epochs are exhausted. It replaces that id once the markers are written. Each is −1
+	// if there is none.
 	PreviousID int64
 	NextID     int64
 

@@ -28,7 +28,8 @@ func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64) *kmsg.L
 	return request
 }
 
-// InquiredJournals returns the partitions passed to NewInquiry. It is empty for a client's request.
+// InquiredJournals returns the __transaction_state partitions and leader epochs of a request that NewInquiry has built.
+// The result is empty for an ordinary ListTransactions request.
 func InquiredJournals(request *kmsg.ListTransactionsRequest) map[int32]kafka.LeaderEpoch {
 	journals := map[int32]kafka.LeaderEpoch{}
 	for rest := inquiryField(&request.UnknownTags); len(rest) >= journalSize; rest = rest[journalSize:] {

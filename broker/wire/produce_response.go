@@ -23,7 +23,8 @@ type ProducePartitionResponse struct {
 	ErrorCode kafka.Errno
 	// BaseOffset is the offset of the first record; −1 with an error.
 	BaseOffset int64
-	// LogAppendTime is the timestamp that the broker assigned to the records, or −1 if the topic uses CreateTime.
+	// LogAppendTime is the timestamp that the broker assigned to the records. It is −1 with an error, or if the topic uses
+	// CreateTime.
 	LogAppendTime int64
 	// LogStartOffset is sent from v5 on; −1 if it is unknown.
 	LogStartOffset int64

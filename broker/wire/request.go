@@ -24,7 +24,8 @@ type Request struct {
 	FromFollower bool
 	// ControllerTerm is the Raft term in which this node handles the request as the controller, or 0.
 	ControllerTerm uint64
-	// Reserved is set if the request holds a reservation from the node's memory budget until its response is encoded.
+	// Reserved is set if the request keeps its reservation from the node's memory budget even while it waits. Such a fetch
+	// waits for records only for a limited time.
 	Reserved   bool
 	Conn       *Conn
 	ReceivedAt time.Time
@@ -55,8 +56,8 @@ type Conn struct {
 	Rejected atomic.Bool
 	// Librdkafka is set if the client identified itself in ApiVersions as librdkafka or one of its bindings.
 	Librdkafka atomic.Bool
-	// Misdirected tracks the latest consecutive requests whose partitions were all led by other brokers. It is nil if
-	// the last Produce or Fetch request was not such a request.
+	// Misdirected counts the connection's consecutive Produce and Fetch requests whose partitions were all led by other
+	// brokers. Any other Produce or Fetch request resets it to nil.
 	Misdirected atomic.Pointer[Streak]
 
 	principal   atomic.Pointer[string]
@@ -115,8 +116,9 @@ type Reply struct {
 	// Cancel releases the reply's resources if the connection ends before Finish is called. Either Finish or Cancel is
 	// called, exactly once. Cancel may be nil.
 	Cancel func()
-	// Hurry asks the handler to respond soon. It is called when the connection's next request arrives, because that
-	// request's response must wait for this reply. It may run during or after Finish. It may be nil.
+	// Hurry asks the handler to respond soon. It is called if the connection's next request arrives while this reply is
+	// still queued, because that request's response must wait for this reply. It may run during or after Finish. It may be
+	// nil.
 	Hurry func()
 	// Close, if not nil, closes the connection once all earlier replies, and this one's Response if there is one, are
 	// written. The error is the reason.

@@ -23,7 +23,7 @@ type bodyWalker struct {
 	version  int16
 	flexible bool
 	memory   int64
-	limit    int64 // upper limit for memory
+	limit    int64 // the walk fails if memory exceeds this many bytes
 
 	size  Size
 	depth int   // nesting depth of lists
@@ -139,7 +139,7 @@ func (w *bodyWalker) walkArray(f *field, null nullability) {
 	}
 	// Add an eighth, because the allocator rounds small slices up to a size class and large ones up to whole pages.
 	w.charge(int64(count)*int64(f.elementMemory)*9/8 + allocationUnit)
-	if f.plain && f.elementMemory == sizeInt8 { // a byte list does not count towards Size.Outer or Size.Inner
+	if f.plain && f.elementMemory == sizeInt8 { // a list of int8 values does not count towards Size.Outer or Size.Inner
 		w.take(count)
 		return
 	}

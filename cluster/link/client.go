@@ -19,12 +19,14 @@ const DefaultTimeout = time.Minute
 
 // Change is a request to promote, pause or resume the topics of a link.
 type Change struct {
-	Link     string
-	Topics   []string      // empty means all topics of the link
-	Timeout  time.Duration // how long a promotion waits; 0 means DefaultTimeout
-	Now      bool          // promote without waiting for the source
-	CopyAnew bool          // for Resume: replace the named topics, or else all stopped ones, with new copies
-	Discard  bool          // for Resume: delete the records written in this cluster since the promotion
+	Link    string
+	Topics  []string      // empty means all topics of the link
+	Timeout time.Duration // how long a promotion waits; 0 means DefaultTimeout
+	Now     bool          // promote without waiting for the source
+	// For Resume: replace the named topics with new copies; without names, the stopped topics and any promoted topics that
+	// are resumed.
+	CopyAnew bool
+	Discard  bool // for Resume: delete the records written in this cluster since the promotion
 }
 
 // call is the request type of the rpc.Links method.

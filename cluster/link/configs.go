@@ -72,7 +72,8 @@ func decidesRecords(name string) bool {
 	return strings.HasPrefix(name, "message.timestamp.")
 }
 
-// describesCluster reports whether a topic setting is about the source's own storage or brokers.
+// describesCluster reports whether a topic setting is specific to the source cluster, and so is not copied. That covers
+// firn's own settings, tiered storage, replication throttles and old message formats.
 func describesCluster(name string) bool {
 	return strings.HasPrefix(name, settings.Prefix) || strings.HasPrefix(name, "remote.") ||
 		strings.HasPrefix(name, "local.retention.") || strings.HasSuffix(name, ".throttled.replicas") ||

@@ -72,8 +72,9 @@ func (e Ends) Behind(img *image.Image, reports map[kafka.TopicPartition]*Report,
 	return slices.Sorted(maps.Keys(behind))
 }
 
-// Copied returns the offset below which consumers can read the source's records here. If decided is true, the offset
-// also stays at or below the start of the first open transaction. r may be nil.
+// Copied returns the offset below which the local log is known to hold committed copies of the source's records. If
+// decided is true, the offset also stays at or below the start of the first open transaction. It returns 0 if r is nil,
+// or if the topic has no link or was promoted by force.
 func (r *Report) Copied(topic image.TopicInfo, partition int32, decided bool) int64 {
 	if r == nil || topic.Link == nil || topic.Link.Forced && topic.Link.State >= image.LinkEnding {
 		return 0 // a forced promotion may have aborted copied transactions

@@ -24,7 +24,7 @@ const (
 )
 
 type pollOptions struct {
-	allConfigs    bool // read the settings of all topics
+	allConfigs    bool // read the settings of all topics and groups, even if they are not due
 	retryRejected bool // re-examine the existing topics that an earlier poll refused to adopt
 }
 

@@ -235,7 +235,7 @@ func (r *resumption) closeOpen(ctx context.Context, found logs) error {
 		if r.replaces(topic) {
 			// The topic stays stopped until its new copy replaces it.
 			change = changeTo(topic, image.LinkStopped, image.StopDiverged)
-			change.Link.Keep = false // see checkSchemasReplacement
+			change.Link.Keep = false // --keep would forbid replacing the schema registry's topic: see checkSchemasReplacement
 		}
 		if len(final.writtenHere(topic)) == 0 {
 			change.Link.Cuts = nil

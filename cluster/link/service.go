@@ -40,7 +40,7 @@ type Options struct {
 	Brokers  rpc.Brokers
 	Topics   Topics
 	Settings func(*image.Image) settings.BrokerLookup
-	Interval time.Duration    // the time between two polls of a source
+	Interval time.Duration    // the pause between two polls of a source; links with many partitions wait a multiple of it
 	Now      func() time.Time // the wall clock
 
 	Sources *source.Clients

@@ -24,7 +24,7 @@ const (
 // Status describes a link as the controller sees it. Times are Unix milliseconds, and 0 means never.
 type Status struct {
 	Link      image.Link
-	State     State  // of the states of the link and its topics, the one that most needs attention
+	State     State  // the most urgent state among the link and its topics
 	Error     string // why the last poll of the source failed
 	Progress  Progress
 	ContactAt int64
@@ -76,7 +76,7 @@ type Group struct {
 	Group                                   string
 	Share, Here, ActiveHere, ActiveAtSource bool
 	// OwnOffsets is true if some of the group's offsets are no longer copied from the source. The Here field is a weaker
-	// condition: it is also true if a member is merely waiting in this cluster.
+	// condition: it is also true if the group merely has members in this cluster.
 	OwnOffsets bool
 	// WaitsFor lists the topics whose copy must advance before a consumer can fetch the group's offsets in this cluster.
 	WaitsFor []string

@@ -21,11 +21,12 @@ import (
 // which they are based, so neither a former controller nor a concurrent request can apply an outdated decision.
 type task struct {
 	*Options
-	name    string
-	term    uint64 // the controller's term; each term has its own task
-	logger  *slog.Logger
-	client  *source.Client // set only by Preview, whose link may not exist
-	changed chan struct{}  // wakes runRepairs when a topic may have been left sealed; capacity 1
+	name   string
+	term   uint64 // the controller's term; each term has its own task
+	logger *slog.Logger
+	// If not nil, replaces the shared source client; Preview sets it, because its link may not exist.
+	client  *source.Client
+	changed chan struct{} // wakes runRepairs after a metadata change or a failure to unseal topics; capacity 1
 	// turn is a lock that an operation holds for as long as it keeps topics in LinkSealed. A topic that is sealed while
 	// turn is free was therefore left behind by a failure.
 	turn *limit.Gate

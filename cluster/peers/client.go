@@ -24,7 +24,7 @@ type Options struct {
 	Listener string
 	// ClientID is the client.id of the requests.
 	ClientID string
-	// MaxResponseBytes bounds the response size on a Line.
+	// MaxResponseBytes limits the response size on a Line that Client.Open returns. RPCs use their own limit.
 	MaxResponseBytes int64
 }
 

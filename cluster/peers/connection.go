@@ -38,7 +38,7 @@ const (
 // the broker responds in order.
 type connection struct {
 	target target
-	opened chan struct{} // closed once there is a socket, or an error
+	opened chan struct{} // closed once the dial has succeeded or the connection has ended
 	places *limit.Gate   // limits the requests in flight
 	turn   chan struct{} // a lock that serializes the writing of requests
 

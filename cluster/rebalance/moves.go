@@ -25,8 +25,8 @@ func underWay(img *image.Image, note throttle.Note) (moves []balance.Move) {
 	return moves
 }
 
-// advance starts as many planned moves as the concurrency limit allows, and updates the throttle to cover exactly the
-// moves in progress. It also cancels the active moves that watch.inTheWay selects.
+// advance starts as many planned moves as the concurrency limit allows, and updates the throttle to cover these and the
+// active moves. It also cancels the active moves that watch.inTheWay selects.
 func (r *Rebalancer) advance(ctx context.Context, img *image.Image, cfg Config, active []balance.Move,
 ) error {
 	r.waiting = slices.DeleteFunc(r.waiting, func(move balance.Move) bool { // drop started or outdated moves

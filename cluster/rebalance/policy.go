@@ -89,7 +89,7 @@ func (w *watch) findObstacle(img *image.Image, cfg Config, note throttle.Note, n
 	w.urgent = false
 	lost := slices.DeleteFunc(slices.Clone(found.absent), func(id kafka.BrokerID) bool {
 		_, registered := w.brokers[id]
-		// Does not count as lost: an operator has unregistered or cordoned the broker.
+		// A broker that an operator has unregistered or cordoned does not count as lost.
 		return !registered || slices.Contains(w.cordoned, id)
 	})
 	trouble := found.trouble

@@ -60,8 +60,8 @@ func New(options Options) *Rebalancer {
 	}
 }
 
-// inherited returns a Rebalancer's initial status. It is published only if a previous controller's reassignments delay
-// the first plan.
+// inherited returns a Rebalancer's status before its first plan. It is published if reassignments that were started
+// earlier, typically by a previous controller, delay that plan.
 func inherited() status {
 	return because(settling, "the reassignments of a previous controller are still in progress")
 }

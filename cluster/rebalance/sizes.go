@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// sizesRPC returns the sizes of all replicas of a broker.
+// sizesRPC asks a broker for the sizes of its logs.
 const sizesRPC = rpc.Method[struct{}, logSizes](rpc.LogSizes)
 
 // logSize is the encoding of a replica.LogState in sizesRPC.

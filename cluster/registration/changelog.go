@@ -23,7 +23,7 @@ type ChangeLog struct {
 type partitionChange struct {
 	kind     changeKind
 	broker   kafka.BrokerID // the new leader, or the replica that has left or joined the ISR
-	previous kafka.BrokerID // the previous leader
+	previous kafka.BrokerID // the previous leader; unused for ISR changes
 }
 
 type changeKind int

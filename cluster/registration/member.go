@@ -40,15 +40,16 @@ type MemberOptions struct {
 	// Image's index is used.
 	AppliedIndex func() uint64
 	Controller   Controller
-	// MayBeLed reports whether the quorum has a leader, or soon will.
+	// MayBeLed reports whether a majority of the voters respond, so that the quorum can have a leader. If not, a stopping
+	// broker gives up notifying the controller.
 	MayBeLed func(ctx context.Context) bool
 	// Registration returns the broker's current registration, which changes if a log directory fails.
 	Registration      func() (controller.Registration, error)
 	HeartbeatInterval time.Duration
 	// Registered, if set, is called with the broker epoch of each registration.
 	Registered func(epoch int64)
-	// LogEnd returns the leader epoch of a partition's last record, and its log end offset. If LogEnd is nil, the broker
-	// reports no log end offsets.
+	// LogEnd returns the leader epoch of a partition's last record, and its log end offset. found is false if the log is
+	// unavailable. If LogEnd is nil, the broker reports no log end offsets.
 	LogEnd func(kafka.TopicPartition) (epoch kafka.LeaderEpoch, offset int64, found bool)
 }
 
@@ -112,7 +113,7 @@ func (m *Member) Apply(img *image.Image, delta image.Delta) {
 	}
 }
 
-// FollowController triggers a heartbeat when the controller changes. It watches the latest metadata, because a new
+// FollowController triggers a heartbeat when the controller changes. It is separate from Apply, because a new
 // controller needs heartbeats even while calls to Apply are delayed.
 func (m *Member) FollowController(_ *image.Image, delta image.Delta) {
 	if delta.ControllerChanged {

@@ -21,7 +21,8 @@ import (
 type Metadata interface {
 	Image() *image.Image
 	Propose(ctx context.Context, cmd command.Command) (any, error)
-	// LeaderHeard returns when this node last heard from a quorum leader other than itself.
+	// LeaderHeard returns when this node last heard from a quorum leader other than itself. Granting a vote and stepping
+	// down as the leader also update that time.
 	LeaderHeard() time.Time
 }
 
@@ -31,13 +32,13 @@ type RegistrarOptions struct {
 	NodeID         kafka.BrokerID
 	Metadata       Metadata
 	SessionTimeout time.Duration
-	// ControllerOnly is true if the node has no broker role. If the node was a broker before, its old session expires as
-	// usual.
+	// ControllerOnly is true if the node has no broker role. If the node was a broker before, that broker is fenced when
+	// its session expires.
 	ControllerOnly bool
 	// Clustered is true if the node's settings name other voters, even if they have not joined yet.
 	Clustered bool
-	// CarriedOut returns the index of the last command that the local broker has applied. Other brokers report theirs
-	// in heartbeats.
+	// CarriedOut returns the index of the last command that the local broker has applied, or 0 until it is registered.
+	// Other brokers report their index in heartbeats.
 	CarriedOut func() uint64
 	// InternalTopics holds the configuration of the coordinators' internal topics.
 	InternalTopics []controller.InternalTopic
@@ -50,8 +51,8 @@ type RegistrarOptions struct {
 	Recalled []string
 	// Unclean reports whether a topic allows unclean leader elections. If it is nil, none does.
 	Unclean func(*image.Image, image.TopicInfo) bool
-	// Probing enables early failover, for which Probe must run too. If it is nil, a failed broker is noticed only when its
-	// session expires.
+	// Probing enables the detection of failed brokers before their sessions expire. It may be nil; otherwise
+	// Registrar.Probe must run too.
 	Probing    *Probing
 	Registerer prometheus.Registerer // nil registers nothing
 }
@@ -297,7 +298,7 @@ func (r *Registrar) settle() []command.Command {
 		return nil
 	}
 	img := r.options.Metadata.Image()
-	var named, only []kafka.TopicIDPartition // empty means all
+	var named, only []kafka.TopicIDPartition // the partitions to examine; an empty list means all
 	if !open.settings {
 		named = open.named()
 	}

@@ -14,7 +14,8 @@ import (
 type unsettled struct {
 	partitions map[kafka.TopicIDPartition]struct{} // partitions that changed, or whose topic's settings changed
 	brokers    bool                                // brokers changed, which may affect any partition
-	settings   bool                                // defaults changed, which any topic may inherit
+	// True if cluster-wide state such as a default setting changed, which may affect any topic.
+	settings bool
 }
 
 // everything returns the set of all partitions, for use when it is unknown what has changed.

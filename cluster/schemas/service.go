@@ -63,7 +63,7 @@ type Service struct {
 	changing sync.Map    // holds a lock (a channel) for each subject being changed; acquired before Service.writing
 	writing  *limit.Gate // serializes changes; acquired before Service.reading
 	loaded   atomic.Pointer[position]
-	failure  atomic.Pointer[error] // the error of Run's latest poll
+	failure  atomic.Pointer[error] // the error of Run's latest poll, or nil if it succeeded
 	rounds   atomic.Uint64         // the number of reads that catchUp has started
 
 	reading   *limit.Gate // guards the fields below
@@ -119,7 +119,8 @@ func (s *Service) topic() *image.Topic {
 	return nil
 }
 
-// Cached returns the state without asking the leader, or nil if none is loaded. It may lack the latest changes.
+// Cached returns the registry state without asking the leader, so it may lack the latest changes. It returns nil if no
+// state is loaded, or if the topic that it was loaded from does not exist.
 func (s *Service) Cached() *registry.State {
 	loaded := s.loaded.Load()
 	if loaded == nil {
@@ -154,7 +155,7 @@ func (s *Service) Read(ctx context.Context, query func(*registry.State) error) e
 	return query(state)
 }
 
-// confirm brings the node's metadata up to date.
+// confirm catches up with the controller's metadata, so that this node knows the current leader of _schemas.
 func (s *Service) confirm(ctx context.Context) error {
 	if err := s.options.Metadata.CatchUp(ctx); err != nil {
 		return fmt.Errorf("failed to reach the controller: %w", err)

@@ -100,8 +100,9 @@ func (s *Service) ReserveLostIDs(ctx context.Context, link string) error {
 	return s.alter(ctx, map[string]string{settings.RegistryLastID: strconv.FormatInt(last, 10)})
 }
 
-// claim marks the topic as managed by the registry, and records the highest schema id in the metadata. If a cluster
-// restored from the last known metadata checkpoint could assign that id again, claim waits for a new checkpoint.
+// claim marks the topic as managed by the registry, and records the highest schema id in the metadata. If the topic is
+// tiered, and a cluster restored from the last known metadata checkpoint could assign that id again, claim waits for a
+// new checkpoint.
 func (s *Service) claim(ctx context.Context, topic *image.Topic, highestID int64) error {
 	changes := s.missingSettings(s.options.Metadata.Image(), topic.Configs)
 	id := strconv.FormatInt(highestID, 10)

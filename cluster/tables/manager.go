@@ -39,14 +39,15 @@ type Options struct {
 	Rand    *rand.Rand
 	Heavy   *heavy.Budget
 	Schemas func(Table) schema.Source
-	// InheritsSSEC is copied to each table's Status.
+	// InheritsSSEC is true if tables inherit the SSE-C key of the cluster's object store. It is reported in each table's
+	// Status.
 	InheritsSSEC bool
 	// Permit returns an error if this cluster must not write to its tables now.
 	Permit func(ctx context.Context) error
 	// Kafka handles KafkaCall, and Pin handles PinCall.
 	Kafka func(ctx context.Context, broker kafka.BrokerID, request []byte) ([]byte, error)
 	Pin   func(ctx context.Context, topic kafka.TopicID, from map[int32]int64) (json.RawMessage, error)
-	// Suspect serves a request of SuspectCall.
+	// Suspect handles SuspectCall, by which the export process reports a missing or corrupt object.
 	Suspect func(Suspect) error
 	// Confirm records in the metadata that an erasure has been applied to a table.
 	Confirm func(ctx context.Context, confirmation command.ConfirmTable) error

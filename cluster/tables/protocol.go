@@ -91,7 +91,7 @@ type Report struct {
 	Err      string
 	Location string
 	Start    map[int32]int64 // see Status.Start
-	Misfits  *Misfits        // nil if the run did not get far enough to know
+	Misfits  *Misfits        // nil if unknown, for example because the run failed to load the table
 }
 
 // Misfits counts, over all export runs, the values that fit no column of a table and the change events that were not

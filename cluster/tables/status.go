@@ -33,7 +33,8 @@ const StatusRPC = rpc.Method[kafka.TopicID, Status](rpc.TableStatus)
 type Status struct {
 	Topic, Table, Location string
 	State, Reason          string
-	// Lag is the time since the table last had all committed records.
+	// Lag is the time since the table last had all committed records. Until an export run on this broker has caught up, it
+	// is the time since the broker took over the export.
 	Lag                                 time.Duration
 	Rows, DeadLetters, Missed, Failures int64
 	// Streak is the number of consecutive failed runs.
@@ -42,7 +43,7 @@ type Status struct {
 	// unknown.
 	Start   map[int32]int64
 	Misfits Misfits
-	// InheritsSSEC is true if the table is encrypted with the SSE-C key of the cluster's object store.
+	// InheritsSSEC is true if the node's settings make tables inherit the SSE-C key of the cluster's object store.
 	InheritsSSEC bool
 }
 

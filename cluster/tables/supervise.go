@@ -23,7 +23,7 @@ const (
 
 var (
 	errEmbedded = errors.New("a node that is embedded in another program cannot export tables: use `firn serve`")
-	// errNoTable is the cause with which a job is cancelled when its topic is no longer exported by any broker.
+	// errNoTable is the cause with which a job is cancelled when its topic is deleted or no longer sets firn.export.table.
 	errNoTable = errors.New("the topic has no table any more")
 )
 
@@ -77,7 +77,7 @@ func (m *Manager) startJobs(ctx context.Context, conn *duplex.Conn, running *syn
 		running.Go(func() {
 			defer cancel(nil)
 			if retry.SleepUntil(wanted, delay, conn.Closed()) == nil {
-				_, _ = KeepCall.Call(wanted, conn, job) // returns only when the job is cancelled or the process ends
+				_, _ = KeepCall.Call(wanted, conn, job) // blocks while the job runs
 			}
 			if errors.Is(context.Cause(wanted), errNoTable) {
 				m.unpin(ctx, job.Table)

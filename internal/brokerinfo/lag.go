@@ -13,7 +13,7 @@ type Follower struct {
 	Broker    int32
 	EndOffset int64 // the follower's log end offset; −1 if it has not fetched from this leader
 	Records   int64
-	Millis    int64 // time since the follower was last caught up; −1 if it never was
+	Millis    int64 // time since the follower was last caught up; 0 if it is caught up now, and −1 if it never was
 }
 
 // AddFollowers puts the followers of a partition into a ListOffsets response.

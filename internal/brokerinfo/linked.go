@@ -2,7 +2,8 @@ package brokerinfo
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// The tagged fields of a linked topic.
+// The tagged fields in which a Metadata response names the cluster link that copies a topic, and the link's source
+// cluster.
 const (
 	linkTag       = tag + 1
 	linkSourceTag = tag + 2

@@ -14,7 +14,8 @@ const statusSize = 12 // bytes of an encoded Status: a 4-byte node id and an 8-b
 // Status describes the broker that has responded to DescribeCluster.
 type Status struct {
 	Broker kafka.BrokerID
-	// MetadataAge is the time since the broker last heard from the controller; 0 while it is in contact.
+	// MetadataAge is the time since the broker last heard from the controller. It is 0 if that time is below the broker
+	// session timeout, if there has been no contact yet, or if the broker is the controller.
 	MetadataAge time.Duration
 }
 

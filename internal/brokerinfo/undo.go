@@ -24,7 +24,8 @@ func UndoIn(topic *kmsg.DeleteTopicsResponseTopic) (ms int64, found bool) {
 	return int64(binary.BigEndian.Uint64(value)), true
 }
 
-// keptTag is the tagged field of AddKeptStart. It differs from tag, which AddFollowers uses in the same structure.
+// keptTag is the number of the ListOffsets tagged field that holds a partition's first retained offset. It differs from
+// tag, which AddFollowers uses in the same structure.
 const keptTag = 10_002
 
 // AddKeptStart adds a partition's first retained offset to a ListOffsets response. Unlike the log start offset, it

@@ -17,7 +17,8 @@ type controller struct {
 	v1, v2 func(files fs.FS, folder string) int64
 }
 
-// least returns the lowest limit that applies to this process.
+// least returns the lowest limit that the controller places on this process or its parent groups, and whether there is
+// any limit.
 func (c controller) least(files fs.FS) (limit int64, found bool) {
 	least := int64(math.MaxInt64)
 	for _, at := range c.hierarchies(files) {

@@ -25,8 +25,8 @@ type Login struct {
 	User string
 }
 
-// login builds the SASL credentials. If the properties have none, it uses the KafkaClient section of the JAAS file, as
-// Java does.
+// login builds the SASL credentials. If neither sasl.jaas.config nor sasl.password is set, it reads the KafkaClient
+// section of jaasFile, if that names a file.
 func (p clientProperties) login(jaasFile string) (*Login, error) {
 	var entry jaas.Entry
 	if text := p["sasl.jaas.config"]; text != "" {

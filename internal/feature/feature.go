@@ -17,10 +17,11 @@ const (
 
 // The features that feature level 3 enables.
 const (
-	Undo            = 3 // deleted topics and records can be brought back
-	LegalHold       = 3 // a topic can be protected from everything that removes records
-	Packing         = 3 // the chunks of remote segments are compressed
-	SingleNodeFixes = 3 // the first feature level whose safety fixes also concern a single node
+	Undo      = 3 // deleted topics and records can be brought back
+	LegalHold = 3 // a topic can be protected from everything that removes records
+	Packing   = 3 // the chunks of remote segments are compressed
+	// The health report of a single node mentions only the safety fixes of this feature level and above.
+	SingleNodeFixes = 3
 )
 
 // The features that feature level 4 enables.
@@ -65,7 +66,8 @@ const (
 	Watermarks           = 9 // metadata checkpoints record how far each partition had been written
 	OffsetCeilings       = 9 // new records do not get the offsets of lost ones
 	CheckpointedSettings = 9 // metadata checkpoints include the retention settings from the brokers' configuration files
-	LinkGaps             = 9 // a link with hidden records continues after a gap in its source
+	// A link can skip offsets that its source has deleted, even if the copy still has hidden records.
+	LinkGaps = 9
 	// A link commits a group's offsets only after it has copied the records that the group produced.
 	LinkOffsetOrder = 9
 	TableOptions    = 9 // managed tables accept more options, such as column types and compression

@@ -30,7 +30,7 @@ const (
 type Budget struct {
 	machine Machine
 	share   share
-	width   int // multiplier of smallStep and smallTurn
+	width   int // scales smallStep and smallTurn: the number of processors, up to largeStep/smallStep
 	began   time.Time
 	disks   []disk
 	buffers sync.Pool // holds the *[loadStep]byte buffers of Load

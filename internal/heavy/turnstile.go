@@ -57,7 +57,7 @@ func (t *turnstiles) close() (err error) {
 
 type turnstile struct {
 	in, out *os.File
-	raw     syscall.RawConn // the raw connection of out; nil without a pipe
+	raw     syscall.RawConn // the raw connection of out, the pipe's read end; nil while no pipe is open
 	turn    func(out uintptr) (done bool)
 	token   [1]byte
 	written bool

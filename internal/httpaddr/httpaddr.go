@@ -22,17 +22,18 @@ const ClusterHeader = "Firn-Cluster"
 
 // Listener describes a node's HTTP listener or the listener of its schema registry.
 type Listener struct {
-	Host       string // as in firn.http.listener
-	Port       int    // the bound port
-	TLS        bool
-	Advertised string // firn.http.advertised.listener, already validated by Parse
+	Host string // the host that the listener is bound to, from firn.http.listener or firn.registry.listener
+	Port int    // the bound port
+	TLS  bool
+	// firn.http.advertised.listener or firn.registry.advertised.listener, in a form that Parse accepts; empty if unset.
+	Advertised string
 }
 
 // Place is the address at which a client can reach a listener, or the reason why it cannot.
 type Place struct {
 	Address string `json:"address,omitempty"` // HOST:PORT
 	TLS     bool   `json:"tls,omitempty"`
-	// ServerName is the name in the certificate, if it differs from the host of Address.
+	// ServerName, if set, is the host name against which to verify the TLS certificate instead of the host of Address.
 	ServerName string `json:"server_name,omitempty"`
 	Problem    string `json:"problem,omitempty"`
 }

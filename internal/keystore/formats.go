@@ -21,16 +21,17 @@ var (
 
 // entries is the content of a JKS or PKCS12 file. Certificates are DER.
 type entries struct {
-	keys     []keyEntry
-	trusted  [][]byte // Java's trusted certificate entries
-	unmarked int      // number of certificates that are neither marked as trusted nor a key's own certificate
+	keys    []keyEntry
+	trusted [][]byte // Java's trusted certificate entries
+	// Number of certificates in a PKCS12 file that are neither marked as trusted nor a key's own certificate.
+	unmarked int
 }
 
 type keyEntry struct {
 	alias   string
 	decrypt func(password string) (pkcs8 []byte, err error)
 	own     []byte   // the key's certificate; nil if the store does not name one
-	others  [][]byte // candidates for the rest of its chain
+	others  [][]byte // candidates for the issuers in the key's certificate chain
 }
 
 // isDER reports whether data starts with an ASN.1 SEQUENCE tag, as PKCS12 files and DER certificates and keys do.

@@ -197,7 +197,7 @@ func sortBags(bags []bag) (store entries, err error) {
 		if b.attribute(oidJavaTrusted) != nil {
 			store.trusted = append(store.trusted, certificate.Data)
 		} else if id := string(b.attribute(oidLocalKeyID)); id != "" || len(certificates) == 1 {
-			byKeyID[id] = certificate.Data // a key without an id is paired with the first certificate
+			byKeyID[id] = certificate.Data // a key without an id is paired with the first certificate, if that has no id either
 		}
 	}
 	known := slices.Clone(store.trusted)

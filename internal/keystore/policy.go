@@ -15,7 +15,7 @@ type policy struct {
 	tls12, tls13 bool
 	dials12      bool     // outgoing connections offer at most TLS 1.2
 	suites       []uint16 // TLS 1.2 cipher suites; nil means Go's defaults
-	someOf13     bool     // the settings exclude a TLS 1.3 suite, which Go cannot disable
+	someOf13     bool     // TLS 1.3 is enabled, but the settings omit some of its suites, which Go cannot disable
 	checksHost   bool
 	clientAuth   tls.ClientAuthType
 	rules        Rules

@@ -94,7 +94,8 @@ func (s *Store) Certificate() *x509.Certificate {
 	return nil
 }
 
-// OffersMoreSuites reports whether ssl.cipher.suites omits a TLS 1.3 suite. Go offers such a suite anyway.
+// OffersMoreSuites reports whether ssl.cipher.suites lists some of the TLS 1.3 suites but not all, while TLS 1.3 is
+// enabled. Go offers the omitted suites anyway.
 func (s *Store) OffersMoreSuites() bool { return s.policy.someOf13 }
 
 // RequiresClientCertificate reports whether ssl.client.auth is required.
@@ -102,7 +103,8 @@ func (s *Store) RequiresClientCertificate() bool {
 	return s.policy.clientAuth == tls.RequireAndVerifyClientCert
 }
 
-// Principal derives a client's principal from its certificate and the mapping rules.
+// Principal derives a client's principal from its certificate and the mapping rules. A client without a certificate is
+// User:ANONYMOUS.
 func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	if len(state.PeerCertificates) == 0 {
 		return "User:ANONYMOUS", nil
@@ -120,8 +122,8 @@ func (s *Store) TrustsClient(state tls.ConnectionState) error {
 }
 
 // Reload rereads the key store and the trust store. If one is invalid, its previous content stays in use and the other
-// is still updated. Watched connections whose peer is no longer trusted are cut. Reload must not be called
-// concurrently.
+// is still updated. For each connection whose peer is no longer trusted, it calls the function passed to Watch. Reload
+// must not be called concurrently.
 func (s *Store) Reload() (changed bool, err error) {
 	before := s.current.Load()
 	next := *before

@@ -10,7 +10,7 @@ import (
 // Bytes is a byte rate limiter. A caller waits until enough time has passed at that rate for all earlier bytes, and
 // then proceeds at full speed. Callers are served in order of arrival. It is safe for concurrent use.
 type Bytes struct {
-	turn chan struct{} // held by the first waiting caller
+	turn chan struct{} // queues the callers of Spend; held by the caller that is next to proceed
 
 	mu      sync.Mutex // guards the fields below
 	rate    float64    // bytes per second; 0 means no limit

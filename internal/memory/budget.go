@@ -10,8 +10,8 @@ import (
 const Free = 1 << 20
 
 const (
-	// minRequest and minState are lower bounds for MaxRequest and for the size from which the ledgers' limits are derived.
-	// They keep a small budget from rejecting ordinary requests and groups.
+	// minRequest is the lowest value that MaxRequest returns. minState is the lowest size from which NewBudget derives the
+	// ledgers' limits. They keep a small budget from rejecting ordinary requests and groups.
 	minRequest, minState = 128 << 20, 64 << 20
 	// maxState caps a ledger's limit so that sums cannot overflow. In practice it means no limit.
 	maxState = 1 << 60
@@ -26,7 +26,7 @@ type Budget struct {
 	Waiting *Ledger
 
 	work      *Pool
-	oversized *Pool // has size 1, so that only one reservation at a time exceeds a user's share
+	oversized *Pool // admits one reservation at a time that is larger than a user's share of the work pool
 
 	mu    sync.Mutex // guards the field below
 	users map[string]*share

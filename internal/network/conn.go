@@ -61,7 +61,7 @@ func (c *conn) Write(data []byte) (int, error) {
 		if n := min(stream.space(), len(data)-written); n > 0 {
 			c.pipe.send(1-c.side, data[written:written+n], endNone)
 			if written += n; written == len(data) {
-				return written, nil // even if the connection has failed since
+				return written, nil // report success, even if sending has just caused a connection reset
 			}
 			continue
 		}

@@ -12,7 +12,7 @@ type link struct{ from, to string }
 type linkState struct {
 	cut   bool
 	delay time.Duration
-	loss  *loss // nil: every packet arrives
+	loss  *loss // simulates packet loss; nil if the link has none
 }
 
 const (

@@ -24,12 +24,13 @@ type pipe struct {
 
 // side is the state of one end of a connection.
 type side struct {
-	closed        bool
-	finished      bool          // CloseWrite was called
-	peerGone      bool          // the peer's close has arrived, so writes fail
-	broken        syscall.Errno // the error that ended the connection
-	vanished      bool          // the host was powered off, so the side closed without notifying the peer
-	forgetful     bool          // vanished, and its host has restarted, so data sent to it causes a reset
+	closed   bool
+	finished bool          // CloseWrite was called
+	peerGone bool          // the peer's close has arrived, so writes fail
+	broken   syscall.Errno // ECONNRESET or ETIMEDOUT once the connection has failed, and otherwise 0
+	vanished bool          // the host was powered off, so the side closed without notifying the peer
+	// The host was powered off and on again and has lost the connection, so data sent to this side causes a reset.
+	forgetful     bool
 	readDeadline  deadline
 	writeDeadline deadline
 }
@@ -42,7 +43,8 @@ type stream struct {
 	arrived int
 	transit []packet
 	ended   bool // the end of the stream has arrived
-	unheard int  // bytes that have left the buffer but are unacknowledged
+	// Bytes that are not in buffer but whose acknowledgement has not reached the sender; they count against bufferBytes.
+	unheard int
 }
 
 // packet represents bytes, or the end of a stream, in transit. The bytes themselves are in stream.buffer.

@@ -46,8 +46,9 @@ func (r OffsetRange) FindBefore1970(bounds *PartitionBounds, scan Scan) error {
 
 // ListedBounds holds the ListOffsets results from which PartitionBounds are built.
 type ListedBounds struct {
-	LogStart, End    kadm.ListedOffsets
-	FromTime, ToTime kadm.ListedOffsets // offsets of the range's timestamps, if any
+	LogStart, End kadm.ListedOffsets
+	// The offsets looked up for the range's start and end; nil for a bound that is not a timestamp.
+	FromTime, ToTime kadm.ListedOffsets
 
 	client  *kgo.Client
 	offsets OffsetRange

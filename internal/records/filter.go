@@ -11,10 +11,11 @@ import (
 
 // Filter selects records: all of its conditions must hold.
 type Filter struct {
-	Key, Value *regexp.Regexp // nil matches every record
+	Key, Value *regexp.Regexp // patterns that the record's key and value must match; nil matches every record
 	Headers    []HeaderFilter
-	ExactKey   []byte // nil matches every record; an empty ExactKey does not match a null key
-	Window     Window
+	// The key that a record must have; nil matches every record, and an empty ExactKey does not match a null key.
+	ExactKey []byte
+	Window   Window
 }
 
 // HeaderFilter selects records that have a header with the given Key and a value that matches Value.

@@ -88,8 +88,8 @@ type MetaJSON struct {
 	Compression   string `json:"compression"`
 	ProducerID    int64  `json:"producer_id"`
 	ProducerEpoch int16  `json:"producer_epoch"`
-	KeyBytes      *int   `json:"key_bytes"`   // null: the key is null
-	ValueBytes    *int   `json:"value_bytes"` // null: the value is null
+	KeyBytes      *int   `json:"key_bytes"`   // the size of the key; nil for a null key
+	ValueBytes    *int   `json:"value_bytes"` // the size of the value; nil for a null value
 	Headers       int    `json:"headers"`
 }
 

@@ -9,8 +9,9 @@ import (
 
 // Schema identifies the schema, in the schema registry, of a key or value that is represented as JSON.
 type Schema struct {
-	ID      int32  `json:"id,omitempty"`
-	GUID    string `json:"guid,omitempty"`    // in place of the id, if a record header names the schema
+	ID int32 `json:"id,omitempty"`
+	// Identifies the schema if a record header refers to it by GUID instead of by ID.
+	GUID    string `json:"guid,omitempty"`
 	Message string `json:"message,omitempty"` // the message type, for a Protobuf schema
 }
 

@@ -105,13 +105,16 @@ func parseNumberBound(text string, plus BoundKind) (Bound, error) {
 // Span is an OffsetRange resolved to the offsets [Start, End) of one partition.
 type Span struct {
 	Start, End int64
-	Note       string // a warning if the range is partly outside the log, or is probably a mistake
+	// A warning if requested offsets have been deleted, the start offset does not exist yet, or a timestamp looks like a
+	// mistake.
+	Note string
 }
 
 // PartitionBounds holds the offsets that are needed to resolve an OffsetRange for one partition.
 type PartitionBounds struct {
-	LogStart, End    int64
-	FromTime, ToTime int64 // first offsets at or after the range's timestamps, if any
+	LogStart, End int64
+	// The first offsets at or after the range's start and end times; used only for bounds of kind AtTimestamp.
+	FromTime, ToTime int64
 }
 
 // Resolve converts the range to offsets of one partition, clamped to the log. It sets Note if requested offsets have

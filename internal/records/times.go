@@ -194,8 +194,9 @@ func DigitsNote(ms int64) string {
 	return ""
 }
 
-// leapDays returns what parseDuration lacks to make calendar years of the whole years that a duration starts with.
-// They count forwards from a time if direction is 1, and backwards if it is -1.
+// leapDays returns the time to add to the result of parseDuration, which counts a year as 365 days, so that the whole
+// years at the start of duration become calendar years. The years are counted from the time from: forwards if direction
+// is 1, and backwards if it is -1.
 func leapDays(duration string, from time.Time, direction int) time.Duration {
 	match := wholeYears.FindStringSubmatch(duration)
 	if match == nil {

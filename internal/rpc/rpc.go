@@ -19,7 +19,7 @@ const (
 	// DefaultTimeout is the timeout of a call whose context has no deadline. It is short, because a user may be waiting
 	// for the result.
 	DefaultTimeout = 3 * time.Second
-	// MaxTimeout caps every deadline. A broker responds to every request within this time.
+	// MaxTimeout is the longest timeout of a handler's context, even if the caller's deadline is later.
 	MaxTimeout = 30 * time.Second
 )
 

@@ -16,7 +16,7 @@ const (
 	Forward        Kind = 'F' // a client's request that the controller must serve
 	Checkpoint     Kind = 'C' // a broker requests a bucket checkpoint or its check, or reports state for it
 	BucketMarker   Kind = 'M' // the marker that proves that two nodes use the same bucket
-	Garbage        Kind = 'G' // the objects that await deletion from the bucket
+	Garbage        Kind = 'G' // reports on or starts the garbage collection of the bucket
 	Attachments    Kind = 'A' // attaches, detaches or describes other clusters; needs feature level 6
 	Links          Kind = 'N' // creates, changes or describes cluster links; needs feature level 8
 	LinkReports    Kind = 'n' // the progress of the linked partitions that a broker leads; needs feature level 8
@@ -46,7 +46,8 @@ const (
 	SurveyNode       Kind = 'd' // a broker's disks and traffic
 	SurveyQuotas     Kind = 'e' // the use of client quotas
 	SurveyDenials    Kind = 'f' // the latest authorization failures
-	SurveyRisk       Kind = 'u' // the data that a restore would lose, for the partitions that a broker leads
+	// The data that a restore would lose in the partitions that a broker leads, and the controller's newest restore point.
+	SurveyRisk       Kind = 'u'
 	SealSegments     Kind = 'g' // rolls the active segments of a topic
 	HurryUploads     Kind = 'y' // a replica requests urgent uploads, so that it can evict local segments
 	ReadSchemas      Kind = 'r' // committed records of _schemas, from its leader

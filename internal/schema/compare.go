@@ -24,7 +24,8 @@ type Comparison struct {
 	// Open returns the two registries, with nil for a side that has no registry. It is called at the first record with a
 	// schema id.
 	Open func() (source, target *Registry, err error)
-	// Note is called with a warning when ids are left unchecked.
+	// Note is called with a warning if Check stops checking keys or values because they have maxUnknownIDs unknown ids. It
+	// is not called if the source has no registry.
 	Note func(text string)
 
 	source, target *Registry
@@ -33,7 +34,8 @@ type Comparison struct {
 }
 
 // Check returns an error if the schema id of the record's key or value refers to different schemas in the two
-// registries, or is known to only one of them.
+// registries, is known to only one of them, or cannot be looked up. It stops checking keys, or values, once they have
+// had maxUnknownIDs ids that neither registry knows.
 func (c *Comparison) Check(ctx context.Context, record *kgo.Record) error {
 	if err := c.check(ctx, "keys", record.Key, Header(record, KeyHeader), &c.unknown[0]); err != nil {
 		return err

@@ -28,7 +28,7 @@ var errMessageIndex = errors.New("it has no valid message index")
 type ID struct {
 	Number int32
 	GUID   [uuidBytes]byte
-	Global bool // the number is from Apicurio's header
+	Global bool // true if Number is an Apicurio global id, taken from an ApicurioHeader
 }
 
 // String returns the number or the GUID as the REST API writes it.

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MaxBytes is the payload size at which Registry.Decode rejects a key or value. Decoding takes many times the
-	// payload's size in memory.
+	// MaxBytes limits the payload of a key or value: Registry.Decode rejects one of this size or larger. Decoding takes
+	// many times the payload's size in memory.
 	MaxBytes = 4 << 20
 	// maxSchemas limits the number of cached schemas. It exceeds the number that users browse in a day.
 	maxSchemas = 1000

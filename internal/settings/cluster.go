@@ -50,7 +50,8 @@ func agreed() map[string]func(a, b string) bool {
 	}
 }
 
-// readByController reports whether the active controller takes a cluster-wide setting from its own file.
+// readByController reports whether name is a cluster-wide setting for which the active controller's own value takes
+// effect.
 func readByController(name string) bool {
 	switch name {
 	case "broker.session.timeout.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",

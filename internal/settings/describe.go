@@ -47,8 +47,8 @@ type BrokerLayers struct {
 	// Static looks up the startup configuration, and may be nil. If it returns a non-empty value with explicit set to
 	// false, that value is a default derived from other settings, and replaces the built-in default.
 	Static BrokerLookup
-	// Hidden reports whether a setting's startup value came from a config provider, and so must not be shown. It may be
-	// nil.
+	// Hidden reports whether a setting must be redacted, because its startup value came from a config provider or contains
+	// credentials, for example in a URL. It may be nil.
 	Hidden func(name string) bool
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// suggestion returns a "did you mean" suffix for an error message.
+// suggestion returns a "did you mean" suffix for an error message, or "" if nearest is empty.
 func suggestion(nearest string) string {
 	if nearest == "" {
 		return ""

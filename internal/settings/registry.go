@@ -15,8 +15,8 @@ const (
 	RegistryCheckpointedID = Prefix + "registry.checkpointed.id"
 )
 
-// RegistryIDGap is the number of schema ids that a restore skips to avoid reusing one. The registry must therefore
-// assign no id more than this far beyond the last id in the bucket's checkpoint.
+// RegistryIDGap is the number of schema ids that a restore skips to avoid reusing one. If its topic is tiered, the
+// registry must therefore assign no id more than this far beyond the last id in the bucket's checkpoint.
 const RegistryIDGap = 10_000
 
 // IsRegistryState reports whether name is one of the topic settings in which the schema registry stores its state.

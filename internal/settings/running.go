@@ -11,9 +11,10 @@ import (
 // the target broker.
 const leastConnections = 2
 
-// NearestRunning raises a dynamic connection limit or log.cleaner.threads to the lowest value that is safe on a running
-// broker, which must keep working and stay reachable for further changes. It returns all other values unchanged. A
-// configuration file may set lower values, since it can be edited without a connection.
+// NearestRunning raises a dynamic value of max.connections, max.connection.creation.rate (also per listener) or
+// log.cleaner.threads to the lowest value that is safe on a running broker, which must keep working and stay reachable
+// for further changes. It returns all other values unchanged. A configuration file may set lower values, since it can
+// be edited without a connection.
 func NearestRunning(name, value string) string {
 	lowest := int64(1)
 	switch _, setting := ListenerLimit(name); setting {

@@ -48,7 +48,8 @@ func PasswordInFile(name string) (password string, ok bool) {
 	return password, ok && s.Type == Password
 }
 
-// securedSetting returns the definition of a per-listener, password file or config provider setting.
+// securedSetting returns the definition of a per-listener security setting, a setting that names a password file, or a
+// config provider's setting. It returns false for any other name.
 func securedSetting(name string) (Setting, bool) {
 	s := Setting{Name: name, Type: String, ReadOnly: true, Effect: Acts, Synonyms: []string{name}}
 	if password, ok := PasswordInFile(name); ok {

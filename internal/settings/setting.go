@@ -69,7 +69,7 @@ func (e Effect) String() string {
 type Update int8
 
 const (
-	// ReadOnly settings are read only at startup.
+	// ReadOnly settings cannot be altered at run time.
 	ReadOnly Update = iota
 	// PerBroker settings may be altered at run time for individual brokers, but not cluster-wide.
 	PerBroker

@@ -21,8 +21,9 @@ type Undo struct {
 	MinMs, MaxMs int64
 }
 
-// UndoOf returns the limits of a topic's undo period at the given feature level. They are zero if the level does not
-// support undo or the topic is not tiered, and by default for a Kafka Streams repartition topic.
+// UndoOf returns the limits of a topic's undo period at the given feature level. They are zero if the feature level
+// does not support undo, the topic is not tiered, or firn.undo.ms is 0, which is the default for a Kafka Streams
+// repartition topic.
 func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
 	if level < feature.Undo || !IsTiered(overrides) {
 		return Undo{}

@@ -6,12 +6,12 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Sentinel leader epochs for a group's position that a cluster link has copied, which has no real leader epoch. They
-// are stored in the leader epoch field of a share group's state or of a committed offset, and are therefore also saved
-// in the bucket's checkpoints. Clients can neither commit nor see them.
+// Sentinel leader epochs for a group's position in a linked topic, used where the position has no real leader epoch.
+// They are stored in the leader epoch field of a share group's state or of a committed offset, and are therefore also
+// saved in the bucket's checkpoints. Clients can neither commit nor see them.
 const (
 	Copied  kafka.LeaderEpoch = -2 // the position still follows the group in the source cluster
-	Claimed kafka.LeaderEpoch = -3 // a member in this cluster has received the position
+	Claimed kafka.LeaderEpoch = -3 // the group in this cluster has taken the position over
 )
 
 // Follow returns s with Lineage updated to include the leader epochs that a cluster link has copied into log since the

@@ -21,7 +21,7 @@ type Delivery int8
 // The delivery states. A record's state only advances, in the order Available, Dying, Done.
 const (
 	Available Delivery = 0
-	Dying     Delivery = 3 // rejected, but its dead letter is not committed yet
+	Dying     Delivery = 3 // rejected or at the delivery limit; its dead letter is not committed yet
 	Done      Delivery = 2
 )
 
@@ -38,7 +38,8 @@ type State struct {
 	// Epoch is Kafka's state epoch, which changes whenever the state is reset or deleted. It is only compared for
 	// equality.
 	Epoch int32
-	// LeaderEpoch is the leader epoch of the log to which the offsets refer.
+	// LeaderEpoch is the leader epoch of the log to which the offsets refer. In a linked topic, it may instead be Copied
+	// or Claimed.
 	LeaderEpoch kafka.LeaderEpoch
 	// Lineage lists the most recent leader epochs of the partition's log, for detecting divergence. It is empty until a
 	// leader calls Open.

@@ -8,8 +8,9 @@ import (
 // Query asks which offsets have no record with a timestamp in [SinceMs, UntilMs), apart from transaction markers.
 type Query struct {
 	SinceMs, UntilMs int64
-	// LateOffset is the offset from which the user's maximum lateness rules out records in the window, or
-	// math.MaxInt64. From there on, only segments whose time bounds overlap the window are read.
+	// LateOffset is the offset from which no record is expected in the window, given the maximum lateness that the user
+	// specified, or math.MaxInt64 if there is no such offset. From there on, only remote segments whose time bounds
+	// overlap the window are read.
 	LateOffset int64
 }
 

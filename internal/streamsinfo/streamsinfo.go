@@ -13,7 +13,8 @@ import (
 // to ask for them. In a response, it contains a code (int8) and a compact string for each status.
 const statusTag = 10_000
 
-// Status is a condition that keeps a group from running its tasks.
+// Status is a condition that is reported to the members of a streams group, such as a delayed assignment or a requested
+// shutdown.
 type Status = kmsg.StreamsGroupHeartbeatResponseStatus
 
 // NewRequest returns a request for the description and the statuses of a group.

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Encoding finds an encoding by a common name. For UTF-8, it returns one that changes no bytes.
+// Encoding finds a character encoding by a common name. For UTF-8 and ASCII, it returns an encoding that changes no
+// bytes.
 func Encoding(name string) (encoding.Encoding, error) {
 	short := strings.NewReplacer("-", "", "_", "", " ", "",
 		"windows code page", "cp", "ibm code page", "cp", "windows", "cp", "ibm", "cp")

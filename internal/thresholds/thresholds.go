@@ -6,7 +6,8 @@ import "time"
 // process has written or last verified it.
 const DefaultTrustWindow = 10 * time.Minute
 
-// Overrides replaces a node's built-in thresholds in tests. A zero field keeps the default.
+// Overrides replaces a node's built-in thresholds in tests. A zero field keeps the default. Snapshots and Manifest are
+// replaced as a whole, so set all of their fields or none.
 type Overrides struct {
 	Snapshots Snapshots
 	Manifest  Manifest
@@ -18,7 +19,8 @@ type Overrides struct {
 	MinCheckpointShards uint32
 }
 
-// Snapshots controls when the metadata log is snapshotted and truncated. Sizes are in the unit of raftlog.Log.Weight.
+// Snapshots controls when the metadata log is snapshotted and truncated. Sizes are in bytes, including a fixed overhead
+// per entry (see raftlog.Log.Weight).
 type Snapshots struct {
 	After    uint64        // the size of the log that makes a snapshot due
 	Trailing uint64        // the size of the log that is kept after a snapshot

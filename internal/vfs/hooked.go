@@ -48,7 +48,7 @@ type Op struct {
 	NewName string // the target of a rename
 	Offset  int64  // the position of a read or write
 	Size    int64  // bytes to read or write, or the new length of a truncate
-	Number  int64  // the operation's sequence number in its file system, starting at 1
+	Number  int64  // the operation's sequence number, starting at 1; set by NewFaulty and NewLogging
 }
 
 // String prints the operation as one line of text, without its number.

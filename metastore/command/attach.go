@@ -47,8 +47,8 @@ func (c Detach) appendBody(dst []byte) []byte { return append(dst, c.Cluster[:].
 
 // FollowSource updates a read replica with changes from its source cluster's checkpoint, applied in the order of the
 // fields. It is rejected with ErrTierMoved unless Revision is the attachment's current revision, so that a former
-// controller cannot restore an older state. A topic whose name or id is taken is skipped, as are its manifests. The
-// result is the new revision, an int64.
+// controller cannot restore an older state. A new topic whose name or id is already in use is skipped, as are its
+// manifests. The result is the new revision, an int64.
 type FollowSource struct {
 	Cluster  kafka.UUID
 	Revision uint64
@@ -74,9 +74,10 @@ type SourceCommits struct {
 
 // AttachedTopic creates, resumes or changes an attached topic. A new partition is not served until it has a manifest.
 type AttachedTopic struct {
-	ID         kafka.TopicID
-	Name       string
-	Configs    map[string]string // an existing topic keeps the settings that the read replica owns
+	ID   kafka.TopicID
+	Name string
+	// The topic's settings; an existing topic keeps its local overrides (see settings.WithReplicaOwned).
+	Configs    map[string]string
 	Origins    []kafka.UUID
 	Partitions int32
 	// LeaderEpoch is the leader epoch of new partitions. Partition i is placed on Brokers[i%len(Brokers)].

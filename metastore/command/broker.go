@@ -106,7 +106,8 @@ func (c *Cursor) Features() []FeatureRange {
 
 // BrokerState holds the fencing and shutdown state of a registered broker.
 type BrokerState struct {
-	// Fenced is set if the broker leads no partition and is not advertised to clients.
+	// Fenced is set while the controller treats the broker as offline. A fenced broker leads no partition and is not
+	// advertised to clients.
 	Fenced bool
 	// Stopping is set during a controlled shutdown. The broker gets no new leaderships.
 	Stopping bool
@@ -155,11 +156,12 @@ func (UnregisterBroker) Type() Type { return TypeUnregisterBroker }
 
 func (c UnregisterBroker) appendBody(dst []byte) []byte { return binary.AppendVarint(dst, int64(c.ID)) }
 
-// SetFeatureLevel finalizes a feature at a level, which lets the cluster write that level's commands and formats. It
-// has no result beyond the error.
+// SetFeatureLevel finalizes a feature at a level, which lets the cluster write that level's commands and formats. Once
+// the level has reached feature.NoDowngrade, a command that would lower it is ignored. It has no result beyond the
+// error.
 type SetFeatureLevel struct {
 	Name  string
-	Level int16 // 0 removes the feature
+	Level int16 // the new level; 0 means that the feature is not finalized
 }
 
 // Type is TypeSetFeatureLevel.

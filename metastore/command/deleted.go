@@ -11,7 +11,8 @@ import (
 // start at the remote end, or if the last upload is already done. It has no result beyond the error.
 type CommitLastUpload struct {
 	Partition kafka.TopicIDPartition
-	// Start is the log start offset of the broker. A partition without remote segments starts there.
+	// Start is the log start offset on the uploading broker. If the partition has no remote segments, its empty remote
+	// range first moves up to Start.
 	Start     int64
 	Entries   []SegmentEntry
 	EndEpoch  kafka.LeaderEpoch // the leader epoch of the last record in Entries

@@ -35,13 +35,13 @@ type Garbage struct {
 	Partition kafka.TopicIDPartition
 	Kind      GarbageKind
 	UploadID  kafka.UUID
-	// Index in the topic's Origins of the cluster that wrote the object; unset for a lapsed upload, which this cluster
-	// wrote.
+	// Origin is the index, in the topic's Origins, of the cluster that wrote the object. It is unset for LapsedUpload and
+	// LapsedRewrite, whose objects this cluster wrote.
 	Origin      int
 	LeaderEpoch kafka.LeaderEpoch
 	BaseOffset  int64 // for a lapsed upload, the lowest possible base offset
 	EndOffset   int64 // exclusive; −1 for a lapsed upload
-	ObjectBytes int64 // total size of the objects to delete; 0 for a lapsed upload
+	ObjectBytes int64 // size of the objects to delete, excluding the leaves below a manifest node; 0 for a lapsed upload
 	ElapsedMs   int64 // the cluster's elapsed time when the objects became garbage; starts the grace period
 	// Index is the metadata log index of the command that created this entry. Checkpoints at or after that index do not
 	// refer to the objects.
@@ -106,8 +106,8 @@ func (c *Cursor) origin() int {
 	return int(origin)
 }
 
-// DeletedTopic is the durable marker of a deleted tiered topic. Unless Kept is set, all objects under the topic's id
-// are garbage, in the key prefix of every cluster in Origins.
+// DeletedTopic is the durable marker of a deleted topic that was tiered, or whose deletion could be undone. Unless Kept
+// is set, all objects under the topic's id are garbage, in the key prefix of every cluster in Origins.
 type DeletedTopic struct {
 	ID         kafka.TopicID
 	Name       string

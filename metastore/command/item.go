@@ -33,11 +33,11 @@ type Summary struct {
 	DataBytes   int64 // total size of the batches in all segments
 	ObjectBytes int64 // total size of the segment objects, excluding sealed manifest objects
 
-	MinTimestamp       int64 // −1 if unknown for any segment
+	MinTimestamp       int64 // the lowest MinTimestamp of the segments; −1 if it is unknown for any of them
 	MaxTimestamp       int64 // the largest known record timestamp, or −1 if none is known
 	MaxTimestampOffset int64 // offset of the first record with MaxTimestamp
-	FirstAppendedAt    int64 // −1 if unknown for any segment
-	LastAppendedAt     int64 // −1 if unknown for any segment
+	FirstAppendedAt    int64 // when the first record was appended; −1 if unknown for any segment
+	LastAppendedAt     int64 // when the last record was appended; −1 if unknown for any segment
 }
 
 // Origin returns the index, in the topic's Origins, of the cluster that wrote the object.
@@ -86,11 +86,11 @@ type Reference struct {
 	ObjectBytes        int64             // total size of the segment objects in the subtree
 	SealedBytes        int32             // size of the sealed object itself
 	Checksum           uint32            // CRC32C of the whole sealed object
-	MinTimestamp       int64             // −1 if unknown for any segment
+	MinTimestamp       int64             // the lowest MinTimestamp of the segments; −1 if it is unknown for any of them
 	MaxTimestamp       int64
 	MaxTimestampOffset int64
-	FirstAppendedAt    int64 // −1 if unknown for any segment
-	LastAppendedAt     int64 // −1 if unknown for any segment
+	FirstAppendedAt    int64 // when the first record was appended; −1 if unknown for any segment
+	LastAppendedAt     int64 // when the last record was appended; −1 if unknown for any segment
 	Flags              SegmentFlags
 }
 

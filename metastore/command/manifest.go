@@ -88,7 +88,7 @@ type ReplaceRange struct {
 	Added       []Item
 	Consumed    []kafka.UUID // upload ids of the added items and of new objects in their subtrees
 	Discarded   []Garbage    // Partition, ElapsedMs and Index are filled in by the state machine
-	Below       Below        // set if the log start offset is inside an added reference
+	Below       Below        // the expired part of an added reference that contains the log start offset, if there is one
 	ElapsedMs   int64
 	// Compacted is set if log compaction wrote the new segments, so that a legal hold rejects the command. It requires
 	// feature.CompactionHoldCheck.

@@ -7,8 +7,8 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// PartitionChange is a partition's new state, as decided by the controller. It is skipped if PartitionEpoch is no
-// longer current.
+// PartitionChange is a partition's new state, as decided by the controller. It takes effect only if PartitionEpoch is
+// still current. A stale change is skipped, but AdmitBroker fails as a whole if the partition has several replicas.
 type PartitionChange struct {
 	Partition      kafka.TopicIDPartition
 	PartitionEpoch int32 // the expected partition epoch; applying the change increments it

@@ -139,8 +139,11 @@ func readCommitSegment(c *Cursor, version uint8) Command {
 
 // AdvanceStart raises a tiered partition's log start offset to Start, for retention or DeleteRecords. Segments entirely
 // below Start become garbage. If Start is past the remote end, the remote end moves up to it. If Start is not above the
-// current start offset, nothing changes. If Start is inside a reference, Below must describe that reference, or the
-// command is rejected with ErrTierMoved. The result is the image.TierState.
+// current start offset, nothing changes.
+//
+// The command is rejected with ErrTierMoved if Start is inside a reference that Below does not describe. It is also
+// rejected while the partition has hidden records (see ExpireHidden), unless a link is skipping a gap in its source.
+// The result is the image.TierState.
 type AdvanceStart struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch
@@ -169,10 +172,10 @@ func readAdvanceStart(c *Cursor, version uint8) Command {
 	return cmd
 }
 
-// EmptyTier removes all remote segments of a partition whose remote storage was disabled (KIP-950). All items become
-// garbage, and all reservations expire. The log and its now empty remote range start at Start, the local log start, or
-// at the current log start offset if that is higher. The command may be repeated if the local log start advances. The
-// result is the image.TierState.
+// EmptyTier removes all remote segments of a partition whose remote storage was disabled (KIP-950). The log and its now
+// empty remote range start at Start, the local log start, or at the current log start offset if that is higher. If the
+// range is already empty at that offset, nothing changes. Otherwise all items become garbage, and all reservations
+// expire. The command may be repeated if the local log start advances. The result is the image.TierState.
 type EmptyTier struct {
 	Partition   kafka.TopicIDPartition
 	LeaderEpoch kafka.LeaderEpoch

@@ -121,7 +121,8 @@ type DeleteTopic struct {
 	ElapsedMs int64
 	Keep      bool // keep the topic's objects in the bucket (firn.remote.delete=false)
 	// DeletedAt is the deletion time in Unix milliseconds, or 0 if the deletion cannot be undone. An undo is possible for
-	// a tenth of the age of the oldest record, clamped to [MinWaitMs, MaxWaitMs]. With Keep, there is no time limit.
+	// a tenth of the age of the oldest record, clamped to [MinWaitMs, MaxWaitMs]. Hidden records that expire later, or a
+	// late last upload, extend that time; see image.DeletedTopic. With Keep, there is no time limit.
 	DeletedAt            int64
 	MinWaitMs, MaxWaitMs int64
 	// Fence guards against a delayed deletion: the command is rejected if an undo has brought the topic back with a first

@@ -13,8 +13,8 @@ type located struct {
 	*image.Partition
 }
 
-// among yields the partitions in the list only, with their topics, and skips those that do not exist. If the list is
-// empty, it yields all partitions. Callers pass a list to avoid a full scan after a small change.
+// among yields each partition listed in its argument only, along with its topic, and skips partitions that do not
+// exist. If the list is empty, it yields all partitions. Callers pass a list to avoid a full scan after a small change.
 func among(img *image.Image, only []kafka.TopicIDPartition) iter.Seq2[image.TopicInfo, located] {
 	return func(yield func(image.TopicInfo, located) bool) {
 		if len(only) > 0 {

@@ -32,8 +32,9 @@ func (s *situation) completeMove(at located) (command.PartitionChange, bool) {
 }
 
 // stateAfterMove returns a partition's state after its reassignment, and whether the reassignment can complete now.
-// That requires a leader, all added replicas in sync, and a resulting ISR that is no smaller than the minimum or than
-// the ISR without the added replicas. An ISR of all remaining replicas is always large enough.
+// That requires a leader, and that the added replicas are in sync. The resulting ISR must also be at least as large as
+// both the minimum ISR size and the current ISR without the added replicas. An ISR of all remaining replicas is always
+// large enough.
 func (s *situation) stateAfterMove(p *image.Partition) (*image.Partition, bool) {
 	lags := func(id kafka.BrokerID) bool { return !slices.Contains(p.ISR, id) && !slices.Contains(p.Removing, id) }
 	if !p.Moving() || p.Leader == kafka.NoBroker || slices.ContainsFunc(p.Adding, lags) {

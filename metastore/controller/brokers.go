@@ -23,7 +23,8 @@ type Registration struct {
 	// LeftIn is the broker epoch in which the broker last shut down cleanly. Without a clean shutdown, it is −1, Truncated
 	// or Torn.
 	LeftIn int64
-	// UpToDate is set if the broker has all committed metadata, as on the controller's own node. It then starts unfenced.
+	// UpToDate is set for the broker on the controller's own node, which has all committed metadata. That broker starts
+	// unfenced.
 	UpToDate bool
 }
 

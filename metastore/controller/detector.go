@@ -68,7 +68,8 @@ type Contact struct {
 	SilentSince, RefusedSince int64
 	// Unconnected is the time of the last check that found no connection. The node may have restarted then.
 	Unconnected int64
-	// Deposed is set if the broker's node was the previous controller, and has not been heard from since it was replaced.
+	// Deposed is set if the broker's node was the previous controller, was replaced in a quick election, and has not been
+	// heard from since. A late check also clears it; see Next.
 	Deposed bool
 }
 

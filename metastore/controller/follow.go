@@ -13,7 +13,7 @@ import (
 type situation struct {
 	*image.Image
 	sessions *Sessions // nil if the caller has no session information
-	// doubtful is a broker that may have lost records, or kafka.NoBroker.
+	// doubtful is a registering broker that cannot prove that its logs are complete, or kafka.NoBroker.
 	doubtful kafka.BrokerID
 	evidence evidence // how certain it is that the doubtful broker has lost no records
 	// truncated reports that the doubtful broker has truncated a log at startup.

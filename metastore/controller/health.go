@@ -14,7 +14,8 @@ import (
 // healthy in-sync replica can take over, so being unhealthy never leaves a partition without a leader or shrinks an ISR
 // below min.insync.replicas.
 
-// Status is the report that a broker sends to the controller while it has a problem, or sees one with another broker.
+// Status is the report that a broker sends to the controller while it has a problem, sees one with another broker, or
+// finds any broker marked as unreachable in the metadata.
 type Status struct {
 	ID       kafka.BrokerID
 	Epoch    int64          // the broker epoch
@@ -24,7 +25,8 @@ type Status struct {
 	// Silent lists the leaders and in-sync followers that the broker has not heard from recently. The controller acts on
 	// this only if it has not heard from them either.
 	Silent []kafka.BrokerID
-	// Led lists the partitions that the broker believes it leads.
+	// Led lists the partitions that the broker believes it leads. It is filled only if the broker may have been replaced
+	// as their leader, for example because it is unhealthy or has stopped receiving metadata.
 	Led []Leadership
 }
 

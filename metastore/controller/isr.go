@@ -13,8 +13,8 @@ import (
 // ISRDecision is the controller's decision on a leader's ISR changes.
 type ISRDecision struct {
 	Changes []command.PartitionChange
-	// Offline lists the partitions whose log on the requesting broker is offline, and that have no leader after the
-	// changes.
+	// Offline lists the replicated partitions whose log on the requesting broker is offline, and that either had no leader
+	// or were led by that broker as their only in-sync or eligible replica.
 	Offline    []kafka.TopicIDPartition
 	requests   []int   // for each change, the index of its request
 	rejections []error // for each request, its error or nil

@@ -93,7 +93,8 @@ func (t LogEndReports) ElectWitnesses(img *image.Image, sessions *Sessions, now 
 	return changes
 }
 
-// enough reports whether at least one of the witnesses in heard is known to have every committed record.
+// enough reports whether the witnesses in heard suffice for a clean election, because at least one of them has every
+// committed record.
 func enough(p *image.Partition, heard []kafka.BrokerID) bool {
 	return len(heard) > 0 && len(heard) == len(p.Witnesses) || vouched(p, common(heard, p.Restarted)) ||
 		slices.ContainsFunc(except(heard, p.Restarted), p.CountsOn)

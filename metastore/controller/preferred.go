@@ -54,7 +54,7 @@ func (s *situation) prefer(tp kafka.TopicIDPartition, p *image.Partition) comman
 }
 
 // HandOver returns a change that makes the first healthy in-sync replica in successors the leader. It returns false if
-// there is none, or if epoch is not the current leader epoch.
+// there is no such replica, if the partition is unknown or has no leader, or if epoch is not the current leader epoch.
 func HandOver(img *image.Image, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, successors []kafka.BrokerID) (
 	command.PartitionChange, bool,
 ) {

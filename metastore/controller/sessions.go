@@ -17,7 +17,8 @@ type Sessions struct {
 	heard   map[kafka.BrokerID]int64
 	// follows maps each broker to the highest metadata index that it has reported as applied.
 	follows map[kafka.BrokerID]uint64
-	// starting holds the brokers that registered again with complete logs, and are still catching up with the metadata.
+	// starting is true for each broker that has registered again with logs that are certainly or probably complete, and is
+	// still fenced while it catches up with the metadata.
 	starting map[kafka.BrokerID]bool
 	// leaving maps each stopping broker to the metadata index that the other brokers must apply before it may exit. See
 	// LetGo.
@@ -98,7 +99,8 @@ func (s *Sessions) Unblocked() (partitions []kafka.TopicIDPartition) {
 	return partitions
 }
 
-// starts reports whether a broker is restarting with complete logs.
+// starts reports whether a broker is restarting with logs that are certainly or probably complete. It is false for nil
+// Sessions.
 func (s *Sessions) starts(id kafka.BrokerID) bool { return s != nil && s.starting[id] }
 
 // LetGo returns nil if a stopping broker may exit: all other live brokers have applied the changes that moved its

@@ -18,8 +18,8 @@ import (
 type evidence uint8
 
 const (
-	// incomplete means that the broker may have lost writes: it has rebooted, or recovery found more damage than a killed
-	// process leaves.
+	// incomplete means that the broker may have lost writes: it has no earlier registration, its machine may have
+	// rebooted, or recovery found more damage than a killed process leaves.
 	incomplete evidence = iota
 	// likely means that no acknowledged record is lost unless the disk has also failed. A killed process is
 	// indistinguishable from a remounted volume, and a torn write from corruption, so a single such replica is not trusted
@@ -130,8 +130,8 @@ func (s *situation) witnesses(p *image.Partition) []kafka.BrokerID {
 	return union(p.ISR, p.Eligible)
 }
 
-// waitsForDisk reports whether a partition's leader flushes before it acknowledges, because the whole ISR is on one
-// broker or in one rack, and may lose power together.
+// waitsForDisk reports whether a partition's leader flushes before it acknowledges because the whole ISR is on one
+// broker or in one rack, and may lose power together. It is false if the leader's policy is command.FlushNever.
 func (s *situation) waitsForDisk(p *image.Partition) bool {
 	leader, known := s.Broker(p.Leader)
 	if !known || command.Flush(leader.Flush) == command.FlushNever {

@@ -72,7 +72,7 @@ func (i *Image) RulesOn(dst []Rules, resource access.Resource) []Rules {
 	return trees.prefixed.appendPrefixes(dst, resource.Name)
 }
 
-// ACLs yields all ACLs, by type of resource, type of pattern, name and principal.
+// ACLs yields all ACLs, ordered by resource type, pattern type, resource name and principal.
 func (i *Image) ACLs() iter.Seq[access.ACL] {
 	return i.FindACLs(access.Filter{
 		Type: access.AnyResource, Pattern: access.AnyPattern, Operation: access.AnyOperation,

@@ -14,7 +14,7 @@ type DeletedTopic struct {
 	// brokers that may upload the records that are not yet in the bucket, the former leader first. These brokers had every
 	// acknowledged record, unless the partition's LastUpload is Unsure.
 	Topic   *Topic
-	Uploads []LastUpload // by partition
+	Uploads []LastUpload // the state of each partition's last upload, indexed by partition number
 	Index   uint64       // the metadata log index of the deletion
 	// DeletedAt is the time of the deletion in Unix milliseconds. ElapsedMs is the same moment in the cluster's elapsed
 	// time.
@@ -144,7 +144,8 @@ func (t *Topic) HiddenDueMs() (dueMs int64) {
 	return dueMs
 }
 
-// LeftMs returns the minimum time that is left to bring the topic back. It does not apply if Kept is set.
+// LeftMs returns a lower bound on the time that remains at elapsedMs to undo the deletion. The result is meaningless if
+// Kept is set, since there is then no deadline.
 func (d *DeletedTopic) LeftMs(elapsedMs int64) int64 {
 	left := d.ElapsedMs + d.WaitMs - elapsedMs
 	if d.Pending() {

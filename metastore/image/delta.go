@@ -19,9 +19,10 @@ type Delta struct {
 	// updates were dropped for a slow watcher. The lists are then empty.
 	Reset bool
 
-	TopicsCreated     []*Topic
-	TopicsDeleted     []*Topic                 // the topics as they were before the deletion
-	PartitionsChanged []kafka.TopicIDPartition // created, or with a new leader, epoch, replicas or ISR
+	TopicsCreated []*Topic
+	TopicsDeleted []*Topic // the topics as they were before the deletion
+	// Partitions that were created, or whose leader, epochs, replicas or ISR changed.
+	PartitionsChanged []kafka.TopicIDPartition
 	ConfigsChanged    []ConfigResource
 	// GroupConfigsChanged are the groups whose settings changed. Only the group coordinator uses them.
 	GroupConfigsChanged []string
@@ -42,7 +43,7 @@ type Delta struct {
 
 	ACLsChanged        bool
 	QuotasChanged      bool
-	CredentialsChanged []access.CredentialID // set or removed
+	CredentialsChanged []access.CredentialID // the credentials that were set or removed
 }
 
 // AccessChanged reports whether ACLs, credentials or quotas changed.

@@ -95,8 +95,8 @@ type Topic struct {
 	Internal   bool
 	Configs    map[string]string // the topic-level overrides, without defaults
 	Partitions []*Partition
-	// Origins are the clusters that have written objects of the topic, with this one last: a restored topic keeps using
-	// the objects of its predecessors. Empty means only this cluster.
+	// Origins are the clusters that have written objects of the topic: a restored topic keeps using the objects of its
+	// predecessors. This cluster is last, unless the topic is attached (see Source). Empty means only this cluster.
 	Origins []kafka.UUID
 	// ReplicationFactor is the target replica count of each partition; see WantedReplicas. 0 means the current count.
 	ReplicationFactor int16
@@ -107,7 +107,8 @@ type Topic struct {
 	// Source identifies the Attachment of a topic that belongs to another cluster, and is zero otherwise. The Origins of
 	// such a topic do not include this cluster.
 	Source kafka.UUID
-	// Link is nil unless a link copies the topic, or has promoted it.
+	// Link is the topic's link state, or nil if it has none. It stays set while copying is paused or stopped, and after a
+	// promotion.
 	Link *TopicLink
 }
 
@@ -136,7 +137,7 @@ type Partition struct {
 	Replicas       []kafka.BrokerID
 	Directories    []kafka.UUID // the log directory of each replica, in the order of Replicas
 	ISR            []kafka.BrokerID
-	Tier           *TierState // nil until tiering begins
+	Tier           *TierState // the state of the partition's remote segments; nil until tiering begins
 
 	// MinISR is the ISR size that is required to commit records. The controller derives it from the settings, and it is 0
 	// until then. See Minimum.
@@ -145,8 +146,9 @@ type Partition struct {
 	// because they left while the ISR was too small to commit.
 	Eligible []kafka.BrokerID
 	// Witnesses are the replicas that were in the ISR or eligible when a leader was last heard from. One of them has every
-	// committed record. The list is empty if a current ISR member or eligible replica is known to have them. Unheard is
-	// the metadata index of the change that set the list, which the leader may not have applied yet.
+	// committed record, so an election can compare their logs if no trusted replica is left. An empty list means that the
+	// current ISR and eligible replicas are enough. Unheard is the metadata index of the change that set the list, which
+	// the leader may not have applied yet.
 	Witnesses []kafka.BrokerID
 	Unheard   uint64
 	// Restarted lists the witnesses that returned from an unclean shutdown with logs that are probably complete, typically
@@ -201,10 +203,12 @@ func (p *Partition) Directory(broker kafka.BrokerID) kafka.UUID {
 // TierState describes the remote part of a partition, the offsets [Start, End). Start is also the log start offset, but
 // clients see VisibleStart.
 type TierState struct {
-	Start       int64
-	End         int64
-	LeaderEpoch kafka.LeaderEpoch // the leader epoch of the last command that changed the state
-	// Increases with changes of the manifest, its offsets or the hidden ranges; TierCleaned and DelayCleaner keep it.
+	Start int64
+	End   int64
+	// The epoch of the last leader that changed the manifest, its offsets or the hidden ranges.
+	LeaderEpoch kafka.LeaderEpoch
+	// Version increases with each change of the manifest, its offsets or the hidden ranges, so that a command based on an
+	// older state can be rejected. TierCleaned and DelayCleaner do not change it.
 	Version  int64
 	Bytes    int64 // total size of the remote segments that are part of the log
 	Segments int64

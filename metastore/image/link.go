@@ -51,11 +51,13 @@ const (
 
 // The reasons why a link stops copying a topic or a partition. Their values are persisted and must not change.
 const (
-	StopGone        = "gone"       // the source's topic was deleted or recreated
-	StopDiverged    = "diverged"   // the copy has records that the source lacks, and cannot drop them
-	StopTombstones  = "tombstones" // the copy may have missed tombstones
-	StopCorrupt     = "corrupt"    // the source returns a corrupt batch
-	StopGap         = "gap"        // the source has deleted records that were not copied
+	StopGone = "gone" // the source's topic was deleted or recreated
+	// The copy cannot be reconciled with the source, typically because it has records that the source lacks.
+	StopDiverged   = "diverged"
+	StopTombstones = "tombstones" // the copy may have missed tombstones
+	StopCorrupt    = "corrupt"    // the source returns a corrupt batch
+	// A transaction's outcome is unknown, because the source deleted or compacted records before they were copied.
+	StopGap         = "gap"
 	StopLinkDeleted = "link_deleted"
 	StopRenamed     = "renamed" // the topic was deleted, and brought back under another name
 )
@@ -65,7 +67,7 @@ const (
 type TopicLink struct {
 	Name          string // the name of the Link
 	SourceCluster string
-	SourceID      kafka.TopicID // zero if the source has no topic ids
+	SourceID      kafka.TopicID // the topic's id at the source; zero if the source has no topic ids
 	Keep          bool
 	LinkedAt      int64 // Unix milliseconds
 	CopiedAgain   bool  // the topic has replaced an earlier copy

@@ -16,7 +16,7 @@ type States uint16
 const (
 	Attached States = 1 << iota // served from another cluster's bucket
 	Linked                      // a link's copy that is not promoted
-	Mirror                      // Linked, but not Archive
+	Mirror                      // a Linked copy that follows the source's deletions of records, unlike an Archive
 	Sealed                      // Linked, while the controller examines its logs
 	Archive                     // its link keeps records that the source deletes; still applies after a promotion
 	Erased                      // it has a link, and an erasure was requested for it; outlasts a promotion

@@ -16,15 +16,16 @@ import (
 type Contact struct {
 	// Heard is when the node last sent something; zero if it never has.
 	Heard time.Time
-	// Connected is set if a connection that the node opened to this node is still open. Such connections close when its
-	// process exits, and are not affected by a failed proxy in front of its listeners.
+	// Connected is set if a connection that the node opened to this node is still open, not counting reverse connections
+	// that raft has taken. Such connections close when the node's process exits, and are not affected by a failed proxy in
+	// front of its listeners.
 	Connected bool
 }
 
 // contact is the state behind a Contact. A nil contact records nothing.
 type contact struct {
 	first time.Time
-	heard atomic.Int64 // nanoseconds since first
+	heard atomic.Int64 // when the node was last heard from, in nanoseconds since first
 	open  int          // number of open incoming connections; guarded by Node.mu
 }
 

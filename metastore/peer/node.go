@@ -30,7 +30,7 @@ type Options struct {
 	Listener net.Listener    // yields connections that begin with Magic; nil if the node has no controller listener
 	Self     func() Identity // returns this node's current identity, which changes when it joins a cluster
 	Handle   Handler
-	Ping     byte // the call kind for pings, which have no body and are handled at once
+	Ping     byte // the call kind for pings; a ping has no body, and any response shows that the other node is alive
 	// Address returns the address of the node that owns a metadata directory, or "" if that node can only be reached over
 	// the reverse connections it opens.
 	Address func(directory kafka.UUID) string

@@ -18,12 +18,12 @@ const (
 	spareOffers = 2
 	// maxHeldOffers limits the unused connections held for one node, which may include some from before its restart.
 	maxHeldOffers = 8
-	// offerRetry is the backoff after an offered connection was rejected or broke.
+	// offerRetry is the backoff before opening a new reverse connection after one has failed or was rejected.
 	offerRetry = time.Second
 	// offerLife is how long an unused reverse connection is kept before it is replaced, since an idle connection does not
 	// reveal that the voter has lost power. It is shorter than a broker's session timeout.
 	offerLife = 5 * time.Second
-	// taken is the byte that the voter sends when it begins to use an offered connection.
+	// taken is the byte that a voter sends when it begins to use a reverse connection that another node has opened to it.
 	taken byte = 1
 )
 
@@ -148,8 +148,8 @@ func (n *Node) Offer(ctx context.Context, address string) {
 	slots.Wait()
 }
 
-// offer opens one connection, waits until the voter uses it, and hands it to raft. It reports whether to open the next
-// one without a backoff.
+// offer opens one reverse connection to the voter at address and, if the voter starts to use it within offerLife, hands
+// it to raft. It reports whether to open the next one without a backoff.
 func (n *Node) offer(ctx context.Context, address string) (again bool) {
 	conn, _, err := n.dial(ctx, address, preamble{purpose: purposeOffer, from: n.options.Self()})
 	if err != nil || !n.keep(conn) {

@@ -20,7 +20,8 @@ const (
 	maxPooled = 2
 	// maxSending limits concurrent snapshot transfers, because each reads the snapshot from disk.
 	maxSending = 2
-	// snapshotPace scales the time that a node has to install a snapshot: one more timeout for each snapshotPace bytes.
+	// snapshotPace scales the time that a node has to install a snapshot: it gets an additional Transport.timeout for each
+	// snapshotPace bytes.
 	snapshotPace = 256 << 10
 	// keptBuffer is the largest buffer, in bytes, that a connection keeps for its next message.
 	keptBuffer = 4 << 10
@@ -43,7 +44,7 @@ type Transport struct {
 	heartbeat atomic.Pointer[func(raft.RPC)]
 	local     atomic.Pointer[Local]
 	history   atomic.Pointer[history]
-	committed atomic.Pointer[place] // the last entry that this node knows to be committed; nil: none
+	committed atomic.Pointer[place] // the last entry that this node knows to be committed, or nil if there is none
 
 	mu        sync.Mutex // guards the fields below
 	ended     bool

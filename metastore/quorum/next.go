@@ -11,7 +11,7 @@ import (
 // Server is a node in raft's configuration.
 type Server struct {
 	ID        kafka.BrokerID
-	Directory kafka.UUID // zero for a standalone node, whose entry has no directory id
+	Directory kafka.UUID // the id of its metadata directory; zero for a standalone node, whose entry has none
 	Votes     bool
 }
 
@@ -19,7 +19,8 @@ type Server struct {
 type Peer struct {
 	Directory kafka.UUID
 	CaughtUp  bool // it has reached a recent commit index
-	// Elsewhere is set if a process with the same node id but the old metadata directory is still running.
+	// Elsewhere is set if the node reports a new metadata directory while a process with the same node id and the old
+	// directory is still running.
 	Elsewhere bool
 }
 
@@ -40,7 +41,8 @@ type Kind int
 // The kinds of changes. Raft makes one at a time.
 const (
 	Nothing Kind = iota
-	// Readdress sets the directory id in the leader's own entry.
+	// Readdress sets the metadata directory id in the leader's own entry, which lacks one if the leader was a standalone
+	// node.
 	Readdress
 	// Learn adds a server as an observer, which replicates the log but does not vote.
 	Learn

@@ -19,7 +19,7 @@ type Log struct {
 	conflict atomic.Uint64
 
 	mu      sync.Mutex // guards the fields below
-	first   uint64     // 0 if the log is empty
+	first   uint64     // the index of the oldest entry; 0 if the log is empty
 	last    uint64
 	weights weights
 

@@ -191,7 +191,7 @@ type sink struct {
 	number      uint64
 	description description
 	pending     []byte
-	bulk        *state.Bulk // nil until the first chunk is flushed
+	bulk        *state.Bulk // receives the chunks of a large snapshot; nil until the first chunk is flushed
 	finished    bool
 }
 

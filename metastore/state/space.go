@@ -30,7 +30,8 @@ const (
 const (
 	// SpaceRaftLog holds the entries of the raft log by index.
 	SpaceRaftLog Space = 'l'
-	// SpaceRaftStable holds raft's current term and vote.
+	// SpaceRaftStable holds raft's current term and vote, and the metastore's own local values, such as the cluster id and
+	// the metadata directory id.
 	SpaceRaftStable Space = 'v'
 	// SpaceRaftSnapshot holds snapshots: descriptions and chunks.
 	SpaceRaftSnapshot Space = 'p'

@@ -19,8 +19,8 @@ const (
 	retryMax = time.Second
 )
 
-// trouble tracks failed flushes and compactions. Pebble retries them immediately and forever. Meanwhile commits
-// continue until the memtables are full, and then block.
+// trouble tracks failed flushes and compactions, and the file operations that retryingFS repeats. Pebble retries a
+// flush or compaction immediately and forever. Meanwhile commits continue until the memtables are full, and then block.
 type trouble struct {
 	dir    string
 	logger *slog.Logger

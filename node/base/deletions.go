@@ -19,7 +19,7 @@ type deletions struct {
 	image *image.Image
 
 	mu     sync.Mutex             // guards the field below
-	topics map[kafka.TopicID]bool // nil once the logs are open
+	topics map[kafka.TopicID]bool // the ids of the deleted topics; nil once the logs are open
 }
 
 func newDeletions() *deletions { return &deletions{topics: map[kafka.TopicID]bool{}} }

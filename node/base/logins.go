@@ -20,7 +20,8 @@ import (
 // firstUsers are the bootstrap users, which are added to a cluster that has no users.
 type firstUsers struct {
 	credentials []access.Credential
-	// missing is set if firn.bootstrap.user.file does not exist. That is allowed once the cluster has users.
+	// missing is the error for a firn.bootstrap.user.file that does not exist, or nil. It fails the startup only if the
+	// cluster has no users.
 	missing error
 }
 

@@ -27,13 +27,15 @@ type Base struct {
 	*Metadata
 	Logs  *storage.Manager
 	Heavy *heavy.Budget // the background work budget, shared by all components
-	Disks *Disks        // nil on a node that no other node can join
+	// Disks detects slow and full disks. It is nil during a restore, and on a single node without a controller listener.
+	Disks *Disks
 	// Memory is the budget for in-flight requests, shared by all listeners.
 	Memory *memory.Budget
-	// Crashed is true if the previous process did not close the logs cleanly.
+	// Crashed is true if any log directory has failed, or was not closed cleanly by the previous process.
 	Crashed bool
-	// leftIn is the broker epoch at the last shutdown, if it was clean, or controller.Truncated or controller.Torn if
-	// loading found a truncated or torn log. See controller.Registration.LeftIn.
+	// leftIn is the broker epoch at the last shutdown, or -1 if that is unknown or the shutdown was unclean. It is
+	// controller.Truncated or controller.Torn instead if loading found a truncated or torn log. See
+	// controller.Registration.LeftIn.
 	leftIn int64
 }
 

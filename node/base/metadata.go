@@ -46,7 +46,8 @@ type Options struct {
 	Boot kafka.UUID
 	// Snapshots holds the thresholds for truncating the metadata log. The zero value selects the defaults.
 	Snapshots thresholds.Snapshots
-	// TrustWindow is passed to storage.ManagerOptions.
+	// TrustWindow is how long segment data is served without being checked for corruption again. Zero means ten minutes.
+	// See storage.ManagerOptions.
 	TrustWindow time.Duration
 	// Channels secures the connections to and from other nodes. It may be nil if the node has no such connections.
 	Channels *channel.Channels
@@ -54,7 +55,8 @@ type Options struct {
 	Restoring bool
 	// NewCluster is the cluster id to use if this node creates the cluster. Zero means a random id.
 	NewCluster kafka.UUID
-	// MayFound, if set, is called before the node creates (founds) a new cluster. If it returns an error, startup fails.
+	// MayFound, if set, is called before the node creates (founds) a new cluster, except during a restore. If it returns
+	// an error, startup fails.
 	MayFound func(context.Context) error
 	// Waiting, if set, is called when the node starts waiting for its metadata, which may require other nodes to start.
 	// end is called when the wait is over.

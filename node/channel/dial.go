@@ -78,7 +78,8 @@ func (d *dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// tlsConn is a TLS connection between nodes. As TLS requires, callers discard it after a write timeout.
+// tlsConn is a TLS connection between nodes. Callers must discard it after a write timeout, which corrupts the TLS
+// state.
 type tlsConn struct {
 	*tls.Conn
 	of *TLS

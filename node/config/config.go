@@ -74,8 +74,9 @@ type Config struct {
 	// HTTPAdvertised is the HTTP listener address advertised to the firn CLI: HOST:PORT, :PORT or a URL
 	// (firn.http.advertised.listener, none).
 	HTTPAdvertised string
-	// HTTPHosts are additional host names that the HTTP listener accepts and trusts as origins (firn.http.hosts, none).
-	// IP addresses, localhost, the machine's name and the hosts of HTTPListener and Listeners are always accepted.
+	// HTTPHosts are additional host names that the HTTP listener accepts and trusts as origins (firn.http.hosts, none). IP
+	// addresses, localhost, the machine's name, the hosts of HTTPListener and HTTPAdvertised, and the advertised hosts of
+	// Listeners are always accepted.
 	HTTPHosts []string
 	// HTTPAccess configures access control for the HTTP listener (firn.http.security.listener, firn.http.write, …).
 	HTTPAccess HTTPAccess
@@ -194,7 +195,8 @@ type LogConfig struct {
 	// ScrubInterval is the period within which each sealed segment is checked for corruption (firn.log.scrub.interval.ms,
 	// 7 days). With 0, segments are checked only on request.
 	ScrubInterval time.Duration
-	// DiskTimeout is how long a disk operation may take before the node is unhealthy (firn.disk.timeout.ms, 5 s).
+	// DiskTimeout is how long a disk operation may take before a node of a multi-node cluster is unhealthy
+	// (firn.disk.timeout.ms, 5 s).
 	DiskTimeout time.Duration
 	// HeaderOnlyValidation leaves the records inside batches unchecked (firn.record.validation=header, false).
 	HeaderOnlyValidation bool
@@ -267,8 +269,8 @@ type TierConfig struct {
 	// UploadBytesPerSecond limits the average upload rate (remote.log.manager.copy.max.bytes.per.second). 0 is no
 	// limit.
 	UploadBytesPerSecond int64
-	// UploadRollAfter rolls a segment whose oldest record has waited this long for upload (firn.tier.roll.ms). 0 is
-	// never.
+	// UploadRollAfter is how long a record may wait for upload before its segment is rolled (firn.tier.roll.ms, 1 h). 0
+	// means no limit. It does not apply to topics that set remote.copy.lag.*, or while the bucket is unreachable.
 	UploadRollAfter time.Duration
 	// BackupInterval is the time between two restore points (firn.backup.interval.ms); 0 disables the backup.
 	BackupInterval time.Duration
@@ -283,7 +285,8 @@ type TierConfig struct {
 	// RefuseOccupied keeps a node from creating a cluster in a bucket with another cluster's records
 	// (firn.tier.refuse.occupied.prefix).
 	RefuseOccupied bool
-	// OtherClusters are the ids of clusters that share the object store on purpose (firn.tier.other.clusters).
+	// OtherClusters are the ids of clusters that share the object store on purpose, so that a new cluster does not treat
+	// their records as a conflict (firn.tier.other.clusters).
 	OtherClusters []string
 	// Grace is how long an unreferenced object is kept (firn.tier.gc.grace.ms, 15 min).
 	Grace time.Duration

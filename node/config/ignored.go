@@ -33,7 +33,8 @@ func (s *Settings) unknown(a assignment, all []assignment) error {
 	case a.kind == fromFile:
 		s.ignored = append(s.ignored, a.name)
 	case unsafe != "":
-		// Health lists a variable only for a dangerous typo: Kubernetes sets many that are not meant as settings.
+		// An environment variable appears in the health report only if it is a dangerous typo: Kubernetes sets many that are
+		// not meant as settings.
 		s.ignored = append(s.ignored, a.origin)
 	}
 	s.warn("%s is ignored: %s", a.origin, reason)

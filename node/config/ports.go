@@ -15,8 +15,9 @@ const imageOrigin = "firn's image"
 const ImagePortsMark = "default ports\n"
 
 // openImagePorts makes a single node in firn's image listen on all interfaces, because `docker run -p` cannot reach the
-// container's loopback address. It does not do so if listeners or a cluster are configured, if the container's network
-// is not private, or if the node has data but no ImagePortsMark.
+// container's loopback address. It does not do so if listeners or a cluster are configured, if a mounted
+// server.properties was read, if the container's network is not known to be private, or if the node has data but no
+// ImagePortsMark.
 func (r *reader) openImagePorts(cfg *Config) {
 	const listener, advertised = Plaintext + "://:9092", Plaintext + "://127.0.0.1:9092"
 	configured := []string{listenersSetting, protocolsSetting, rolesSetting, votersSetting, serversSetting}

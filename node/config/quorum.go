@@ -13,7 +13,7 @@ import (
 
 // Quorum configures the metadata quorum and this node's role in it.
 type Quorum struct {
-	// Roles are this node's roles (process.roles, both). A node without configured controllers is its own controller.
+	// Roles are this node's roles (process.roles, both). A broker without configured controllers is its own controller.
 	Roles Roles
 	// Voters are the nodes that vote on the metadata (controller.quorum.voters, none).
 	Voters []Voter
@@ -28,7 +28,8 @@ type Quorum struct {
 	// KAFKA_INITIAL_CONTROLLERS, and may be nil. Config.ControllerListener decides whether it is opened.
 	Listener *Listener
 	// ToControllers holds the name and security protocol of the listener through which this node connects to controllers:
-	// the first entry of controller.listener.names. It is the zero value if the protocol is PLAINTEXT.
+	// the first entry of controller.listener.names. It is the zero value if that setting is empty, or the protocol is
+	// PLAINTEXT.
 	ToControllers Listener
 	// BrokerListener names the listener over which brokers reach each other (inter.broker.listener.name, PLAINTEXT).
 	BrokerListener string
@@ -60,7 +61,8 @@ type Voter struct {
 	Address string
 }
 
-// Alone reports whether no other node is configured. Such a node creates a cluster without contacting any other.
+// Alone reports whether this node is both broker and controller, and no other node is configured. Such a node creates a
+// cluster without contacting any other.
 func (c Config) Alone() bool {
 	q := c.Quorum
 	switch {
@@ -133,11 +135,12 @@ func (c Config) isOwnController(server string) bool {
 		slices.ContainsFunc(hosts, func(own string) bool { return strings.EqualFold(own, host) }))
 }
 
-// ControllerListener returns the controller listener to open, or nil. needed is true if other nodes are configured, in
-// which case a failure to open it is fatal.
+// ControllerListener returns the controller listener to open, or nil. needed is true if there is one and the node is
+// not Alone, in which case a failure to open it is fatal.
 //
-// A single node opens the listener only so that brokers can join later: if it advertises a non-loopback address, or if
-// it is listed in controller.quorum.voters with a loopback address.
+// A single node opens the listener only so that brokers can join later. It does so if it advertises a non-loopback
+// address. With a loopback address, it must also be listed in controller.quorum.voters, have valid cluster settings,
+// and listen on loopback or on all interfaces.
 func (c Config) ControllerListener() (listener *Listener, needed bool) {
 	listener = c.Quorum.Listener
 	switch {

@@ -24,7 +24,8 @@ type SASL struct {
 	// Listeners has an entry for each listener with SASL, by its name (sasl.*, connections.max.reauth.ms).
 	Listeners map[string]login.Config
 	// ToBrokers and ToControllers are this node's credentials for other nodes (sasl.mechanism.inter.broker.protocol,
-	// sasl.mechanism.controller.protocol, sasl.jaas.config). They are nil without SASL.
+	// sasl.mechanism.controller.protocol, sasl.jaas.config). Each is nil if its listener does not use SASL, or if no valid
+	// credentials are configured.
 	ToBrokers, ToControllers *login.Client
 	// FailureDelay delays the response to a failed authentication (connection.failed.authentication.delay.ms, 100 ms).
 	FailureDelay time.Duration

@@ -46,8 +46,8 @@ type Options struct {
 	GroupCodec record.Codec // compresses __consumer_offsets (offsets.topic.compression.codec)
 	// ShareIntervals holds the default timing settings of share groups, and their bounds.
 	ShareIntervals config.GroupIntervals
-	// Checkpoint reads the cluster's newest checkpoint. It returns nil, nil if there is none, or if the cluster has a
-	// single node.
+	// Checkpoint reads the cluster's newest checkpoint in the bucket. It returns nil, nil if there is none, or if the node
+	// runs standalone (image.Image.Alone).
 	Checkpoint func(context.Context) (*checkpoint.Checkpoint, error)
 	// Recommitted is called after the saved offsets of an undeleted topic were committed again, so that a checkpoint
 	// can store them soon.
@@ -203,8 +203,9 @@ func (c *Coordinators) takePart(j journals, partition int32) {
 	}
 }
 
-// Applied returns the offset up to which the coordinator has applied the records of an internal topic partition.
-// Compaction must keep tombstones until they are applied. For partitions of other topics, it returns math.MaxInt64.
+// Applied returns the offset up to which the coordinator has applied the records of an internal topic partition, or 0
+// if it neither leads nor follows it. Compaction must keep tombstones until they are applied. For partitions of other
+// topics, it returns math.MaxInt64.
 func (c *Coordinators) Applied(tp kafka.TopicPartition) int64 {
 	for _, j := range c.journals {
 		if j.topic == tp.Topic {

@@ -2,7 +2,8 @@ package coordination
 
 import "github.com/firnlog/firn/internal/kafka"
 
-// Unloaded returns the partitions of the coordinators' topics that this broker leads and has not loaded yet.
+// Unloaded returns the partitions of the coordinators' topics that this broker leads, and that are still loading or
+// have failed.
 func (c *Coordinators) Unloaded() (partitions []kafka.TopicPartition) {
 	for i := range c.journals {
 		for _, partition := range c.journals[i].runtime.Unloaded() {

@@ -39,7 +39,7 @@ type RestoredBackup struct {
 	PassedPoints int      `json:"passed_points"`
 	Damaged      []string `json:"damaged_objects"`
 	// Discontinued is true if the new cluster will have no backup, because neither the restored dynamic settings nor this
-	// node's static settings have firn.backup.interval.ms.
+	// node's static settings have firn.backup.interval.ms. It is false if topics are added to an existing node.
 	Discontinued bool `json:"discontinued"`
 }
 

@@ -33,7 +33,7 @@ func (r *restoration) succession() plan.Succession {
 
 // checkSuccession checks that this restore may take over the old cluster's objects. It runs before anything is written
 // to new directories, so that the operator can retry with the same directories after an error. r.claim repeats the
-// check.
+// check. For an existing node, checkSuccession only waits for a concurrent restore, and leaves the check to r.claim.
 func (r *restoration) checkSuccession(ctx context.Context) error {
 	if !r.actsAsSuccessor() {
 		return nil
@@ -46,8 +46,8 @@ func (r *restoration) checkSuccession(ctx context.Context) error {
 }
 
 // awaitOtherRestore looks for an unfinished restore of the same cluster into other directories, and records it in
-// r.interrupted. The bucket does not show whether that restore is still running, so this one waits until its claim is
-// claimGracePeriod old.
+// r.interrupted. The bucket does not show whether that restore is still running, so, except in a dry run, this one
+// waits until the other's claim is claimGracePeriod old.
 func (r *restoration) awaitOtherRestore(ctx context.Context) error {
 	claim, err := plan.UnfinishedClaim(ctx, r.bucket, r.plan.Cluster)
 	if err != nil || claim == nil || claim.Successor == r.cluster || claim.Successor == r.options.TakeOver {
@@ -87,8 +87,9 @@ func (r *restoration) claim(ctx context.Context) error {
 	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
 }
 
-// recordsStart reports whether the restored node records its first start in the bucket. That requires feature level 10,
-// because an older release could otherwise start the node without recording it.
+// recordsStart reports whether the restored node records its first start in the bucket, until which the restore can be
+// undone with --take-back. That requires a restore into new directories, and feature level 10, because an older release
+// could otherwise start the node without recording it.
 func (r *restoration) recordsStart() bool {
 	level, known := r.levels()
 	return !r.existing && min(level, known) >= feature.GuardedRestore

@@ -11,9 +11,10 @@ import (
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
-// takeOffsets caps the surviving committed offsets at the remaining end of each log. If a group's __consumer_offsets
-// partition is lost or behind, the group gets the offsets that it lacks from the checkpoint. Both changes are stored in
-// the same metadata that the undo of a topic deletion uses, so below feature.Undo, takeOffsets only adds warnings.
+// takeOffsets caps the surviving committed offsets at the remaining end of each log, except in linked topics. If a
+// group's __consumer_offsets partition is lost or behind, the group gets the offsets that it lacks from the checkpoint.
+// Both changes are stored in the same metadata that the undo of a topic deletion uses, so below feature.Undo,
+// takeOffsets only adds warnings.
 func (c *recovery) takeOffsets() error {
 	stored := c.image().Supports(feature.Undo)
 	ends, byTopic := map[kafka.TopicID][]int64{}, map[kafka.TopicID][]command.SavedGroup{}

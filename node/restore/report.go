@@ -30,12 +30,12 @@ type RestoreReport struct {
 	// The number of ACLs not restored because topics were added to an existing cluster.
 	ACLsLeftOut int `json:"acls_left_out,omitempty"`
 
-	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if one of them has
-	// no records in the bucket or lacks objects, so that no time is certain. Only a dry run checks all objects.
+	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if no such time is
+	// known, for example because objects or checkpoint shards are missing. Only a dry run checks all objects.
 	CompleteUntil string `json:"complete_until"`
 	GroupsRewound bool   `json:"groups_rewound"`
-	// RewoundTo is the time of the checkpoint that the rewound offsets come from. It is "" if groups were rewound to
-	// the log start offsets.
+	// RewoundTo is the time of the checkpoint that the rewound offsets come from. It is "" if groups were not rewound, or
+	// were rewound to the log start offsets.
 	RewoundTo string         `json:"rewound_to"`
 	Rewinds   []RestoreClamp `json:"rewinds"`
 	// ChangelogsAhead lists the Kafka Streams applications whose changelog topics are newer than their rewound offsets.
@@ -56,8 +56,8 @@ type RestoreReport struct {
 	// Limits lists the settings under which the restored node deletes, or may delete, more records than the old cluster
 	// did.
 	Limits []RestoreLimit `json:"limits"`
-	// AddedToNode is true if the topics are added to an existing cluster. OtherNodes is true if the node's settings
-	// name other nodes, which will join the restored cluster.
+	// AddedToNode is true if the topics are added to an existing cluster. OtherNodes is true if a new cluster is created
+	// instead, and the node's settings name other nodes, which will join it.
 	AddedToNode bool `json:"added_to_node"`
 	OtherNodes  bool `json:"other_nodes"`
 	// RestoredBefore is true if the old cluster was itself created by a restore, and has uploaded nothing since.

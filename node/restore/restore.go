@@ -115,7 +115,8 @@ type restoration struct {
 	// nothing was converted.
 	converted *plan.Backup
 	cluster   kafka.UUID // the new cluster, or the one that topics are added to
-	// existing is true if the target directories belong to an existing node, to which topics are added.
+	// existing is true if the target directories already contain a node's data. Except in a dry run, the restore then adds
+	// topics to that node. See addsTopics.
 	existing bool
 	// leftover is true if the target directories contain only the empty databases of a node that never joined a cluster.
 	leftover bool

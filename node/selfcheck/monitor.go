@@ -20,7 +20,8 @@ import (
 // Metadata is the subset of metastore.Store that the monitor uses.
 type Metadata interface {
 	Latest() *image.Image
-	// LeaderHeard returns when this node last heard from another node that was the quorum's leader.
+	// LeaderHeard returns when this node last heard from the quorum's leader, as raft's LastContact reports it. It is
+	// meaningful only while this node is not the leader.
 	LeaderHeard() time.Time
 	// QuorumWorksWithout reports whether this node's metadata disk is stalled while another node leads the quorum.
 	QuorumWorksWithout() bool
@@ -87,7 +88,7 @@ type findings struct {
 	// stopped are the in-sync followers that have recently stopped fetching.
 	stopped []kafka.BrokerID
 	// verdict is the controller's last response to this broker's status. heard is the time of the last contact with a
-	// controller.
+	// controller, or the start of Run if there has been none.
 	verdict controller.Verdict
 	heard   time.Time
 	// lonely is true if neither the controller nor a follower has been heard from for a while. isolated is true if, in

@@ -15,7 +15,7 @@ type Cache struct {
 	// UnsuspectedEnd returns the first offset in [from, to) whose remote segment is suspected to be missing or corrupt. If
 	// there is none, it returns to.
 	UnsuspectedEnd func(id kafka.TopicIDPartition, from, to int64) int64
-	// Unconfirmed reports whether the object store has failed to confirm that it has a partition's objects.
+	// Unconfirmed reports whether the object store has recently failed to confirm that it has a partition's objects.
 	Unconfirmed func(kafka.TopicIDPartition) bool
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
-// convert converts a JSON scalar whose type differs from that of column n to cell bits. fits is false if the value
-// cannot be converted without changing it.
+// convert converts a JSON scalar whose type differs from that of column n to cell bits. fits is false if no lossless
+// conversion is supported for the value, which includes every string with escape sequences.
 func (r *Rows) convert(n *node, value []byte) (bits uint64, fits bool) {
 	if len(value) == 0 || value[0] == '{' || value[0] == '[' || bytes.IndexByte(value, '\\') >= 0 {
 		return 0, false
@@ -77,8 +77,7 @@ func (r *Rows) looseTimestamp(n *node, text []byte) (bits uint64, fits bool) {
 	return r.localTime(string(text))
 }
 
-// convertDatum is like convert, but takes the scalar at index at of a Tree. fits is false if the value cannot be
-// converted to n's type without changing it.
+// convertDatum is like convert, but takes the scalar at index at of a Tree. It does not convert binary values.
 func (r *Rows) convertDatum(t *Tree, at int, n *node) (bits uint64, fits bool) {
 	switch d := t.Data[at]; d.Type.Type {
 	case Binary, Struct, List, Map:

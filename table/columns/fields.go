@@ -12,7 +12,7 @@ type node struct {
 	path       string
 	first, end int   // range of its leaves in Rows.Leaves
 	definition uint8 // definition level of a non-null value
-	repetition uint8 // for a list, the repetition level of elements after the first
+	repetition uint8 // for a list or map, the repetition level of elements after the first
 	children   []*node
 	byField    map[string]int
 	lead       string // the expected JSON text before the value, `"name":`, for fast matching

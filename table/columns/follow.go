@@ -17,8 +17,8 @@ type Evidence struct {
 	// Needs returns the types needed for the values that the columns have rejected. It is called only if the declared
 	// types are not enough to decide, or if ByValue is set.
 	Needs func() Needs
-	// ByValue allows a numeric column to be widened to fit the values that it has rejected, regardless of the declared
-	// types.
+	// ByValue allows a numeric column that is not Owned to be widened to fit the values that it has rejected, regardless
+	// of the declared types.
 	ByValue bool
 	// Fixed holds the field types that the user has chosen, keyed by path as in Sample.Declare. ByValue does not widen
 	// these fields.
@@ -27,8 +27,9 @@ type Evidence struct {
 	MayChange func(column Column) bool
 }
 
-// Follow returns the schema with its column types adapted to the evidence. A column is widened if a wider type exists
-// and the table allows the change. Otherwise its field gets an additional column.
+// Follow returns the schema with its column types adapted to the evidence. It widens a column where that is needed and
+// the table allows it. If the column cannot be widened, its field may get an additional column, within the column
+// limits. No new top-level column gets a name in reserved.
 func (s Schema) Follow(evidence Evidence, reserved ...string) Schema {
 	f := follower{Evidence: evidence, changed: map[string]bool{}}
 	f.limits = merger{room: maxDeclaredLeaves - s.Leaves() + Typed(Binary).Leaves(), depth: maxDeclaredDepth}

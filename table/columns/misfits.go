@@ -19,7 +19,8 @@ const (
 	OtherFields = "*"
 )
 
-// MisfitKind classifies a Misfit. It is empty for values that fit no column and are only in the column "other".
+// MisfitKind classifies a Misfit. It is empty for ordinary misfits: values that fit no column, and are stored in the
+// column "other".
 type MisfitKind string
 
 // The non-empty values of MisfitKind.

@@ -161,7 +161,7 @@ func (r *Rows) isDoubtful(n *node, c byte) bool {
 }
 
 // Apply repairs the last row of rows, and reports whether it moved any value into a column. kinds is a hash of the
-// fields and types of the row's remaining misfits, or 0 if there are none.
+// fields and types of the row's remaining misfits. It is 0 if there are none, or if the row's "other" cannot be parsed.
 func (p *Repair) Apply(rows *Rows) (moved bool, kinds uint64) {
 	r := p.parsed
 	other := &rows.Leaves[r.value].Cells[len(rows.Leaves[r.value].Cells)-1]

@@ -19,9 +19,9 @@ type Record struct {
 	Key, Value    []byte
 	Headers       []Header
 
-	// Declared is the struct type from a JSON value's own schema, or nil if it has none. Records with the same schema
-	// share the pointer. If it is set, Float and Double columns also accept the strings "NaN", "Infinity" and "-Infinity",
-	// which Kafka Connect writes.
+	// Declared is the struct type from a JSON value's own schema, or nil for plain JSON. It is an empty Column if the
+	// schema in a Kafka Connect envelope is null. Records with the same schema share the pointer. If it is set, Float and
+	// Double columns also accept the strings "NaN", "Infinity" and "-Infinity", which Kafka Connect writes.
 	Declared *Column
 	// Tree is the decoded value if Value is in a binary format, such as Avro, and nil otherwise. Its root must be a
 	// struct.
@@ -62,7 +62,7 @@ type Rows struct {
 
 	fields  *node // the root node of the field columns; nil for a Raw schema
 	scanner scanner
-	scanned int    // bytes of JSON parsed
+	scanned int    // bytes of JSON, plus nodes of Trees, read since Reset; see Size
 	other   []byte // the current record's value for "other"
 	name    []byte // scratch buffer for unescaping member names and converting values
 	marks   []int  // stack of leaf lengths, for rewind

@@ -49,7 +49,7 @@ func (s *Sample) SeeBytes(key, value []byte) {
 	s.binaryValue = s.binaryValue || !IsText(value)
 }
 
-// IsText reports whether bytes are UTF-8 without control characters other than white space.
+// IsText reports whether data is valid UTF-8 without bytes below 0x20 other than tab, newline and carriage return.
 func IsText(data []byte) bool {
 	for _, c := range data {
 		if c < ' ' && c != '\t' && c != '\n' && c != '\r' {

@@ -59,10 +59,12 @@ const (
 
 // Column is a column of a table, or a child of one.
 type Column struct {
-	Name     string `json:"name"`
-	Type     Type   `json:"type"`
-	Holds    Part   `json:"holds,omitempty"`
-	Field    string `json:"field,omitempty"` // the name of the record field that the column holds
+	Name  string `json:"name"`
+	Type  Type   `json:"type"`
+	Holds Part   `json:"holds,omitempty"`
+	// Field identifies the record field that the column holds: its name when it first got a column, with a suffix such as
+	// #2 if another field already had that name. See Aliases for later names.
+	Field    string `json:"field,omitempty"`
 	Required bool   `json:"required,omitempty"`
 	Short    bool   `json:"short,omitempty"` // short strings, which get a dictionary and min/max statistics
 	Children Schema `json:"children,omitempty"`

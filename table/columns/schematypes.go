@@ -130,7 +130,7 @@ func (r *Rows) decimal(column *node, text []byte) (bits uint64, fits bool) {
 }
 
 // entries reads a JSON object into the Map column n. It returns false, and adds no cell, if any entry does not fit
-// completely or a key is repeated.
+// completely, a key is repeated, or the object exceeds maxListCells.
 func (r *Rows) entries(n *node, repetition uint8) bool {
 	s, key, value := &r.scanner, n.children[0], n.children[1]
 	if !s.enter('}') {

@@ -21,7 +21,9 @@ type SourceType struct {
 	Unit    time.Duration // the unit of a date or time value
 	Members []Member      // set for a Struct
 	Element *SourceType   // the element type of a List, or the value type of a Map
-	Tag     string        // for a Struct in a union, the branch name; AppendJSON then writes {"Tag": value}
+	// Tag is the branch name of a Struct in an Avro union with several record branches, and otherwise empty. If it is set,
+	// AppendJSON wraps the value in an object with Tag as its only key.
+	Tag string
 }
 
 // Member is a field of a SourceType.

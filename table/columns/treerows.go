@@ -13,8 +13,9 @@ type binding struct {
 	absent  []*node      // the child columns for which the source type has no member
 }
 
-// directCopy enables the fast path for a member whose values need no conversion. number is set to the member's type if
-// Datum.Bits can be copied into the cell, and bytes if its content can. Otherwise both are nil.
+// directCopy enables the fast path for a member whose values need no conversion. number holds the member's type if
+// Datum.Bits can be copied into the cell, and bytes holds it if the datum's content can be copied. Both are nil if the
+// member takes the general path.
 type directCopy struct{ number, bytes *SourceType }
 
 func directCopyOf(source *SourceType, n *node) (direct directCopy) {

@@ -11,8 +11,9 @@ func DecimalOf(whole, fraction int) Column {
 }
 
 // Unite returns the union of the fields of two schema versions, as input for Merge. It may modify and retain both
-// arguments. A field in both gets its newer name. It gets the wider type for int and long, float and double, or two
-// decimals that fit in one. Otherwise the newer type wins, because future records will have it.
+// arguments. A field in both gets its newer name, unless older already lists that name as an alias. It gets the wider
+// type for int and long, float and double, or two decimals that fit in one. Otherwise the newer type wins, because
+// future records will have it.
 func Unite(older, newer Schema) Schema {
 	used := namesIn(older, newer)
 	for i, at := range older.match(newer) {

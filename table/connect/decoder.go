@@ -37,16 +37,18 @@ type Event struct {
 	Source []byte
 	// LSN is the position of a change in PostgreSQL's log, or 0. It stays the same if Debezium repeats the event.
 	LSN int64
-	// Row and Key describe the source table's columns and key columns, according to the change event's schemas. They are
-	// nil without a schema.
+	// Row and Key describe the source table's columns and key columns, according to a Debezium change event's schemas.
+	// Either may be nil, for example if the event has no schema.
 	Row, Key *Shape
-	// KeySchema is an opaque, comparable identifier of the key's schema, or nil if the key has none.
+	// KeySchema is an opaque, comparable identifier of the schema with which the key was decoded. It is nil if the key was
+	// left as it is.
 	KeySchema any
-	// KeyZeros is the set of key members whose value is equivalent to leaving the member out. Each entry consists of the
-	// quoted names on the member's path, followed by the value. A decoder never removes entries.
+	// KeyZeros lists the members of a Protobuf key that only some schema versions have, with their zero values. When keys
+	// are compared, such a zero equals a missing member. Each entry consists of the quoted names on the member's path,
+	// followed by the value. A decoder never removes entries.
 	KeyZeros map[string]bool
 
-	row, key *Schema // the schemas of the row and the key; nil if absent
+	row, key *Schema // the Connect schemas of the row and the key; nil if absent
 }
 
 // Decoder decodes Kafka Connect JSON records, one at a time. If neither Schemas nor Debezium is set, Decode passes

@@ -161,8 +161,9 @@ func (s *Schema) resolveLogical() error {
 	return nil
 }
 
-// LogicalType returns the date, time or fixed-scale decimal type for the name of a Connect or Debezium logical type, or
-// nil for any other name. A date or time with a zero Unit is encoded as text.
+// LogicalType returns the date, time or fixed-scale decimal type for the name of a Connect or Debezium logical type. It
+// returns nil for any other name, and for a decimal without a valid scale parameter. A date or time with a zero Unit is
+// encoded as text.
 func LogicalType(name string, parameters map[string]json.RawMessage) *columns.SourceType {
 	s := Schema{Name: name, Parameters: parameters}
 	switch err := s.resolveLogical(); {

@@ -21,12 +21,12 @@ type Destination interface {
 	// Last returns the newest plan, or nil, and reports whether it is committed.
 	Last(ctx context.Context) (plan *Plan, committed bool, err error)
 	// Begin stores the next plan, once the previous one is committed. It fails with ErrBusy if another process has stored
-	// one first. pin, if not nil, describes the pinned remote segments, and is kept until the commit so that every task
-	// reads the same objects.
+	// one first; a Table fails with errStale if that plan is already committed. pin, if not nil, describes the pinned
+	// remote segments, and is kept until the commit so that every task reads the same objects.
 	Begin(ctx context.Context, plan *Plan, pin json.RawMessage) error
 	// Commit commits a plan whose files are all written. It is idempotent.
 	Commit(ctx context.Context, plan *Plan) (Totals, error)
-	// GiveUp ends a plan that cannot be finished. Its unfinished ranges count as gaps.
+	// GiveUp commits the finished ranges of a plan that cannot be completed. Its unfinished ranges count as gaps.
 	GiveUp(ctx context.Context, plan *Plan) (Totals, error)
 }
 
@@ -38,7 +38,7 @@ type Topic interface {
 	Complete(ctx context.Context, last *Plan, request *Request) error
 	// Resume prepares to read the records of a plan that an earlier run left uncommitted.
 	Resume(ctx context.Context, plan *Plan) error
-	// Pin returns the pin that Complete has taken, or nil.
+	// Pin returns the JSON description of the pin that is currently held, for Destination.Begin, or nil if there is none.
 	Pin() json.RawMessage
 	// Release releases the pin, if there is one.
 	Release()

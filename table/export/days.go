@@ -61,7 +61,7 @@ func (d day) start() time.Time { return time.UnixMilli(int64(d)*millisPerDay + y
 type laterDays struct {
 	spool         spill.File
 	memoryBytes   int
-	exact         bool      // true if days are numbered as in an Iceberg table
+	exact         bool      // true for an Iceberg table, whose days count from 1970 and are not clamped
 	memory        []byte    // encoded records
 	runs          []stretch // the ranges of the memory buffer, each with consecutive records of one day
 	blocks        []stretch // the compressed blocks in spool, each with records of one day

@@ -33,7 +33,7 @@ const (
 // glance is one sample read: the first records of a range, and their stored size.
 type glance struct {
 	Range
-	records         []columns.Record // keys, values and the headers that name schemas
+	records         []columns.Record // the sampled records, with only their keys, values and schema headers
 	stored, offsets int64
 	window          records.Window
 	anyFound        *atomic.Bool // true once any read of the same sample has found a record

@@ -114,7 +114,8 @@ func (p *Plan) marks(topicID string) (Marks, Histories) {
 	return marks, histories
 }
 
-// rewound returns a copy of the plan in which a topic's next offsets are moved back to the starts of the ranges.
+// rewound returns a copy of the plan in which a topic's next offsets are moved back to the starts of the ranges. If
+// there are no ranges, it returns p itself.
 func (p *Plan) rewound(topicID string, ranges []Range) *Plan {
 	if len(ranges) == 0 {
 		return p

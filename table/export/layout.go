@@ -28,8 +28,10 @@ type Layout struct {
 	Types map[string]columns.Type `json:"types,omitempty"`
 	// Maintain is "false" if firn must leave the maintenance of an Iceberg table to another program.
 	Maintain string `json:"maintain,omitempty"`
-	Mode     string `json:"mode,omitempty"` // in a table, empty means ModeAppend
-	// DeletesPosition or DeletesRewrite; if empty, the table's properties decide.
+	// ModeAppend, ModeUpsert or ModeDebezium; in a stored layout, empty means ModeAppend.
+	Mode string `json:"mode,omitempty"`
+	// Deletes selects how upserts remove rows: DeletesPosition writes position delete files, and DeletesRewrite rewrites
+	// the data files. If it is empty, the table's properties decide.
 	Deletes string `json:"deletes,omitempty"`
 	// NamedRegistry is true once the user has named a schema registry for a run. Later runs must then not default to the
 	// cluster's built-in registry.
@@ -158,7 +160,8 @@ func (t *Table) restoreOptions(ctx context.Context, last *Plan) error {
 	return err
 }
 
-// remember stores a plan's layout and the user's properties in the table, even if the plan has nothing to commit.
+// remember stores a plan's layout and the user's properties in the table, even if the plan has nothing to commit. It
+// does nothing if t is nil or no export has written to the table yet.
 func (t *Table) remember(ctx context.Context, plan *Plan) error {
 	if t == nil || t.loaded == nil || !IsOwn(t.loaded) {
 		return nil

@@ -17,15 +17,17 @@ import (
 // Lineage provides the leader epochs (KIP-320) and start offsets of a topic's partitions. An export uses them to detect
 // that a log has lost records.
 type Lineage interface {
-	// LeaderEpochs returns the current epoch of each partition that has one.
+	// LeaderEpochs returns the current leader epoch of each partition that has one. It returns nil if the export runs
+	// without a broker.
 	LeaderEpochs(ctx context.Context) (map[int32]int32, error)
 	// LogEpochs returns the newest leader epoch in each partition's log, given the result of LeaderEpochs. It can be lower
 	// than the leader's epoch if the log is a copy of another cluster's.
 	LogEpochs(ctx context.Context, leaders map[int32]int32) (map[int32]int32, error)
-	// EpochEnds returns the end offset of the leader epoch requested for each partition. It omits a partition whose leader
-	// does not know that offset.
+	// EpochEnds returns the end offset of the leader epoch requested for each partition, and omits a partition for which
+	// that is unknown. On a read replica or without a broker, the newest epoch ends at math.MaxInt64.
 	EpochEnds(ctx context.Context, asked map[int32]int32) (map[int32]epochs.End, error)
-	// KeptStart returns the first offset that is readable, or that an undo can still bring back.
+	// KeptStart returns the first offset that is readable, or that an undo can still bring back. It returns math.MaxInt64
+	// if the export runs without a broker.
 	KeptStart(ctx context.Context, partition int32) (int64, error)
 }
 
@@ -287,8 +289,8 @@ func (w *writing) readIntact(ctx context.Context, at Range, visit func(record.Ba
 	return gaps, cmp.Or(failure, err)
 }
 
-// waitAtHidden shortens the ranges in request so that the export waits at deleted records that it has not exported yet
-// and that an undo can still bring back. It returns the ranges of those records.
+// waitAtHidden shortens the ranges in request so that an Iceberg table export waits at deleted records that it has not
+// exported yet and that an undo can still bring back. It returns the ranges of those records.
 func (e *Export) waitAtHidden(ctx context.Context, last *Plan, request Request) ([]Range, error) {
 	var gaps []Range
 	for _, wanted := range request.Wanted {

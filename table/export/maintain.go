@@ -12,7 +12,8 @@ import (
 	"github.com/firnlog/firn/table/rewrite"
 )
 
-// ErrMaintenance means that a run committed its rows, but the table maintenance afterwards failed.
+// ErrMaintenance means that the table maintenance or misfit repair at the end of a run failed. The run's rows, if any,
+// are committed.
 var ErrMaintenance = errors.New("no rows are missing, but the table's maintenance failed")
 
 // idleInterval is the minimum time between maintenance passes, such as snapshot expiry, while there are no new records.
@@ -33,7 +34,8 @@ func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
 	return e.Maintain(ctx, layout)
 }
 
-// startsDay reports whether the current snapshot is the first of its day. If so, maintenance looks for orphan files.
+// startsDay reports whether the current snapshot was committed on a different UTC day than its parent. If so,
+// maintenance looks for orphan files. It returns false if the parent is missing.
 func startsDay(table *iceberg.Table) bool {
 	const dayMs = 24 * 60 * 60 * 1000
 	s := table.Current()

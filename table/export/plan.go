@@ -47,7 +47,7 @@ type Plan struct {
 	// Unverified are exported ranges in which the log may have diverged, although the leader epochs cannot confirm it.
 	// They are not exported again.
 	Unverified []Range `json:"unverified,omitempty"`
-	// Table is nil unless the plan is for an Iceberg table.
+	// Table holds the Iceberg-specific part of the plan. It is nil for plain files.
 	Table *TablePlan `json:"table,omitempty"`
 	// Waiting are ranges of deleted records that an undo can still bring back. The plan stops before them instead of
 	// skipping them.
@@ -188,11 +188,13 @@ func (p *Plan) fileKey(r Range, d day) string {
 
 // Totals are the results of exporting some ranges.
 type Totals struct {
-	Rows  int64   `json:"rows"`
-	Files int     `json:"files"`
-	Bytes int64   `json:"bytes"` // the total size of the files
-	Dead  int64   `json:"dead"`  // the number of dead letters
-	Gaps  []Range `json:"gaps"`  // offsets that were deleted before they were read
+	Rows  int64 `json:"rows"`
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"` // the total size of the files, excluding dead letters
+	Dead  int64 `json:"dead"`  // the number of dead letters
+	// Gaps are the offset ranges whose records may be missing from the destination: they were deleted or lost before they
+	// were read, were left unfinished at GiveUp, or, for upserts, may have held tombstones that compaction removed.
+	Gaps []Range `json:"gaps"`
 	// Removed is the number of table rows that upserts have replaced or deleted.
 	Removed int64 `json:"removed,omitempty"`
 	// Misfits counts the values that are only in the column "other" and, for upserts, the placeholders and unapplied

@@ -41,7 +41,7 @@ type Request struct {
 type Wanted struct {
 	Range
 	LogStart int64
-	LogEnd   int64 // −1 if it is not known
+	LogEnd   int64 // the log end offset; −1 if it is unknown, or the export position need not be checked against it
 }
 
 // Start returns the offset at which a partition's export resumes after last, which may be nil.

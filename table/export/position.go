@@ -11,8 +11,8 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// The keys under which a table stores its export position. They are in the summary of each snapshot, and for the last
-// commit in the table's properties.
+// The keys under which a table stores its export position. They are in the summaries of firn's snapshots, and for the
+// last commit in the table's properties.
 const (
 	keyPlan       = "firn.plan"
 	keyNumber     = "firn.number"

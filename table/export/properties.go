@@ -50,8 +50,8 @@ func (l Layout) rewritesIn(table *iceberg.Table) bool {
 	})
 }
 
-// deviation sets follows to true if firn honors a table property with the given value. Otherwise, the result named
-// instead may hold an explanation or advice for the user.
+// deviation reports whether firn honors a table property with the given value (follows). If firn does not, the first
+// result may hold an explanation or advice for the user.
 func deviation(name, value string, inDirectory bool) (instead string, follows bool) {
 	is := func(values ...string) bool { return slices.Contains(values, strings.ToLower(value)) }
 	switch name {

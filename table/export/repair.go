@@ -36,8 +36,9 @@ const manyFiles = 500
 // the column "other" into typed columns. The misfits that remain are all counted, and cannot be moved unless the
 // columns or options change.
 type repairMark struct {
-	sequence int64  // the sequence number of the newest snapshot that was examined
-	basis    uint32 // a checksum of the columns and options at that time
+	sequence int64 // the sequence number of the newest snapshot that was examined
+	// A checksum of the columns and options at that time, or countedOnly if misfits were counted but not moved.
+	basis uint32
 }
 
 func (m repairMark) String() string { return fmt.Sprintf("%d:%x", m.sequence, m.basis) }
@@ -135,11 +136,11 @@ func valuesIn(misfits []columns.Misfit) (count int64) {
 
 // survey is the result of reading the column "other" of data files.
 type survey struct {
-	replacement      // replaces the files that a repair would change
+	replacement      // the pending rewrite of the files that a repair would change
 	files, seen int  // the number of files that may have values in "other", and of all files considered
 	whole       bool // true if the survey covers the whole table
 	values      columns.Sample
-	first, last map[uint64]Range // the first and last record for each combination of misfits
+	first, last map[uint64]Range // records to sample: the first and last for each rewrite.Leftover.Kinds, up to a limit
 }
 
 // survey reads the column "other" of the data files whose sequence number is above after. If the files cannot be

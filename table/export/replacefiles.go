@@ -67,12 +67,15 @@ func (l liveFiles) where(wanted func(*iceberg.DataFile) bool) []iceberg.DataFile
 	return slices.DeleteFunc(slices.Clone(l.data), func(f iceberg.DataFile) bool { return !wanted(&f) })
 }
 
-// replacement is a snapshot that replaces data files and leaves the export position unchanged.
+// replacement describes a pending commit that replaces data files, or just corrects the misfit counts. It leaves the
+// export position unchanged.
 type replacement struct {
 	table  *iceberg.Table // the loaded table, with the schema that the new files use
 	live   liveFiles
 	inputs []iceberg.DataFile
-	repair *rewrite.Repair // holds the misfit counts of the files that stay; nil leaves "other" unchanged
+	// repair moves values out of the column "other" during the rewrite, and must already hold the misfit counts of the
+	// files that are not rewritten. If it is nil, "other" is left unchanged.
+	repair *rewrite.Repair
 	change iceberg.Change
 }
 

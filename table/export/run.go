@@ -33,8 +33,8 @@ type Export struct {
 	// Runner identifies this process. IsDead reports whether another export process is known to have exited.
 	Runner Runner
 	IsDead func(Runner) bool
-	// Note reports a message to the user. Watch is called when the writing of files starts, and stop when it ends. Note
-	// and Watch may be nil.
+	// Note reports a message to the user. Watch is called when the writing of files starts, and the stop function that it
+	// returns is called when the writing ends. Note and Watch may be nil.
 	Note  func(format string, args ...any)
 	Watch func() (stop func())
 	// Warn reports a message that the user should act on. If it is nil, Note is used.

@@ -23,8 +23,8 @@ const (
 // rangeReader visits the batches of one range, as readPastGaps does.
 type rangeReader func(visit func(record.Batch, Range) error) (gaps []Range, err error)
 
-// readAhead reads a small range into memory, and returns a reader of the buffer. If the range is not small, or turns
-// out to be much larger than estimated, it returns read unchanged.
+// readAhead reads a small range into memory, and returns a reader of the buffer. It returns read unchanged if Overlap
+// is 0, if the range's estimated size is 0 or above smallBytes, or if the range turns out to exceed twice smallBytes.
 func (e *Export) readAhead(r Range, read rangeReader) (rangeReader, error) {
 	if e.Overlap == 0 || r.Bytes == 0 || r.Bytes > smallBytes {
 		return read, nil

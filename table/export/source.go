@@ -12,10 +12,11 @@ import (
 type Source interface {
 	// Objects returns, in offset order, the subranges of r whose stored size is known, with Bytes set.
 	Objects(ctx context.Context, r Range) ([]Range, error)
-	// Read visits the committed batches of records that overlap a range, in order. A batch is valid until visit
-	// returns. Offsets that are deleted end the read with a *GapError.
+	// Read visits the committed batches of records that overlap a range, in order. It may skip batches outside the
+	// export's time window. A batch is valid until visit returns. Offsets that are deleted end the read with a *GapError.
 	Read(ctx context.Context, r Reading, visit func(record.Batch) error) error
-	// Ends returns the current last stable offset of each partition. Only upserts of a compacted topic need them.
+	// Ends returns the current last stable offset of each partition. Only upserts of a compacted topic need them. It fails
+	// if the export runs without a broker.
 	Ends(ctx context.Context) (map[int32]int64, error)
 }
 

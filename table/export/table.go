@@ -50,7 +50,9 @@ type Table struct {
 type TablePlan struct {
 	UUID     string `json:"uuid"`
 	Previous string `json:"previous"` // the id of the plan before; empty for the first
-	// PlannedMs is a time before the end offsets were read, in Unix milliseconds; 0 if it is not known.
+	// PlannedMs is a time before the plan's end offsets were read, in Unix milliseconds, or 0 if it is not known. Upserts
+	// use it to judge whether tombstones may have expired unread, so an upsert plan that may stop before the end of a log
+	// keeps the previous plan's value.
 	PlannedMs int64 `json:"planned_ms"`
 	From      Marks `json:"from"` // the position before the plan, in the partitions that it advances
 	Next      Marks `json:"next"` // the position after the plan, in all partitions
@@ -65,7 +67,7 @@ type TablePlan struct {
 // IsOwn reports whether an export has written to a table.
 func IsOwn(table *iceberg.Table) bool { return table.Properties[keyVersion] != "" }
 
-// Loaded returns the table as it was last seen, or nil if it does not exist.
+// Loaded returns the table as it was last seen, or nil if it has not been loaded or does not exist.
 func (t *Table) Loaded() *iceberg.Table { return t.loaded }
 
 func (t *Table) ledger() Ledger { return Ledger{Bucket: t.loaded.Storage.Bucket} }
@@ -153,7 +155,7 @@ func (t *Table) committed() (*Plan, error) {
 	return last, t.readPartitioning(last)
 }
 
-// fields returns the table's columns; none if it does not exist.
+// fields returns the table's columns, or nil if t is nil or no table is loaded.
 func (t *Table) fields() []iceberg.Field {
 	if t == nil || t.loaded == nil {
 		return nil

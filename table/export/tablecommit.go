@@ -20,7 +20,7 @@ const (
 // maxSummaryRanges limits the offset ranges listed in a snapshot summary.
 const maxSummaryRanges = 20
 
-// errStale means that a plan can never be committed, and that a new plan can take its place.
+// errStale means that a plan or a rewrite of data files can never be committed, and that a new one can take its place.
 var errStale = errors.New("the plan cannot be committed to the table")
 
 var errMoved = fmt.Errorf("%w: its position has changed", errStale)

@@ -20,9 +20,10 @@ import (
 var errKeySchema = fmt.Errorf("look up the schema of a key: %w, denies access or has no schemas: check it, and retry",
 	schema.ErrUnavailable)
 
-// TableKeys decodes record keys of a topic into the forms in which a table with the given layout stores them. With
-// SchemaRegistry, unknown counts the keys that cannot be decoded from their own bytes, and so may be stored in forms
-// that are not returned.
+// TableKeys decodes record keys of a topic into the forms in which a table with the given layout stores them. It omits
+// keys that decoding leaves unchanged. With SchemaRegistry, unknown counts the keys that cannot be decoded from their
+// own bytes, for example because their schema id is in a record header. Such keys may be stored in forms that are not
+// returned.
 func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic string, keys [][]byte) (
 	forms [][]byte, unknown int, err error,
 ) {

@@ -66,7 +66,8 @@ func (t *Table) sweepUnlisted(ctx context.Context, plan *Plan) {
 }
 
 // sweep deletes the plan documents, pins and receipts that a committed plan and its predecessors have left under
-// workPrefix. It ignores errors, because the next commit sweeps again.
+// workPrefix, and the files of plans that were dropped more than droppedGrace ago. It ignores errors, because the next
+// commit sweeps again.
 func (t *Table) sweep(ctx context.Context, plan *Plan) {
 	keys, err := t.list(ctx, workPrefix)
 	if isUnsupported(err) {

@@ -65,8 +65,9 @@ type upsertJob struct {
 
 	repartitioned bool // true if the topic has more partitions than at the last commit
 
-	next          int64 // the offset after the last record read from the current range
-	transactional bool  // true if the last batch was transactional, so that a transaction marker may follow
+	next int64 // the offset after the last record read from the current range
+	// True if the last batch was transactional and ended at next, so that a transaction marker may follow.
+	transactional bool
 }
 
 // upsert executes a plan in an upsert mode: it reads the records, writes the files and commits them.
@@ -126,8 +127,9 @@ func (e *Export) upsert(ctx context.Context, plan *Plan) (Totals, error) {
 	return totals, err
 }
 
-// begin creates u.changes, which sorts the records by key. It returns the time at which the table was last up to date,
-// or the present for a first plan. No tombstone from before that time can have been missed.
+// begin creates u.changes, which sorts the records by key. It returns the time at which the table was last up to date
+// (the Unix epoch if that is unknown), or the present for a first plan. No tombstone from before that time can have
+// been missed.
 func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	plan, table := u.plan, u.Table.loaded
 	before, _, err := positionOf(table)

@@ -41,7 +41,7 @@ type group struct {
 type draft struct {
 	table    *Table
 	snapshot *Snapshot
-	name     string // prefix of its file names
+	name     string // the prefix of the names of the draft's files
 	specs    map[int]typedSpec
 	groups   map[group]*manifestWriter
 	writers  []*manifestWriter // one per group, in the order of their first entries

@@ -253,7 +253,7 @@ func (d *Directory) writeHint(ctx context.Context, version int) error {
 	return d.storage.Write(ctx, hintKey, []byte(strconv.Itoa(version)))
 }
 
-// Create implements Catalog. It rejects a location with the metadata of another table.
+// Create implements Catalog. It fails if the location already contains Iceberg metadata files.
 func (d *Directory) Create(ctx context.Context, definition Definition) (*Table, error) {
 	metadata, err := NewMetadata(d.storage.Location, definition)
 	if err != nil {

@@ -114,7 +114,7 @@ type manifestWriter struct {
 	spec    typedSpec
 	deletes bool
 	schema  *avro.Schema
-	entries []entry // without statistics
+	entries []entry // the collected entries, without column statistics
 	records [][]byte
 }
 

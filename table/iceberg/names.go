@@ -11,7 +11,8 @@ import (
 
 // Index looks up the position of a field among its siblings, by id or by name.
 type Index struct {
-	// The maps hold each field's position plus 1. In folded, a name that several fields share maps to 0.
+	// The maps hold each field's position plus 1. folded is keyed by case-folded name, and holds 0 for a name that several
+	// fields share.
 	ids           map[int]int
 	names, folded map[string]int
 }
@@ -77,8 +78,8 @@ func unusedName(name string, taken []string) string {
 	return name
 }
 
-// nameClash returns a column that has the name of another column's partition field, or nil. Iceberg's Java library
-// cannot load such a table.
+// nameClash returns a column that has the same name as a partition field derived from another column, or nil. Iceberg's
+// Java library cannot load such a table.
 func nameClash(schema *Schema, specs []Spec) *Field {
 	for _, spec := range specs {
 		for _, f := range spec.Fields {

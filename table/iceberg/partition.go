@@ -74,7 +74,7 @@ func DayTuple(day *int32) Tuple {
 	return Tuple(NumberValue(int64(*day)).Append(nil))
 }
 
-// Split returns the values, or nil if the tuple is corrupt.
+// Split decodes the tuple's values. It returns nil if the tuple is empty or corrupt.
 func (t Tuple) Split() (values []Value) {
 	for rest := []byte(t); len(rest) > 0; {
 		n, size := binary.Varint(rest[1:])

@@ -25,8 +25,8 @@ func (m *Metadata) disables(name string) bool {
 	return set && !strings.EqualFold(value, "true")
 }
 
-// SharesFiles reports whether gc.enabled is false. Other tables may then use this table's files, so no file may be
-// deleted.
+// SharesFiles reports whether gc.enabled is false. Other tables may then use this table's files, so committed files
+// must not be deleted.
 func (m *Metadata) SharesFiles() bool { return m.disables(PropertyGC) }
 
 // previousVersions returns how many previous metadata files a Directory lists in the metadata log, and how many it

@@ -16,7 +16,7 @@ const (
 	// plus one for every cachedColumns columns that it has statistics for.
 	maxCachedEntries = 10_000
 	cachedColumns    = 40
-	// readers limits the number of manifests that are read ahead, and readBytes their total size.
+	// readers limits the number of manifests that are read ahead. In eachEntry, readBytes also limits their total size.
 	readers   = 32
 	readBytes = 16 << 20
 	// A manifest with at most fewFiles entries is always decoded with column statistics, which is cheaper than reading it

@@ -21,7 +21,8 @@ var (
 const (
 	// maxAttempts limits the commit attempts of one Transact call, including those lost to concurrent writers.
 	maxAttempts = 30
-	// maxFailures limits the consecutive failed commits during which no other writer has changed the table.
+	// maxFailures limits the consecutive failed commits during which no other writer has changed the table. It also limits
+	// the attempts of Directory.Load.
 	maxFailures = 5
 )
 

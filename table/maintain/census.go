@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/table/iceberg"
 )
 
-// maxRunEntries limits the total number of entries in the manifests that one maintenance run rewrites.
+// maxRunEntries bounds the manifest rewriting that a compaction causes: a run chooses no more data files once the
+// manifests of the chosen files have this many entries.
 const maxRunEntries = 50_000
 
 // census finds the files that are due for maintenance. It keeps about 50 bytes for each delete file, and for each data
@@ -128,7 +129,7 @@ func (c *census) chooseData(s *selection) {
 	}
 }
 
-// chooseDangling chooses the delete files that apply to no data file.
+// chooseDangling adds to s the position delete files that apply to no data file, choosing at most maxRunFiles paths.
 func (c *census) chooseDangling(s *selection) {
 	var paths []digest
 	for missing := range c.deleted {

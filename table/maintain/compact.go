@@ -23,7 +23,7 @@ type rewrite struct {
 }
 
 // compact merges small files and rewrites files with many deleted rows. In a large table it considers only recent
-// manifests, except once per planInterval.
+// manifests, unless a full scan is due (see planInterval).
 func (r *run) compact(ctx context.Context) error {
 	list, err := r.table.Storage.Manifests(ctx, r.table.Current())
 	if err != nil {
@@ -41,7 +41,8 @@ func (r *run) compact(ctx context.Context) error {
 	if len(s.chosen) > 0 {
 		err = r.rewriteSelected(ctx, s, usable)
 	}
-	// After a partial scan, advance planned only once the recent files are numerous, so that they remain merge candidates.
+	// After a partial scan, record the recent files as scanned only once they are numerous. Until then they remain merge
+	// candidates for the next run.
 	if planned.SequenceNumber > 0 {
 		list = s.data
 	}
@@ -127,8 +128,9 @@ func (w *rewrite) write(ctx context.Context, rewriteFiles RewriteFunc, group []i
 	return nil
 }
 
-// change returns the Change that applies the rewrite to t, or nil if there is nothing left to do. files must include
-// the rewrite's inputs and outputs that are live in t, and all delete files that apply to them.
+// change returns the Change that applies the rewrite to t, or nil if there is nothing left to do. It fails with
+// errOvertaken if a concurrent change has invalidated the rewrite. files must include the rewrite's inputs and outputs
+// that are live in t, and all delete files that apply to them.
 func (w *rewrite) change(t *iceberg.Table, files []iceberg.DataFile,
 	dangling func(*iceberg.Metadata, []iceberg.DataFile) []iceberg.DataFile,
 ) (*iceberg.Change, error) {

@@ -27,8 +27,8 @@ const (
 	smallManifestFiles = 1000
 )
 
-// planRewrites returns groups of data files, each of which is to be rewritten together. usable reports whether a file
-// can be read.
+// planRewrites returns groups of data files, each of which is to be rewritten together. It skips a data file unless
+// usable accepts both the file and its delete files.
 func planRewrites(files []iceberg.DataFile, usable func(*iceberg.DataFile) bool) (groups [][]iceberg.DataFile) {
 	if hasEqualityDeletes(files) { // equality deletes would not apply to a rewritten file
 		return nil

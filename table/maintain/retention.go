@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// defaultMaxAge is how long a snapshot stays after the next one has replaced it.
+	// defaultMaxAge is how long a snapshot stays after the next one has replaced it, if the table does not set
+	// propertyMaxAge. maxSnapshots and maxSnapshotBytes can expire it sooner.
 	defaultMaxAge = 24 * time.Hour
 	// maxSnapshots and maxSnapshotBytes limit the retained snapshots so that the table's metadata, which every commit
 	// rewrites, stays under about 2 MB. They do not apply if the table sets propertyMaxAge.
@@ -20,8 +21,8 @@ const (
 	maxSnapshotBytes = 1_600_000
 	// snapshotOverhead is about the size of a snapshot's JSON and log entry without summary and path.
 	snapshotOverhead = 260
-	// batchShare is the divisor for the slack in the snapshot age, count and size limits. With a tenth of slack, snapshots
-	// expire in batches instead of one per commit.
+	// batchShare makes snapshots expire in batches instead of one per commit: the snapshot age, count and size limits each
+	// have a slack of 1/batchShare.
 	batchShare = 10
 
 	propertyMaxAge   = "history.expire.max-snapshot-age-ms"

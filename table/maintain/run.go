@@ -23,7 +23,8 @@ type Options struct {
 	Summary func(*iceberg.Table) (map[string]string, error)
 	// Needed returns the id of the oldest snapshot of main that must not expire, or 0.
 	Needed func(*iceberg.Table) int64
-	// FullRows is the maximum number of rows per file that Rewrite writes, or 0 if there is no limit.
+	// FullRows is the row count at which Rewrite starts a new file; 0 means no limit. Files with a large share of that
+	// count are not merged, because the result would be split again.
 	FullRows int64
 	// Orphans enables the deletion of uncommitted files left by crashed runs, which requires reading all manifests.
 	Orphans bool

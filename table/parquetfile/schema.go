@@ -100,8 +100,8 @@ func decimalType(precision int) parquet.Type {
 	return parquet.FixedLenByteArrayType(columns.DecimalBytes(precision))
 }
 
-// withoutBounds returns options that disable min/max statistics for UUID columns, and for columns whose values may be
-// large, because the footer would hold such values in full.
+// withoutBounds returns options that disable min/max statistics for UUID, string, binary and JSON columns, unless they
+// are marked Short or Bounded. The footer would otherwise hold possibly large values in full.
 func withoutBounds(schema columns.Schema, parent []string) (options []parquet.WriterOption) {
 	for _, column := range schema {
 		path := append(slices.Clone(parent), column.Name)

@@ -25,7 +25,8 @@ const (
 	wideChunkBytes = 2 << 10
 )
 
-// MaxRows returns the recommended maximum number of rows for a file with the given number of leaf columns.
+// MaxRows returns the recommended maximum number of rows for a file with the given number of leaf columns. It returns
+// math.MaxInt64 for up to WideLeaves columns.
 func MaxRows(leaves int) int64 {
 	if leaves <= WideLeaves {
 		return math.MaxInt64

@@ -54,7 +54,7 @@ type Writer struct {
 	kinds   []parquet.Kind // the physical type of each leaf column
 	notNull []columns.Place
 	values  []parquet.Value
-	held    int // bytes of the open row group
+	held    int // the estimated uncompressed size of the open row group, in bytes
 }
 
 // NewWriter makes a writer for files of one schema.

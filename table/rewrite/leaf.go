@@ -41,8 +41,9 @@ func (l levels) enter(source *parquet.Column, required bool) levels {
 // leaf reads one leaf column of the reader's schema from a file. If the file lacks the column but has its enclosing
 // struct, source is another leaf of that struct, which is read only to learn where the struct is null.
 type leaf struct {
-	column      *columns.Column
-	source      *parquet.Column // nil if every row is null, or if fault is set
+	column *columns.Column
+	// The file's column to read; nil if the file lacks the whole top-level column, or if fault is set.
+	source      *parquet.Column
 	former      *columns.Column // the old column that the file stores, if a type change has replaced it with column
 	fault       error
 	missing     bool

@@ -115,8 +115,8 @@ func (r *Reader) Close() {
 	}
 }
 
-// Has reports whether the file contains the leaf with the given index. For a missing nested leaf, it also returns true
-// if the file has an enclosing struct.
+// Has reports whether the file contains the leaf with the given index, in a type that can be read. For a missing
+// optional nested leaf, it also returns true if the file has an enclosing struct.
 func (r *Reader) Has(index int) bool { return r.leaves[index].source != nil }
 
 // Scalar is the value of a leaf column that is not nested in a list or map.

@@ -28,7 +28,7 @@ type table struct {
 	// True if numbers such as 1.500 are read as fractions only because the sample had no decimal comma.
 	watchCommas     bool
 	commas, escapes doubt
-	quotes          doubt // see countQuotes
+	quotes          doubt // counts needlessly quoted cells, whose quotes may be data
 
 	mayBePlain bool
 	endsText   [256]bool // bytes that end a text cell in decodePlain
@@ -41,8 +41,10 @@ type column struct {
 	given, kind Type
 	fields      []int // indexes of the Options.Fields that select it
 
-	odd         string // the first sampled value that is not a number, a boolean or all digits, with its line number
-	noThousands bool   // true if numbers such as 1.500 stay text, because the point may separate thousands
+	// An example for warnings: the first sampled value that is not missing, a number, a boolean or all digits, with its
+	// line number.
+	odd         string
+	noThousands bool // true if numbers such as 1.500 stay text, because the point may separate thousands
 	misfits     doubt
 }
 

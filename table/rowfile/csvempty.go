@@ -21,7 +21,7 @@ type emptyRows struct {
 	keep, guess bool
 	doubt       doubt
 
-	headerEnd, line int64 // the header's last line, and the last line consumed
+	headerEnd, line int64 // the line on which the header starts, and the last line consumed
 	first, skipped  int64 // the first line and the length of the current run of skipped rows
 }
 

@@ -135,8 +135,8 @@ func isTotal(cells []cell) bool {
 		func(word string) bool { return bytes.EqualFold(label, []byte(word)) })
 }
 
-// isUnits reports whether the first row looks like units: symbols or words above numeric columns, and nothing above
-// text.
+// isUnits reports whether the first row looks like a row of units: it has symbols or words above numeric columns, and
+// its other cells are empty, missing, or start with "(", "[" or "-".
 func isUnits(rows []sampleRow) bool {
 	if len(rows) < 2 || rows[0].hasData() {
 		return false

@@ -30,8 +30,8 @@ func (t *table) preparePlain() {
 	}
 }
 
-// decodePlain is the single-pass fast path of decodeAny, for rows of unquoted ASCII cells that need no escaping. It
-// returns false for any other row.
+// decodePlain is the single-pass fast path of decodeAny, for rows of unquoted ASCII cells that match their columns'
+// types and need no escaping. If it returns false, the row must be decoded with decodeAny.
 func (t *table) decodePlain(p *Piece, text []byte, row *Row) bool {
 	out, at, separator := p.decoded, 0, byte('{')
 	for i := range t.columns {

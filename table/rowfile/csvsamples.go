@@ -23,7 +23,8 @@ type tableSample struct {
 // columnSample counts a column's sampled values, in total and by apparent type. Missing values are not counted.
 type columnSample struct {
 	values, numbers, booleans, amounts int
-	thousands, fractions               int // numbers such as 1.500, and other numbers with a point
+	// Numbers whose point may separate thousands, such as 1.500, and other numbers with a point.
+	thousands, fractions int
 }
 
 // Add merges the sample of r's first rows into s. It does nothing unless r reads CSV.
@@ -149,7 +150,8 @@ func hasDecimalComma(text []byte) bool {
 		!bytes.ContainsAny(text[comma+1:], ",.") && isAmount(text)
 }
 
-// countCommas counts the decimal commas in the current row of a file whose first rows had none.
+// countCommas reports the decimal commas in the current row as a Doubt, if numbers such as 1.500 are being read as
+// fractions because the sample had no decimal comma.
 func (t *table) countCommas(p *Piece, raw *rawRow) {
 	if !t.watchCommas {
 		return

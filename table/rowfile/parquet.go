@@ -20,7 +20,7 @@ const parquetRows = 64
 // parquetFile is a cursor over the rows of a Parquet file.
 type parquetFile struct {
 	root     *node
-	exported *exportedColumns // nil unless the file holds exported records
+	exported *exportedColumns // the columns of the Kafka records in an exported file; nil for other files
 	groups   []parquet.RowGroup
 	schema   []format.SchemaElement
 	left     int64 // rows remaining, according to the footer
@@ -125,7 +125,7 @@ func (r *Reader) openParquet(in *io.SectionReader) error {
 		return nil
 	}
 	r.countUnknownTypes(file)
-	var binary []int // binary fields, which are picked as raw bytes
+	var binary []int // indexes of the Options.Fields that select binary columns, and so are returned as raw bytes
 	for i, field := range r.options.Fields {
 		if n := file.root.child(field); n != nil && n.binary && !n.repeated {
 			binary = append(binary, i)

@@ -25,10 +25,10 @@ type node struct {
 	wrapper            bool           // transparent group around one child, as in Parquet's list encoding
 	entry              bool           // a map entry, with key and value
 	sparse             bool           // children that are null are left out
-	variant            *variantColumn // nil unless it is a VARIANT column, or an element or a field within one
+	variant            *variantColumn // the state of the VARIANT column that this group is or belongs to; otherwise nil
 	others             []*node        // additional columns that an export wrote for the same field
 
-	scalar   // set only for a leaf
+	scalar   // converts a leaf's values to JSON; zero for a group
 	hasBytes bool
 }
 

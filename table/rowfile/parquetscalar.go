@@ -23,7 +23,8 @@ type scalar struct {
 	write  func(dst []byte, value parquet.Value) []byte
 	moment func(value parquet.Value) time.Time // converts a value to a time.Time; nil except for date and time types
 	binary bool                                // written as base64
-	opaque bool                                // true if the type has no logical type annotation, or an unsupported one
+	// True if the logical type is missing or unsupported, except for INT96, which is read as a timestamp.
+	opaque bool
 }
 
 // The layouts of times without a zone.

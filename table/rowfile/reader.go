@@ -32,7 +32,8 @@ const (
 	maxNotes = 20
 )
 
-// Options override format detection. A zero value means that the setting is detected from the content.
+// Options control how an input is read. The format, delimiter, header and column types are detected from the content
+// unless they are set.
 type Options struct {
 	Fields   []string          // the fields to extract from each row; a.b is a field of a nested object
 	Format   string            // CSV, JSONLines or JSON
@@ -46,7 +47,7 @@ type Options struct {
 	HeaderLine int64           // the header's line number, counted from 1
 	Columns    []string        // the column names; if set without HeaderLine, the file is taken to have no header
 	Types      map[string]Type // types by column name; the key "" sets the default
-	Decimal    byte            // decimal mark of locale-formatted numbers
+	Decimal    byte            // the decimal mark of locale-formatted numbers; 0 accepts only JSON numbers
 	KeepSpaces bool            // keep the spaces around unquoted values
 	Escape     Escape
 	EmptyRows  EmptyRows
@@ -59,7 +60,7 @@ type Row struct {
 	Text   []byte      // the raw row; JSON for Parquet
 	Err    error       // why the row cannot be used; if set, ignore the fields below
 	Value  []byte      // the row as JSON, or the value of Record
-	Fields [][]byte    // the texts of Options.Fields; nil is null or missing
+	Fields [][]byte    // the row's value for each of Options.Fields, as text; nil if it is null or missing
 	Record *kgo.Record // the original record; nil unless the file is an export
 }
 
@@ -97,7 +98,7 @@ type Reader struct {
 	decode    func(p *Piece, raw *rawRow, row *Row) error
 	peeked    *Piece
 	closers   []io.Closer
-	table     *table // nil unless the input is CSV with columns
+	table     *table // the dialect and columns of a CSV input; nil for other formats and for an empty input
 	constants []constant
 	// marksFaults is true if the input's encoding cannot represent U+FFFD, so that any U+FFFD in the decoded text
 	// indicates invalid input bytes.

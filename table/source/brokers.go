@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// fetchStallTimeout is how long fetches may make no progress. It outlasts a leader change, or a broker's first read
-	// from its bucket.
+	// fetchStallTimeout is how long fetches and other broker requests are retried without progress. It outlasts a leader
+	// change, or a broker's first read from its bucket.
 	fetchStallTimeout = time.Minute
 	fetchPause        = 250 * time.Millisecond
 	fetchWait         = 500 * time.Millisecond
@@ -36,7 +36,8 @@ type Brokers struct {
 	Topic   string
 	TopicID kafka.TopicID
 
-	// Whether the topic is on a read replica, or is copied by a link, as of the last LeaderEpochs call.
+	// attached is true for a topic on a read replica, and linked for a topic that a link copies. LeaderEpochs updates
+	// both.
 	attached, linked bool
 }
 

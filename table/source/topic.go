@@ -33,7 +33,8 @@ type Topic struct {
 	// Renew, if not nil, returns a fresh snapshot. It is called when an object of the current snapshot has been deleted
 	// and Brokers is nil.
 	Renew func(context.Context) (*bulk.Snapshot, error)
-	// Detour is called with the error the first time that a read from the bucket fails and falls back to the brokers.
+	// Detour is called with the error the first time that a read from the bucket fails and falls back to the brokers. It
+	// must be set if t has both Brokers and a snapshot.
 	Detour func(reason error)
 	// BadObject, if not nil, is called each time a read falls back to the brokers because an object is missing or corrupt.
 	BadObject func(key string, corrupt bool)
@@ -97,7 +98,7 @@ func (t *Topic) Use(bucket segment.Getter, snapshot *bulk.Snapshot) {
 	t.history.Store(&history{bucket, snapshot, held, reader(requestBytes), reader(glanceBytes)})
 }
 
-// has returns the offsets [start, end) of a partition that are in the bucket.
+// has returns the offsets [start, end) of a partition that the snapshot covers. The range is empty if h is nil.
 func (h *history) has(partition int32) (start, end int64) {
 	if h == nil {
 		return 0, 0

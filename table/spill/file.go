@@ -54,7 +54,7 @@ func (f *File) ReadAt(dst []byte, position int64) (int, error) {
 // Size returns the bytes written since the last Reset.
 func (f *File) Size() int64 { return f.size }
 
-// Reset empties the file for reuse.
+// Reset makes the next Write start at the beginning of the file. It frees no disk space.
 func (f *File) Reset() { f.size = 0 }
 
 // Close frees the disk space. A later write creates a new file.

@@ -206,8 +206,9 @@ func (c *avroCompiler) tagRecords(union *avroType) {
 	}
 }
 
-// applyConnect applies a Kafka Connect or Debezium logical type, and reports whether it did. Such a type takes
-// precedence over Avro's, because Connect declares a decimal of unknown precision to Avro as having 64 digits.
+// applyConnect applies a Kafka Connect or Debezium logical type if it suits t's encoding. It returns false if node has
+// no such type, or an invalid decimal. Such a type takes precedence over Avro's, because Connect declares a decimal of
+// unknown precision to Avro as having 64 digits.
 func (t *avroType) applyConnect(node *avro.SchemaNode) (applied bool) {
 	name, _ := node.Props["connect.name"].(string)
 	parameters, _ := node.Props["connect.parameters"].(map[string]any)

@@ -36,10 +36,10 @@ type root struct {
 	name    protoreflect.FullName // the name of a Protobuf message
 	avro    *avroType
 	message *protoMessage
-	json    *connect.Schema     // always a struct
+	json    *connect.Schema     // the type of a JSON Schema's values, always a struct; nil for Avro and Protobuf
 	row     *columns.SourceType // the struct type of a row, for Avro and Protobuf
 	wrapped bool                // true if the value is not a struct, and so is wrapped in the field wholeValue
-	shapes  shapes              // for Avro and Protobuf
+	shapes  shapes              // the type's connect.Shape as a Debezium key or row; not set for JSON Schema
 }
 
 func compile(ctx context.Context, source schema.Source, stored schema.Stored) (*compiled, error) {

@@ -42,7 +42,7 @@ type Decoder struct {
 	events  connect.Decoder
 
 	recent  []*usedType
-	used    *usedType // the type of the last decoded key or value
+	used    *usedType // the type of the last decoded key or value; nil after a tombstone
 	reader  reader
 	record  columns.Record
 	key     keyText

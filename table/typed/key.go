@@ -19,8 +19,8 @@ type keyText struct {
 	members [][2][]byte
 	sorted  []byte
 
-	shape    *connect.Shape // the shape of the last key
-	schema   any            // the schema of the last key
+	shape    *connect.Shape // the fields of the last key; nil unless it is a Debezium key in Avro or Protobuf
+	schema   any            // the registry schema with which the last key was decoded, or nil
 	compared messageSet
 	zeros    map[string]bool
 }

@@ -35,7 +35,7 @@ type protoField struct {
 	kind     protoreflect.Kind
 	wire     protowire.Type
 	source   *columns.SourceType // the type of a single value
-	repeated *columns.SourceType // a list or a map; nil for a single value
+	repeated *columns.SourceType // the list or map type of a repeated field; nil for other fields
 	implicit bool                // true if an absent value means zero rather than null
 	oneof    []*protoField       // the members of its oneof, including itself
 	message  *protoMessage

@@ -28,8 +28,9 @@ func (s *Schemas) Sample(ctx context.Context, options Options) *Sample {
 	return &Sample{decoder: s.Decoder(ctx, options)}
 }
 
-// Decode is like Decoder.Decode, but treats a key that fails to decode with its apparent schema as binary data. For
-// example, a long can start like a schema id, and Kafka Streams appends a window's start time to a key.
+// Decode is like Decoder.Decode, but treats a key that fails to decode with its apparent schema as binary data, unless
+// Options.TextKeys is set. For example, a long can start like a schema id, and Kafka Streams appends a window's start
+// time to a key.
 func (s *Sample) Decode(record *columns.Record) (*connect.Event, error) {
 	event, err := s.decoder.Decode(record)
 	_, framed := keyFrame(record)

@@ -13,7 +13,8 @@ type alteration struct {
 	field string
 	// before is the first event after the ALTER TABLE. Only earlier rows are affected; nil means all rows.
 	before *place
-	// initial is an encoded row with the field's value in earlier rows, or nil if that is unknown.
+	// initial is an encoded row with the field's value in earlier rows. It is nil if that value is unknown or fits no
+	// column; the field is then marked as uncertain in those rows.
 	initial   []byte
 	reused    bool // true if earlier rows may hold the value of a dropped column with the same name
 	missed    bool // true if the field's initial value is known, but no column can hold it

@@ -11,7 +11,7 @@ import (
 // History is the state that upsert runs pass on to each other: facts about a topic that its table's rows do not show.
 // It describes the log, so it stays valid if a commit fails or is rolled back. Its JSON encoding is persisted.
 type History struct {
-	Tables map[string]*sourceTable `json:"tables,omitempty"` // by connect.Event.Source
+	Tables map[string]*sourceTable `json:"tables,omitempty"` // the tables of the source database, by connect.Event.Source
 	Holes  map[int32]hole          `json:"holes,omitempty"`
 	// Moves holds the offsets of recent primary key changes whose events omitted unchanged large values, by
 	// connect.Event.LSN.
@@ -22,8 +22,9 @@ type History struct {
 	Forgotten int64 `json:"forgotten,omitempty"`
 	// NewFields accumulates Options.NewFields across runs. Rows written before the History began are known to lack these
 	// fields.
-	NewFields []string              `json:"new_fields,omitempty"`
-	Names     map[string]sourceName `json:"names,omitempty"` // by connect.Event.Source
+	NewFields []string `json:"new_fields,omitempty"`
+	// When each source table name (connect.Event.Source) was in use.
+	Names map[string]sourceName `json:"names,omitempty"`
 	// Scattered is true once any key has been seen in more than one partition. A deleted key that is no longer in Removals
 	// could then be brought back by an older record.
 	Scattered bool `json:"scattered,omitempty"`

@@ -38,5 +38,5 @@ func (c *Changes) seeKeyFields(event *connect.Event, key []byte) {
 }
 
 // NewKeyField returns a key field that first appeared in this run, or "". The field may have been renamed or added, or
-// may just be optional.
+// may just be optional. Keys with a known connect.Shape are not checked.
 func (c *Changes) NewKeyField() string { return c.newKeyField }

@@ -30,7 +30,7 @@ const (
 		"the header " + uncertainHeader
 )
 
-// The definition levels of a header's key and value.
+// The Parquet definition levels of a header's key and non-null value in the headers column.
 const headerKeyLevel, headerValueLevel = 1, 2
 
 // nameSource adds the firn.source header to r, after removing any firn.source, firn.placeholder or firn.uncertain

@@ -16,7 +16,7 @@ const (
 	// maxMoveBytes limits the memory for tracking primary key changes, to about 200,000 per run. The rows of further key
 	// changes keep Debezium's placeholders, and count as misfits.
 	maxMoveBytes = 32 << 20
-	moveBytes    = 150 // the estimated memory for one primary key change, excluding the key
+	moveBytes    = 150 // the estimated memory for one primary key change, excluding the old key's bytes
 	// maxHistoryMoves limits History.Moves to about 250 KiB. Debezium repeats only the events since it last stored
 	// its offset.
 	maxHistoryMoves = 10_000

@@ -16,7 +16,7 @@ type rowWriter struct {
 	files       *rewrite.Writer
 	specID      int
 	partitioner *datafile.Partitioner // nil if the table has no partitions
-	sorted      *spill.Sorter         // rows by partition
+	sorted      *spill.Sorter         // buffers the rows of a partitioned table, to sort them by table partition
 }
 
 func (a *attempt) newRowWriter() (_ *rowWriter, err error) {

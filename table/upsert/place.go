@@ -11,7 +11,7 @@ type place struct {
 	Processed int64 `json:"processed,omitempty"`
 }
 
-// noPartition is the partition of a row that another engine has inserted.
+// noPartition is the Kafka partition of a row whose partition column is null, as when another engine inserted it.
 const noPartition = -1
 
 // compareTime orders records by timestamp, and then by Debezium's processing time.

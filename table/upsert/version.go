@@ -30,10 +30,10 @@ type absent struct {
 type state uint8
 
 const (
-	sought      state = iota // Debezium's placeholder, but an earlier record may have the value
+	sought      state = iota // Debezium's placeholder, but an earlier record may have the real value
 	found                    // the real value has been filled in
 	uncertain                // a value or null, which may differ from the database's
-	placeholder              // the placeholder, and no earlier record has the value
+	placeholder              // Debezium's placeholder, and no earlier record has the real value
 )
 
 func (v *version) append(dst []byte) []byte {

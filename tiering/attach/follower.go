@@ -48,9 +48,10 @@ type follower struct {
 	applied  *checkpoint.Checkpoint
 	complete []*checkpoint.Topic // the fully applied topics; valid if revision is not 0
 	polls    int
-	quiet    int   // polls since the last new checkpoint
-	rolled   bool  // true once segments newer than the checkpoint have been searched for
-	rollErr  error // why the search for newer segments failed; a new checkpoint clears it
+	// Polls counted toward quietPolls; reset by a new checkpoint, new partitions or a failed search for newer segments.
+	quiet   int
+	rolled  bool  // true once segments newer than the checkpoint have been searched for
+	rollErr error // why the search for newer segments failed; a new checkpoint clears it
 
 	mu     sync.Mutex // guards status
 	status Status     // only the fields that do not come from the cluster metadata
@@ -176,8 +177,8 @@ func isUnreadable(err error) bool {
 	return corrupt
 }
 
-// ofSuccessor returns the newest checkpoint of the cluster that has most recently taken over the source in a restore.
-// It returns nil if there is no such cluster, or if it is already being followed.
+// ofSuccessor returns the newest checkpoint of the cluster that has most recently taken over the source in a restore,
+// ignoring unfinished restores. It returns nil if there is no such cluster, or if it is already being followed.
 func (f *follower) ofSuccessor(ctx context.Context, bucket objectstore.Bucket, a *image.Attachment) (
 	*checkpoint.Checkpoint, error,
 ) {

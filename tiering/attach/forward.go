@@ -18,7 +18,8 @@ import (
 const fewSegments = 8
 
 // rollForward stores in p.forward the segments that the source uploaded after the checkpoint, unless another cluster
-// has taken over the source. If reading one partition's segments fails, it keeps those found for the others.
+// has taken over the source. If reading one partition's segments fails, it stops, but keeps the segments already found
+// for other partitions.
 func (p *pass) rollForward(ctx context.Context) error {
 	edges := make([][]checkpoint.Edge, len(p.wanted))
 	err := inParallel(ctx, len(p.wanted), func(ctx context.Context, i int) (err error) {

@@ -32,9 +32,9 @@ const (
 type broker struct {
 	*Service
 	copier *copier
-	round  *brokerRound // nil between two rounds
-	// committed is the last committed round. settled holds this broker's logs in that round's restore point, with their
-	// sampled offsets.
+	round  *brokerRound // the backup round in progress; nil between two rounds
+	// committed is the last round whose commit step this broker has executed. settled holds this broker's logs in that
+	// round's restore point, with their sampled offsets.
 	committed roundID
 	settled   []*ledLog
 	// The broker asks not to pause its high watermarks again before restUntil, and after a failed upload skips rounds

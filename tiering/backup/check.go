@@ -21,7 +21,7 @@ const (
 
 // verdict is the controller's response to a request from Service.Check.
 type verdict struct {
-	Newest PointID  // the newest restore point; zero if there is none
+	Newest PointID  // the newest restore point; zero if there is none, or the controller has not read it yet
 	Needed []string // the reported damaged keys that the backup still needs
 }
 

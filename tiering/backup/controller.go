@@ -58,10 +58,12 @@ type controller struct {
 	slow       map[kafka.BrokerID]bool // brokers that failed their last pause
 	warnings   limit.Log
 
-	mu      sync.Mutex // guards the fields below
-	ledger  *ledger    // nil until the newest restore point has been read
-	newest  *Point     // the newest restore point in the bucket
-	highest PointID    // the highest id of any restore point in the bucket
+	mu     sync.Mutex // guards the fields below
+	ledger *ledger    // nil until the newest restore point has been read
+	// The newest restore point in the bucket; nil until load succeeds, and empty if there is none or load could not read
+	// it.
+	newest  *Point
+	highest PointID // the highest id of any restore point in the bucket
 	round   uint64
 	running bool // a round is in progress
 	// An erasure requested, at time erasedAt, the deletion of all backup objects older than metadata log index

@@ -262,7 +262,8 @@ func (c *copier) packs(img *image.Image, id kafka.TopicID) bool {
 	return err == nil && cfg.RemotePack
 }
 
-// begin decides at which offset to start copying a log. It returns nil if the log's backup is up to date.
+// begin decides at which offset to start copying a log. It returns nil, nil if the log's backup is up to date, and an
+// error if the log cannot be copied in this round.
 func (c *copier) begin(img *image.Image, l *ledLog, last bool) (*progress, error) {
 	p := &progress{Partition: l.Partition, From: l.End, End: l.End, EndEpoch: l.EndEpoch}
 	floor := l.log.LogStartOffset()

@@ -122,7 +122,8 @@ func (f Location) list(ctx context.Context, part string) (all []listed, err erro
 	return all, nil
 }
 
-// HasObjects reports whether the backup has any object that a sweep would delete.
+// HasObjects reports whether the bucket contains any restore point or backup object of the cluster. The Restored record
+// does not count.
 func (f Location) HasObjects(ctx context.Context) (found bool, err error) {
 	err = f.Bucket.List(ctx, f.prefix(""), "", func(info objectstore.ObjectInfo) error {
 		if _, found = f.parse(info); found {

@@ -20,7 +20,8 @@ const protectionRPC = rpc.Method[[]kafka.TopicIDPartition, []protection](rpc.Bac
 // protectionTimeout limits protectionRPC. It is short, because a metrics scrape or another node's request is waiting.
 const protectionTimeout = 500 * time.Millisecond
 
-// protection holds a partition's backed-up offsets in the newest restore point. Found is false if there are none.
+// protection holds a partition's backed-up offsets in the newest restore point. Found is false if there are none, if
+// they are unknown, or if the backup is damaged.
 type protection struct {
 	Found     bool
 	From, End int64
@@ -38,7 +39,7 @@ type Risk struct {
 	// and Unchecked if the age is unknown.
 	Age     time.Duration
 	End     int64 // the bucket has the records below this offset
-	Covered bool  // whether the backup covers the partition
+	Covered bool  // whether the backup is on and covers the partition
 }
 
 // HasRisk reports whether a Risk is computed for a topic's partitions. __consumer_offsets has one only while the backup
@@ -174,8 +175,9 @@ func (s *Service) protections(_ context.Context, ids []kafka.TopicIDPartition) (
 	return found, nil
 }
 
-// newestPoint returns the newest restore point, or nil if it is damaged, none exists, or this node does not run the
-// rounds. completed is true if this controller has completed a round in its term.
+// newestPoint returns the newest restore point. It returns nil if this node does not run the backup rounds, or if the
+// restore point is damaged, not read yet, or does not exist. completed is true if this controller has completed a round
+// in its term.
 func (s *Service) newestPoint() (newest *Point, sinceComplete time.Duration, completed bool) {
 	c := s.controller.Load()
 	if c == nil {
@@ -191,15 +193,15 @@ func (s *Service) newestPoint() (newest *Point, sinceComplete time.Duration, com
 
 // Summary describes a restore point.
 type Summary struct {
-	At       int64 // Point.At, or 0 if there is no restore point
+	At       int64 // Point.At, or 0 if no restore point is known
 	Complete bool
 	// ReplayObjects and ReplayBytes estimate how much a restore must read to rebuild the committed offsets.
 	ReplayObjects int
 	ReplayBytes   int64
 }
 
-// Newest describes the newest restore point. It returns the zero Summary if there is none, if it is damaged, or if this
-// node is not the controller.
+// Newest describes the newest restore point. It returns the zero Summary if the backup is off, if this node is not the
+// controller, or if the restore point is damaged, not read yet, or does not exist.
 func (s *Service) Newest() (summary Summary) {
 	p, _, _ := s.newestPoint()
 	if p == nil {

@@ -87,7 +87,8 @@ type Options struct {
 	// Checkpointed blocks until a metadata checkpoint in the bucket reflects all topic creations, deletions and setting
 	// changes so far.
 	Checkpointed func(context.Context) error
-	// Owns reads the bucket to verify that this cluster owns it, and returns an error otherwise.
+	// Owns reads the bucket to verify that this cluster owns it, and returns an error otherwise. It also fails until a new
+	// checkpoint is written if the last one is missing or the bucket was adopted.
 	Owns func(context.Context) error
 	// MayWrite is like Owns, but may reuse a recent result.
 	MayWrite func(context.Context) error
@@ -106,8 +107,9 @@ type Service struct {
 	metrics  metrics
 	exchange exchange
 
-	interval     atomic.Int64               // a time.Duration; 0 while the backup is off
-	controller   atomic.Pointer[controller] // nil unless this node runs the rounds
+	interval atomic.Int64 // a time.Duration; 0 while the backup is off
+	// The state of the backup rounds; nil unless this node is the controller and the backup is on.
+	controller   atomic.Pointer[controller]
 	purgeFailure atomic.Pointer[error]
 
 	// Wake-up channels, each with capacity 1. sweepWake schedules a sweep after a delay, and sweepNow starts one
@@ -226,9 +228,10 @@ type Status struct {
 	// previous controller if a running broker remembers it.
 	SinceComplete time.Duration
 	Problem       error // why the last round was not complete, or nil
-	Objects       int   // number of backup objects with records in the newest restore point
-	Bytes         int64 // total size of those objects
-	PurgeFailure  error // why old versions of deleted objects could not be purged, or nil
+	// Number of backup objects that the newest restore point lists, excluding snapshots of committed offsets.
+	Objects      int
+	Bytes        int64 // total size of those objects
+	PurgeFailure error // why old versions of deleted objects could not be purged, or nil
 }
 
 // Status returns the current state.

@@ -35,7 +35,7 @@ type DamagedError struct {
 	Partition int32
 	Next      int64 // first undelivered offset
 	Key       string
-	Err       error // includes the position in the object
+	Err       error // the cause, such as a *segment.CorruptError or *segment.LostError
 }
 
 // Error names the partition, the offset, the object and the cause.

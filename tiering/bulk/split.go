@@ -23,7 +23,7 @@ type Split struct {
 	// ranges of adjacent splits may overlap, because objects are cut using a sparse index.
 	From, To int64
 
-	tail *segment.Tail // the object's indexes; nil if they have not been read yet
+	tail *segment.Tail // the object's indexes; nil if they were not read when the split was planned
 	// chained is true if the next split is also read. The checksum chunk that the two share is then verified through the
 	// next split; see Reader.readSplit.
 	chained bool
@@ -58,7 +58,7 @@ type object struct {
 	wanted Range
 	entry  command.SegmentEntry
 	key    string
-	tail   *segment.Tail // nil unless it was read ahead
+	tail   *segment.Tail // the object's indexes; nil until they are read, and for a small object, which is read whole
 	err    error         // the error from listing the object or prefetching its tail
 }
 

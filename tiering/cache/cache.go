@@ -60,7 +60,8 @@ const (
 )
 
 // Cache is a size-limited disk cache that stores each chunk of a remote segment in its own file. It is safe for
-// concurrent use, and is empty until Run has loaded the list of cached files. A nil Cache caches nothing.
+// concurrent use, and is empty until Run has loaded the list of cached files. A nil Cache caches nothing, but Run,
+// Objects, Files and Drop must not be called on it.
 type Cache struct {
 	options Options
 	metrics metrics
@@ -71,8 +72,9 @@ type Cache struct {
 	known    map[ID]*entry
 	unlisted map[*entry]bool // files that are being written or are awaiting deletion
 	used     *list.List      // LRU list of *entry, least recently used first
-	bytes    int64           // total size of the files, including those being written or removed
-	filling  map[ID]bool     // the chunks being written
+	// Total size of the files, each counted as at least minCharge, including those being written or removed.
+	bytes    int64
+	filling  map[ID]bool // the chunks being written
 	asked    history
 	clock    int64     // logical clock; counts hits, downloads and fills
 	offUntil time.Time // writes are disabled until then

@@ -68,8 +68,9 @@ func (w *Writer) addresses(img *image.Image, level int16) (all []Address) {
 	return all
 }
 
-// NewestRoot returns the root of a cluster's newest checkpoint whose root is intact, even if its shards are lost. The
-// root holds the brokers' addresses. If there is none, the result has only the cluster id.
+// NewestRoot returns a cluster's newest intact checkpoint root, even if its shards are lost. The root holds the
+// brokers' addresses. The result has only the cluster id if no root is intact, or if the newest intact one is in a
+// newer format.
 func NewestRoot(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Root, error) {
 	s := &salvage{bucket: bucket, cluster: cluster}
 	if err := s.readRoots(ctx); err != nil && !isUnreadable(err) {

@@ -132,13 +132,14 @@ type Partition struct {
 	Segments    int64          // live segments; the manifest may list more, below Start
 	Bytes       int64          // total size of the live segments' objects
 	Items       []command.Item // the manifest, sorted by offset
-	Undo        image.Undo     // its deadlines are relative to when the shard was written
-	Ceiling     int64          // as in image.TierState
+	Undo        image.Undo     // the partition's undo state, with deadlines relative to when the shard was written
+	Ceiling     int64          // the lowest offset for a new record after a data loss; see image.TierState
 	Watermark   Watermark
 	Rebuilt     string // a note for the operator, set if Salvage rebuilt the manifest
 }
 
-// Watermark is the last reported high watermark of a tiered partition. It needs feature level 9.
+// Watermark is the last reported high watermark of a tiered partition. Checkpoints record it from feature level 9 on,
+// so that a restore does not reuse offsets.
 type Watermark struct {
 	Known  bool
 	Offset int64 // the high watermark
@@ -182,7 +183,7 @@ type Group struct {
 // Offset is a committed offset.
 type Offset struct {
 	Topic       string
-	TopicID     kafka.TopicID // zero where the client did not know it
+	TopicID     kafka.TopicID // zero if the commit did not record it
 	Partition   int32
 	Offset      int64
 	LeaderEpoch kafka.LeaderEpoch

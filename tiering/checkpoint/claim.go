@@ -34,7 +34,8 @@ const (
 // delete objects there.
 var ErrSuperseded = errors.New("another cluster has taken over this cluster's prefix in the bucket")
 
-// ErrNotOwner means that the bucket ownership check failed, for any reason.
+// ErrNotOwner means that the ownership check has found that this cluster must not write to the bucket, for example
+// because another cluster has taken it over.
 var ErrNotOwner = errors.New("this cluster does not own the bucket")
 
 // TakenError reports which successor has taken over a cluster.

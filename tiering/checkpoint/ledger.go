@@ -24,7 +24,7 @@ type ledger struct {
 
 	mu    sync.Mutex // guards the fields below
 	marks map[kafka.TopicIDPartition]mark
-	saved *savedMarks // nil before this node's first checkpoint
+	saved *savedMarks // the watermarks in the last checkpoint that this Writer wrote, or nil
 }
 
 // savedMarks holds the high watermarks stored in the newest checkpoint. It is immutable.

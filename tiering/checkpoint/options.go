@@ -17,8 +17,8 @@ import (
 // Metadata is the cluster metadata that checkpoints need. metastore.Store implements it.
 type Metadata interface {
 	Image() *image.Image
-	// Items returns a consistent view of a partition's tier state and manifest, at least as new as Image. Both are
-	// nil if the partition is not tiered.
+	// Items returns a consistent view of a partition's tier state and manifest, at least as new as Image. Both are nil if
+	// the partition has no tier state. It fails for an unknown partition.
 	Items(tp kafka.TopicIDPartition) (*image.TierState, []command.Item, error)
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 	ElapsedMs() int64
@@ -36,8 +36,9 @@ type Quorum interface {
 
 // Ownership decides whether the cluster may write checkpoints. owner.Guard implements it.
 type Ownership interface {
-	// Inspect checks ownership in the bucket, and returns ErrNotOwner if nothing may be written. If lost is true, the next
-	// checkpoint is due at once and must not rely on earlier checkpoints.
+	// Inspect checks ownership in the bucket, and returns ErrNotOwner if nothing may be written. lost is true if the
+	// bucket lacks the last recorded checkpoint, or an operator has adopted it. The next checkpoint is then due at once
+	// and must not rely on earlier checkpoints.
 	Inspect(ctx context.Context) (lost bool, err error)
 	// Advance obtains the right to write one checkpoint.
 	Advance(ctx context.Context) error
@@ -64,8 +65,9 @@ type Options struct {
 	Metadata   Metadata
 	Quorum     Quorum
 	Ownership  Ownership // nil skips ownership checks
-	// Uncollected returns the highest metadata log index of garbage that cannot be deleted until two checkpoints no longer
-	// reference it, or 0 if there is none. The function may be nil.
+	// Uncollected returns the highest metadata log index at which objects that still await deletion became obsolete, or 0
+	// if there are none. Their deletion waits for two checkpoints that cover this index, so the Writer writes them even
+	// without changes. The function may be nil.
 	Uncollected func() (uint64, error)
 	// SavedOffsets returns the committed offsets of a deleted topic. It may be nil.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
@@ -79,7 +81,8 @@ type Options struct {
 	// Serving reports whether this node serves clients. Until it does, checkpoints keep the previous addresses, because
 	// the node may be registered with the private addresses used during a restore.
 	Serving func() bool
-	// Internal reports whether a restore recreates a topic, in which case checkpoints omit it.
+	// Internal reports whether a topic is an internal one, such as __consumer_offsets. Checkpoints omit such topics,
+	// because they are created again after a restore. It may be nil.
 	Internal func(topic string) bool
 	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, no checkpoints are
 	// written. If it is nil, the bucket counts as shared.

@@ -19,8 +19,8 @@ import (
 // remains holds the data about one topic that survives in the intact shards of a damaged checkpoint. Which partitions
 // are lost is inferred from this data, not from the number of shards.
 type remains struct {
-	record     *topicRecord // nil if the record's shard is lost
-	older      *topicRecord // the topic's record in an older checkpoint, or nil
+	record     *topicRecord // the topic's name, settings and partition count; nil if their shard is lost
+	older      *topicRecord // a substitute for a lost record, from an older checkpoint; nil if none is needed or found
 	count      int          // a lower bound on the number of partitions
 	partitions map[int32]Partition
 	epochs     map[int32]kafka.LeaderEpoch // the leader epochs found in watermark shards
@@ -193,8 +193,8 @@ func (s *salvage) findLineage(ctx context.Context) ([]kafka.UUID, error) {
 }
 
 // listSegments returns a partition's segments sorted by end offset, and the newest readable segment.Tail (empty if
-// there is none). Among segments with the same end, the one most likely to be a rewrite comes first: it covers more
-// offsets, or is smaller.
+// there is none). Among segments with the same end, the highest leader epoch comes first. Remaining ties favor the
+// segment most likely to be a rewrite: it covers more offsets, or is smaller.
 func (s *salvage) listSegments(ctx context.Context, origins []kafka.UUID, tp kafka.TopicIDPartition) (
 	objects []found, newest *segment.Tail, err error,
 ) {

@@ -16,10 +16,11 @@ import (
 
 // Edge marks the end of a partition's known remote segments.
 type Edge struct {
-	ClusterID   kafka.UUID // the cluster whose prefix is searched for segments beyond End
-	Partition   kafka.TopicIDPartition
-	End         int64             // the remote end
-	LeaderEpoch kafka.LeaderEpoch // the last segment's leader epoch, or −1
+	ClusterID kafka.UUID // the cluster whose prefix is searched for segments beyond End
+	Partition kafka.TopicIDPartition
+	End       int64 // the remote end
+	// RollForward ignores segments with a lower leader epoch. It is usually that of the last known segment.
+	LeaderEpoch kafka.LeaderEpoch
 }
 
 // Forward holds the segments found beyond an Edge.

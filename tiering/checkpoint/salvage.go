@@ -20,7 +20,7 @@ import (
 
 // Salvage is like Read, but uses the newest checkpoint whose root is intact, even if shards are corrupt or missing. It
 // recovers as much of their contents as it can from older checkpoints and from the remote segments, and lists the
-// consequences in LostShards.
+// consequences in LostShards. It does not salvage a checkpoint in a newer format.
 func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
 	whole, failure := Read(ctx, bucket, cluster)
 	if failure == nil && len(whole.Damaged) == 0 || failure != nil && !errors.Is(failure, ErrNone) {

@@ -29,7 +29,7 @@ type tracker struct {
 	ordered          uint64            // highest metadata log index for which another broker has requested a checkpoint
 	urgent           uint64            // index of the last change that must not wait for the interval
 	flushesRequested int               // number of flush calls
-	flushesDone      int               // number of flush calls whose checkpoint has been written
+	flushesDone      int               // number of flush calls that have been completed
 	reported         map[uint32]report // each coordinator's latest shard report, by __consumer_offsets partition
 	stopped          error             // why checkpoints are suspended, or nil
 	changed          chan struct{}     // closed and replaced when covered, flushesDone or stopped changes
@@ -161,7 +161,7 @@ func (t *tracker) put(dirty map[shardID]struct{}) {
 	}
 }
 
-// completeFlushes releases the calls of flush numbered up to asked, whose checkpoint has been written.
+// completeFlushes releases the calls of flush numbered up to asked, whose state the newest checkpoint now reflects.
 func (t *tracker) completeFlushes(asked int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -224,7 +224,7 @@ func (t *tracker) missing() uint64 {
 	return t.awaited
 }
 
-// request marks a new checkpoint as awaited, so that the writer produces or requests one.
+// request marks a new checkpoint as awaited, and wakes the writer; see Writer.Request.
 func (t *tracker) request() {
 	t.mu.Lock()
 	t.awaited = max(t.awaited, t.covered+1)
@@ -287,7 +287,8 @@ func (t *tracker) awaitAll(ctx context.Context) error {
 	return t.until(ctx, func() bool { return t.covered >= index })
 }
 
-// flush waits for a checkpoint that starts after the call.
+// flush waits until a checkpoint reflects the state at the time of the call. If nothing has changed, the existing
+// checkpoint suffices.
 func (t *tracker) flush(ctx context.Context) error {
 	t.mu.Lock()
 	t.flushesRequested++

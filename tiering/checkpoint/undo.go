@@ -25,8 +25,9 @@ type UndoCeilings struct {
 	Logger *slog.Logger
 }
 
-// Of computes command.UndoDeletion.Ceilings for a deleted topic from its checkpointed high watermarks. If the newest
-// checkpoint cannot be read, it uses MaxMargin, because an undo must also work while the bucket is unavailable.
+// Of computes command.UndoDeletion.Ceilings for a deleted topic from its checkpointed high watermarks. It returns nil
+// if no partition may lack records, or the feature level does not support ceilings. If the newest checkpoint cannot be
+// read, it uses MaxMargin, because an undo must also work while the bucket is unavailable.
 func (u UndoCeilings) Of(ctx context.Context, img *image.Image, deleted *image.DeletedTopic,
 	groups []command.SavedGroup,
 ) []int64 {

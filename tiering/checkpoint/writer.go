@@ -30,7 +30,7 @@ type Writer struct {
 	options Options
 	metrics metrics
 	tracker *tracker
-	// succeeded is the time of the last successful round, or of the writer's creation.
+	// succeeded is when Writer.round last returned without an error, or else when the writer was created.
 	succeeded atomic.Pointer[time.Time]
 	hurried   atomic.Bool   // HurryOffsets was called since the last round
 	suspected atomic.Bool   // a verification has found damage since the last round
@@ -112,7 +112,8 @@ func (w *Writer) AwaitAll(ctx context.Context) error { return w.tracker.awaitAll
 // controller.
 func (w *Writer) Flush(ctx context.Context) error { return w.tracker.flush(ctx) }
 
-// Request asks for a new checkpoint without waiting for the interval, on any broker. It returns at once.
+// Request asks for a new checkpoint without waiting for the interval, on any broker. It returns at once. On the
+// controller, a checkpoint is written only if something has changed or one is otherwise due.
 func (w *Writer) Request() { w.tracker.request() }
 
 // HurryOffsets makes this broker write its groups' committed offsets without waiting for the interval. It does not

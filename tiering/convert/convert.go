@@ -48,7 +48,8 @@ type Options struct {
 	Progress func(done, total int64)
 }
 
-// ErrDamaged is returned for a missing or corrupt backup object, unless Options.AllowDamaged is set.
+// ErrDamaged is returned if a missing or corrupt backup object leaves a partition incomplete, unless
+// Options.AllowDamaged is set.
 var ErrDamaged = errors.New("the backup is damaged")
 
 // ScratchBytes estimates the disk space that a conversion needs.

@@ -47,8 +47,9 @@ func newUploader(options Options, plan *restore.Plan) *upload.Uploader {
 	return uploader
 }
 
-// commitsOf returns a function that selects the open transactions to commit: those of Point.Committing. It selects none
-// in a partition whose entry has a Problem, because the open transaction there may be a different or incomplete one.
+// commitsOf returns a function that selects the open transactions to commit: those that the restore point lists in
+// Committing. It selects none in a partition whose entry has a Problem, because the open transaction there may be a
+// different or incomplete one.
 func commitsOf(point *backup.Point) upload.Commits {
 	return func(_ context.Context, id kafka.TopicIDPartition, open map[int64]int16, _ bool) (map[int64]int16, error) {
 		commits := map[int64]int16{}

@@ -21,7 +21,8 @@ import (
 // brokerRole deletes this broker's local copies of erased records, and confirms the deletion in the metadata.
 type brokerRole struct {
 	*Eraser
-	// temporary holds, per erasure stage, the temporary files that existed once all other local copies were deleted.
+	// temporary holds, per erasure stage, the temporary files that may contain erased records. The broker waits for their
+	// deletion before it confirms the stage; see awaitTemporary.
 	temporary map[step][]string
 	// caughtUp holds the erasures that finished without this broker, and whose local copies it has deleted since it
 	// started.

@@ -145,7 +145,8 @@ func (c controllerRole) awaitDeleted(ctx context.Context, img *image.Image, e *i
 	return err
 }
 
-// mayDelete returns an error unless this node may delete objects. Call it before each deletion.
+// mayDelete returns an error unless this node may delete objects: the erasure is not paused, the node is the
+// controller, and the cluster owns the bucket. Call it before deleting a topic's objects.
 func (c controllerRole) mayDelete(ctx context.Context, e *image.Erasure) error {
 	img, err := c.current(ctx)
 	if err != nil {

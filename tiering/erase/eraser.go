@@ -64,9 +64,11 @@ type Options struct {
 	Rewriter *rewrite.Rewriter
 	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
 	Evictable func(repair.Eviction) int64
-	// Owns fails unless all nodes use this bucket, and no restored cluster has taken it over.
+	// Owns returns an error unless the cluster may write to the bucket. For example, it fails if the nodes do not share
+	// the bucket, or if a restored cluster has taken it over.
 	Owns func(ctx context.Context) error
-	// EraseBackup is backup.Service.Erase. It may be nil.
+	// EraseBackup requests the deletion of the backup objects from before a metadata log index. waitsFor describes what
+	// the deletion is waiting for, or is "" when it is done. EraseBackup may be nil. See backup.Service.Erase.
 	EraseBackup func(ctx context.Context, index uint64) (waitsFor string, err error)
 	// Checkpoint makes the controller write any pending checkpoint now, without waiting for the interval.
 	Checkpoint func(ctx context.Context) error
@@ -80,12 +82,14 @@ type Eraser struct {
 	counting chan struct{} // a semaphore that allows one dry run at a time, to bound memory
 	loops    []*loop
 
-	// stopped, guarded by stopMu, keeps requests that outlast Run from reading the closed state database.
+	// stopped is set when Run returns, so that requests still in progress do not read the closed state database. stopMu
+	// guards it.
 	stopMu  sync.RWMutex
 	stopped bool
 }
 
-// erasureFlow and dryRunFlow are keys for objectstore.WithFlow.
+// erasureFlow and dryRunFlow are keys for objectstore.WithFlow. They give erasures and dry runs each their own share of
+// the store's requests.
 type (
 	erasureFlow struct{}
 	dryRunFlow  struct{}
@@ -162,7 +166,8 @@ func (r *Eraser) current(ctx context.Context) (*image.Image, error) {
 	return r.options.Metadata.Image(), err
 }
 
-// checkpointed returns a waitError until the required number of checkpoints (needed) include a metadata log index.
+// checkpointed returns a waitError unless at least needed checkpoints include the metadata log up to index. It does not
+// wait for them. After Run has returned, it fails with context.Canceled.
 func (r *Eraser) checkpointed(index uint64, needed int) error {
 	r.stopMu.RLock()
 	defer r.stopMu.RUnlock()

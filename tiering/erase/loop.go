@@ -33,7 +33,8 @@ func waitingFor(format string, args ...any) error {
 	return waitError("waiting for " + fmt.Sprintf(format, args...))
 }
 
-// isWait reports whether an error is part of normal operation.
+// isWait reports whether an error is part of normal operation: a waitError, or a concurrent change of a partition's
+// segments or leader.
 func isWait(err error) bool {
 	var wait waitError
 	return errors.As(err, &wait) || errors.Is(err, storage.ErrSegmentsChanged) || errors.Is(err, command.ErrTierMoved) ||
@@ -64,7 +65,7 @@ const (
 type loop struct {
 	*Eraser
 	role role
-	wake chan struct{} // capacity 1
+	wake chan struct{} // capacity 1; signals a metadata change
 }
 
 type step struct {

@@ -99,7 +99,8 @@ func (c controllerRole) orphans(ctx context.Context, e *image.Erasure) iter.Seq2
 	}
 }
 
-// orphanMatches reports whether an orphan has an erased record, or is corrupt and may have one.
+// orphanMatches reports whether an orphan contains an erased record, or is corrupt and may contain one. An unreadable
+// object that is archived, or whose upload id is still reserved, yields an error instead.
 func (c controllerRole) orphanMatches(ctx context.Context, e *image.Erasure, o orphan,
 	list func() (*keylist.List, error),
 ) (matches bool, err error) {

@@ -35,7 +35,7 @@ type pass struct {
 	room    *rewrite.Room
 
 	leader  Leader
-	covered image.ErasedPartition // the offset range to erase; covered.Next is the progress recorded in the metadata
+	covered image.ErasedPartition // the offset range to erase; covered.Next is the progress last proposed to the metadata
 	// The error for the first unreadable object; once it is set, no more progress is recorded.
 	damage error
 }
@@ -217,8 +217,8 @@ func (r *Eraser) confirmDamage(ctx context.Context, tree *manifest.Tree, entry c
 		"and run `firn undo drop`: %w", entry.BaseOffset, entry.EndOffset, err)
 }
 
-// rewrite replaces the given remote segments, oldest first, with copies that omit the erased records. It reports
-// whether it replaced any.
+// rewrite replaces the given remote segments, oldest first, with copies that omit the erased records. It skips
+// unreadable segments (see tolerate). On success, it reports whether it replaced any.
 func (p *pass) rewrite(ctx context.Context, t *target, tree *manifest.Tree, entries []command.SegmentEntry) (
 	rewritten bool, err error,
 ) {

@@ -19,8 +19,8 @@ type Receipt struct {
 	FinishedAt time.Time `json:"finished_at"`
 	ByOffset   bool      `json:"by_offset"`
 	Entries    int64     `json:"entries"`      // distinct keys or offsets in the input
-	Digest     string    `json:"input_digest"` // see keylist.Proof
-	EndOffsets []int64   `json:"end_offsets"`  // by partition
+	Digest     string    `json:"input_digest"` // the salted SHA-256 of the input file; see keylist.Proof
+	EndOffsets []int64   `json:"end_offsets"`  // for each partition, the offset below which records were erased
 	Records    int64     `json:"records"`
 	Objects    int64     `json:"objects"` // number of rewritten objects
 	Table      string    `json:"table"`   // the exported table that was erased too, or ""

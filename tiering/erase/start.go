@@ -58,7 +58,7 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 		return Status{}, fmt.Errorf("erasure %s is not known here yet: %w", order.ID.Hex(), kafka.RequestTimedOut)
 	}
 	r.options.Logger.Info("started erasure", "erasure", e.ID.Hex(), "topic", e.Topic, "entries", e.Entries)
-	// Wait briefly for a checkpoint that includes the erasure. If that takes longer, the status says so.
+	// Wait briefly for a checkpoint that includes the erasure. The erasure has started even if the wait fails.
 	_ = retry.Do(ctx, untilFinal(), func() error { return r.checkpointed(e.StageIndex, 1) })
 	return Describe(img, e), nil
 }

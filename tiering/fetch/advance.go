@@ -9,8 +9,8 @@ const (
 	// maxLeftover is the most unread data, in whole batches, that shrink copies into a remainderChunk. A response of 1 MiB
 	// that starts in one small chunk often leaves a batch or two of the next unread.
 	maxLeftover = minChunkBytes / 8
-	// turnFactor is how many bytes a stream may read before it loses its place in the download queue, per byte that it may
-	// have to download again afterwards.
+	// turnFactor limits repeated downloads when memory is short. A stream keeps its place in the download queue until it
+	// has read turnFactor times the bytes that it may have to download again after losing that place.
 	turnFactor = 8
 )
 

@@ -2,7 +2,7 @@ package fetch
 
 import "sync"
 
-// bufferUnit is the step between buffer sizes, and so the most that a buffer wastes.
+// bufferUnit is the step between the sizes of pooled buffers, and so the most that one of them wastes.
 const bufferUnit = 64 << 10
 
 // buffers pools the memory of chunks and responses. Allocating each one would run the garbage collector several times

@@ -69,11 +69,11 @@ type chunk struct {
 	started        time.Time
 	progress       atomic.Int64 // when its download last advanced, as the time since started
 
-	ready  chan struct{} // closed when data, buffer, file, tail and err are final
+	ready  chan struct{} // closed when loading has ended; data, buffer, file, tail and err may then be read
 	data   []byte
 	buffer []byte        // the memory that backs data
 	file   *cache.Handle // set instead of data if the chunk is in the disk cache
-	tail   *segment.Tail // set for a tailChunk, and for the only chunk of a small object
+	tail   *segment.Tail // set for a tailChunk, and for a downloaded chunk that holds all the data of a small object
 	err    error
 
 	// The fields below are guarded by chunks.mu.
@@ -98,7 +98,7 @@ func (c *chunk) contains(position int64) bool { return c.position <= position &&
 // unaccounted for. Responses have their own memory budget.
 func (c *chunk) inUse() bool { return c.holders > c.responseRefs }
 
-// chunkList is a list of chunks, the least recently used first.
+// chunkList is a list of chunks in eviction order, which is normally least recently used first.
 type chunkList struct {
 	list.List
 	bytes int64

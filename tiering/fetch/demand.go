@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// errAbandoned ends a read when no fetch is waiting for it any more, or when its records do not fit in the fetch
-// response.
+// errAbandoned ends a read without records: no fetch is waiting for it any more, its records do not fit in the fetch
+// response, or Reader.Drop has canceled its download.
 var errAbandoned = errors.New("the fetch does not take the records")
 
 // extent is a byte range of a remote segment's data. In a demand, an empty extent requests only the segment.Tail.
@@ -94,11 +94,11 @@ func (c *chunks) submit(d *demand, offset int64) (cached bool) {
 
 // plan lists the chunks that a demand needs, and the memory for loading the missing ones.
 type plan struct {
-	tail    *segment.Tail // nil until it is loaded
+	tail    *segment.Tail // the object's indexes; nil if they are not loaded yet
 	present []*chunk      // chunks that are loaded or loading
 	missing []missingChunk
 	cost    int64
-	end     int64 // the end position of the last chunk
+	end     int64 // the end position of the last chunk, or of the object's data if tail is nil
 }
 
 type missingChunk struct {

@@ -28,7 +28,7 @@ const (
 // source is where a chunk is downloaded from.
 type source struct {
 	remoteSegment
-	tail     *segment.Tail // nil if the tail must be downloaded too
+	tail     *segment.Tail // the object's indexes; nil if they must be downloaded
 	inHalves bool          // whether to use two parallel requests, which occupy the memory for less time
 }
 

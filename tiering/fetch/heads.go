@@ -68,8 +68,8 @@ func (r *Reader) withTree(ctx context.Context, tp kafka.TopicIDPartition, use fu
 	}
 }
 
-// find returns the remote segment that covers offset. It fails with kafka.OffsetOutOfRange below the log start offset,
-// and with errPastEnd at or beyond the remote end.
+// find returns the remote segment that covers offset. It fails with kafka.OffsetOutOfRange below tree.Start, and with
+// errPastEnd at or beyond the remote end.
 func find(ctx context.Context, tree *manifest.Tree, offset int64) (command.SegmentEntry, error) {
 	if offset < tree.Start {
 		return command.SegmentEntry{}, fmt.Errorf("offset %d is below the log start offset %d: %w",

@@ -16,7 +16,7 @@ type object struct {
 	remoteSegment
 	*visit
 	reader *Reader
-	tail   *segment.Tail // nil before open, and after await has failed
+	tail   *segment.Tail // the object's indexes; nil before open, and after await has failed
 	held   []*chunk
 
 	window   []byte // buffered data from a cache file, starting at windowAt
@@ -97,8 +97,8 @@ func (o *object) load(ctx context.Context, position, size int64) error {
 	return nil
 }
 
-// await releases all chunks except keep, so that a queued read uses no memory. It then waits for the object's tail and,
-// if the tail was already loaded, for the given range of the data.
+// await releases all chunks except keep, so that a queued read does not prevent their eviction. It then waits for the
+// object's tail and, if the tail was already loaded, for the given range of the data. It releases keep when it returns.
 func (o *object) await(ctx context.Context, position, size int64, keep *chunk) error {
 	chunks := &o.reader.chunks
 	if o.close(keep); keep != nil {

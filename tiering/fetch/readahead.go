@@ -39,8 +39,8 @@ const (
 // readAhead is the per-stream state that determines how far to read ahead.
 type readAhead struct {
 	continues bool    // the next read continues the previous one
-	missed    bool    // a read has waited for a download
-	reached   chunkID // the chunk in which the previous read ended
+	missed    bool    // a read has needed a download since planAhead last ran
+	reached   chunkID // the chunk at which the read-ahead window was last resized
 	window    int64   // bytes to be read ahead
 	halves    int     // how many more chunks to download with two requests each
 }
@@ -73,9 +73,9 @@ type aheadPlan struct {
 	chunkBytes int64
 }
 
-// planAhead returns what to read ahead for a stream whose response ended in the chunk last. It plans once per chunk.
-// The read-ahead window opens only at a stream's second read, because a client that wants one record usually stops
-// after the first. A consumer's streams divide its memory share equally. The caller must hold mu.
+// planAhead returns what to read ahead for a stream whose response ended in the chunk last. For a sequential reader, it
+// plans once per chunk. The read-ahead window opens only at a stream's second read, because a client that wants one
+// record usually stops after the first. A consumer's streams divide its memory share equally. The caller must hold mu.
 func (c *chunks) planAhead(s *stream, last *chunk, now time.Time) (p aheadPlan) {
 	sequential := s.isSequential()
 	defer func() { s.continues, s.missed = true, false }()

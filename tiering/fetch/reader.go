@@ -73,7 +73,7 @@ type Reader struct {
 	begun                 chan struct{} // closed by Run
 
 	mu    sync.Mutex      // guards the fields below
-	base  context.Context // Run's context; nil while Run is not running
+	base  context.Context // Run's context; nil before Run starts and once it begins to shut down
 	ended bool            // true once Run has stopped accepting requests
 }
 

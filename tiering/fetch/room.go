@@ -9,7 +9,8 @@ import (
 const (
 	// idleTailShare limits cached segment tails that no stream uses to 1/idleTailShare of the memory.
 	idleTailShare = 8
-	// lookUpShare gives look-ups priority over consumers for 1/lookUpShare of the memory.
+	// A timestamp look-up has priority over consumers while its flow uses less than 1/lookUpShare of the memory. The same
+	// fraction is reserved for look-ups and urgent reads.
 	lookUpShare = 8
 	// starvedAfter is how long a consumer waits without records before it may evict the chunks of slow consumers.
 	starvedAfter = 10 * time.Second

@@ -12,7 +12,8 @@ import (
 const (
 	// maxStreams bounds the stopped streams remembered per partition. A consumer whose stream was dropped gets a new one.
 	maxStreams = 32
-	// maxStreamPartitions bounds the partitions that remember stopped streams.
+	// maxStreamPartitions is the number of partitions with streams at which newStream starts to discard the stopped
+	// streams of arbitrary partitions.
 	maxStreamPartitions = 16384
 	// A stream is stopped when no fetch has asked for it for minSilence plus silentIntervals times its longest recent
 	// interval between fetches. That timeout is capped at maxSilence, the default of max.poll.interval.ms.
@@ -49,8 +50,10 @@ type stream struct {
 	chunks    []*chunk      // the chunks that the stream needs
 	remainder *chunk        // the remainderChunk among chunks, or nil
 	demands   []*demand     // the stream's queued demands
-	ticket    int64         // position in the flow's queue; 0 from the end of a turn until the next fetch
-	turnBytes int64         // bytes delivered with the current ticket
+	// Sort key of the stream's demands in the flow's queue; 0 after the stream gives up its place, until use assigns a new
+	// key.
+	ticket    int64
+	turnBytes int64 // bytes delivered with the current ticket
 
 	blockedAt time.Time // when the stream's reads first had to wait for response memory; zero after a delivery
 

@@ -187,7 +187,8 @@ func (r *Reader) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (
 	return found, ok, nil
 }
 
-// localEpoch returns the leader epoch of an offset from the local log, whose epoch cache also covers remote offsets.
+// localEpoch returns the leader epoch of an offset from the local log, whose epoch cache also covers remote offsets. It
+// returns kafka.NoLeaderEpoch if the log is unavailable.
 func (r *Reader) localEpoch(tp kafka.TopicIDPartition, offset int64) kafka.LeaderEpoch {
 	log, err := r.options.Local(tp)
 	if err != nil {

@@ -51,8 +51,8 @@ type Options struct {
 	Claim      Claim // nil skips the ownership check
 	// Reign confirms with the quorum that this node is the controller, and returns its term. It may be nil.
 	Reign func() (term uint64, err error)
-	// Reserved lists a partition's upload ids that are not committed yet. Has reports whether the partition's manifest
-	// references an object.
+	// Reserved lists the upload ids that are reserved for a partition. Has reports whether the partition's manifest
+	// references an object, or may reference it in an unreadable part.
 	Reserved      func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Has           func(ctx context.Context, key segment.Key) (bool, error)
 	ObjectDeleted func(key string) // called for each deleted object, possibly concurrently; may be nil
@@ -75,7 +75,8 @@ type Collector struct {
 	metrics metrics
 	wake    chan struct{} // capacity 1; signals new garbage
 	claimed atomic.Bool   // the ownership check has passed in this round
-	waived  atomic.Uint64 // index of the metadata log at the last WaiveCheckpoints
+	// Metadata log index at the last WaiveCheckpoints; reset to 0 when this node is not the controller.
+	waived atomic.Uint64
 
 	// Only Run's goroutine uses the fields below.
 
@@ -123,7 +124,8 @@ func New(options Options) *Collector {
 	}
 }
 
-// Wake triggers a round, for example because there is new garbage.
+// Wake requests a round, for example because there is new garbage. It does not shorten the backoff after a failed
+// round.
 func (c *Collector) Wake() {
 	retry.Wake(c.wake)
 }

@@ -22,7 +22,9 @@ var stages = [...]segment.Kind{segment.KindSegment, segment.KindLeaf, segment.Ki
 // found is garbage of one partition that may be deleted now.
 type found struct {
 	partition kafka.TopicIDPartition
-	keys      [len(stages)][]string     // object keys, indexed like stages and deleted in that order
+	// Object keys, deleted in index order; those of an expired manifest subtree are indexed like stages, and all others
+	// are in keys[0].
+	keys      [len(stages)][]string
 	collected []command.CollectedObject // the garbage entries to remove from the metadata afterwards
 	uploads   []kafka.UUID              // ids of the expired upload reservations that the listing searched for
 }

@@ -2,6 +2,6 @@
 // never committed, and the objects of deleted topics. The tiering manager runs one Collector, which is active on the
 // controller.
 //
-// The metastore decides what is garbage. It forgets an object only after the bucket has confirmed the deletion, so a
-// collection can stop and resume at any point. Delays are measured in the cluster's elapsed time.
+// The metastore decides what is garbage. It tracks an object, or its deleted topic, until the bucket has confirmed the
+// deletion, so a collection can stop and resume at any point. Delays are measured in the cluster's elapsed time.
 package gc

@@ -26,7 +26,8 @@ type rule struct {
 	image   *image.Image
 }
 
-// settledAt returns the highest index that at least needed checkpoints have reached, or 0 if there are too few.
+// settledAt returns the highest metadata log index that at least needed checkpoints have reached. It returns 0 if there
+// are too few checkpoints, and math.MaxUint64 if none are needed.
 func settledAt(checkpoints []command.CheckpointID, needed int) uint64 {
 	if needed <= 0 {
 		return math.MaxUint64
@@ -76,7 +77,7 @@ type workload struct {
 	removed []command.Garbage // objects whose keys can be computed without a listing
 	expired []command.Garbage // expired manifest subtrees
 	lapsed  map[kafka.TopicIDPartition]*lapsedUploads
-	nextMs  int64 // elapsed time at which the next entry's wait ends
+	nextMs  int64 // elapsed time at which the next grace period or upload deadline ends, or never
 	waits   Waits
 }
 

@@ -101,8 +101,9 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 	return nextMs, nil
 }
 
-// forgetTopic removes a deleted topic's entry, unless a predecessor's backup still has objects. The backup's sweeper
-// finds predecessors, and the ownership check covers them, only through the origins of topics.
+// forgetTopic removes a deleted topic's entry from the metadata, unless a cluster from which the topic was restored
+// still has backup objects. Both the deletion of old backups and the ownership check find such clusters only through
+// the origins of topics.
 func (c *Collector) forgetTopic(ctx context.Context, topic command.DeletedTopic) error {
 	for _, cluster := range topic.Origins {
 		if cluster == c.options.ClusterID {

@@ -32,12 +32,13 @@ type Options struct {
 	UploadID    kafka.UUID
 	Deadline    time.Duration // how long the upload may continue without a renewal
 	Reservation time.Duration // how long a renewal keeps the id reserved; longer than Deadline
-	// Wanted is called after each renewal. It returns an error, which ends the lease, if the object can no longer be
-	// committed. It may be nil.
+	// Wanted is called after each successful renewal. It returns an error, which ends the lease, if the object can no
+	// longer be committed. It may be nil.
 	Wanted func(image.TierState) error
 }
 
-// Lease renews a reservation until Release is called or the metadata rejects a renewal.
+// Lease renews an upload id's reservation until Release is called, the context passed to Keep ends, the metadata
+// rejects a renewal for good, or Options.Wanted returns an error.
 type Lease struct {
 	options Options
 	ctx     context.Context

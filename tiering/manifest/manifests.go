@@ -61,7 +61,7 @@ type kept struct {
 	tree  *Tree
 	items []command.Item
 	lost  []segment.Lost
-	// maxTimestamp is a segment's TimeBounds.Max.
+	// maxTimestamp is a segment's largest record timestamp (TimeBounds.Max in its tail).
 	maxTimestamp int64
 }
 

@@ -85,7 +85,8 @@ type overviews struct {
 	changed map[kafka.TopicIDPartition]struct{}
 }
 
-// Overview returns a partition's current overview. It reads the manifest only if Run has not caught up with a change.
+// Overview returns a partition's current overview. It reads the manifest only if the cached overview is missing or out
+// of date.
 func (m *Manifests) Overview(tp kafka.TopicIDPartition) (Overview, error) {
 	partition, found := m.options.Source.Image().PartitionByID(tp)
 	if !found {

@@ -186,7 +186,7 @@ func open(data []byte, key segment.Key, reference command.Reference) ([]command.
 	return sealed.Items, nil
 }
 
-// CorruptError reports a sealed object that does not match its reference.
+// CorruptError reports a sealed manifest object that is invalid or does not match its reference.
 type CorruptError struct {
 	Key string
 	Err error

@@ -22,7 +22,7 @@ type Tree struct {
 	Version      int64
 	Bytes        int64 // total object size of the live segments
 	Count        int64 // number of live segments
-	// LeaderEpoch is the leader epoch of the command that produced this version.
+	// LeaderEpoch is the leader epoch recorded in the tier state.
 	LeaderEpoch kafka.LeaderEpoch
 
 	manifests *Manifests
@@ -295,8 +295,8 @@ func (t *Tree) live(ctx context.Context, items []command.Item, start int64) ([]c
 	return append(inner[:len(inner):len(inner)], items[1:]...), nil
 }
 
-// Between returns the shortest list of items that covers exactly the segments overlapping [from, to). It expands only
-// references that extend outside the range.
+// Between returns items that together cover exactly the segments overlapping [from, to). It expands only references
+// that extend outside the range.
 func (t *Tree) Between(ctx context.Context, from, to int64) ([]command.Item, error) {
 	if from >= to {
 		return nil, nil
@@ -321,7 +321,8 @@ func (t *Tree) between(ctx context.Context, items []command.Item, from, to int64
 	return found, nil
 }
 
-// Below counts the segments and bytes below start within the reference that contains start, for AdvanceStart.
+// Below counts the segments, and their bytes, that end at or below start within the top-level manifest object that
+// contains start. command.AdvanceStart needs these numbers. They are zero if start is not inside a manifest object.
 func (t *Tree) Below(ctx context.Context, start int64) (command.Below, error) {
 	index := endingAfter(t.items, start)
 	if index == len(t.items) {

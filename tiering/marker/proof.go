@@ -17,7 +17,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// ErrOtherStore means that this node's object store differs from the cluster's.
+// ErrOtherStore means that this node's object store differs from the cluster's, or that the cluster keeps its remote
+// segments in a node's local directory.
 var ErrOtherStore = errors.New("this node does not use the cluster's object store")
 
 // errNoProof means that the controller cannot identify the cluster's object store, because it has not verified its
@@ -139,7 +140,7 @@ func (p *Proof) Shared(img *image.Image) bool {
 	return p.URL != "" || alone(img) || len(img.Brokers) == 1 && img.Brokers[0].ID == p.NodeID
 }
 
-// first reports whether no other broker has joined yet, in which case there is no object store to match.
+// first reports whether no other broker is registered, in which case there is no object store to match.
 func (p *Proof) first(img *image.Image) bool {
 	return !slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return broker.ID != p.NodeID })
 }
@@ -170,9 +171,10 @@ func (p *Proof) compare(ctx context.Context, wanted string) (settled bool, err e
 	return true, nil
 }
 
-// HandleRequest handles a node's request on the controller. It returns the marker's id, or nothing if there is no
-// object store. It creates a missing marker, unless its own URL still needs verification: the controller may have just
-// joined with a wrong URL.
+// HandleRequest returns the marker's id to a node that asks the controller for it. Without an object store, it returns
+// an empty response or the error of rejectLocal. It creates a missing marker only if no other broker is registered, or
+// if this node was last verified with its current URL or without an object store. Otherwise the controller may have
+// just joined with a wrong URL.
 func (p *Proof) HandleRequest(ctx context.Context, _ kafka.BrokerID, _ []byte) ([]byte, error) {
 	img := p.Image()
 	if p.URL == "" {

@@ -34,8 +34,8 @@ type Partition interface {
 	ID() kafka.TopicIDPartition
 	TopicPartition() kafka.TopicPartition
 	Config() *settings.TopicConfig
-	// Cleaned returns the offset below which the log cleaner manages the objects, and whether it is cleaning the log
-	// now.
+	// Cleaned returns the offset below which the log cleaner manages the objects, and whether it is cleaning the log now.
+	// cleaning is also true if a compacted partition's log is unavailable.
 	Cleaned() (offset int64, cleaning bool)
 }
 
@@ -66,7 +66,7 @@ type Merger struct {
 	metrics metrics
 	room    *rewrite.Room
 
-	// Run changes the fields below only between rounds.
+	// Only Run's goroutine assigns the fields below, while no merge is running.
 
 	tasks   map[kafka.TopicIDPartition]*task
 	backlog *rewrite.Backlog
@@ -175,7 +175,7 @@ func (m *Merger) turn(ctx context.Context, t *task) bool {
 	return next.run != nil
 }
 
-// look plans a partition's next merge. The step's run is nil if no merge is due or merging must wait.
+// look plans a partition's next merge. If it succeeds, the step's run is nil when no merge is due or merging must wait.
 func (m *Merger) look(ctx context.Context, t *task) (step, error) {
 	later := step{after: t.cursor}
 	cleaned, cleaning := t.partition.Cleaned()

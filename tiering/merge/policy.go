@@ -40,7 +40,8 @@ func limitsOf(cfg *settings.TopicConfig, maxBytes int64) limits {
 	if cfg.CleanupDelete && cfg.RetentionMs >= 0 {
 		l.spanMs = cfg.RetentionMs / retentionParts
 	}
-	// The log cleaner also waits until an object's newest record is old enough.
+	// Like retention, the log cleaner waits until an object's newest record is old enough, so a long time span would delay
+	// compaction.
 	if cfg.CleanupCompact && cfg.MinCompactionLagMs > 0 {
 		l.spanMs = min(l.spanMs, cfg.MinCompactionLagMs/retentionParts)
 	}
@@ -53,10 +54,10 @@ func limitsOf(cfg *settings.TopicConfig, maxBytes int64) limits {
 // isSmall reports whether an object may be merged.
 func (l limits) isSmall(s command.Summary) bool { return s.DataBytes < l.bytes/worthParts }
 
-// isDense reports whether the manifest object summarized by s lists no more segments than could remain after merging,
-// when each adjacent pair includes a large segment or spans too much time. A dense manifest object is not loaded, so
-// merged or high-traffic history costs no requests. The time span uses append times, which outlier timestamps cannot
-// stretch.
+// isDense estimates whether the segments of the manifest object summarized by s need no merging. That is assumed if
+// there are no more of them than could remain after merging, when each adjacent pair includes a large segment or spans
+// too much time. A dense manifest object is normally not loaded, so merged or high-traffic history costs no requests.
+// The time span uses append times, which outlier timestamps cannot stretch.
 func (l limits) isDense(s command.Summary) bool {
 	pairs := worthParts * s.DataBytes / l.bytes
 	if s.FirstAppendedAt >= 0 && s.LastAppendedAt > s.FirstAppendedAt {
@@ -109,8 +110,8 @@ func (l limits) admits(g group) bool {
 		earliest(g.maxTimestamp, g.lastAppendedAt)-g.oldest <= l.spanMs
 }
 
-// ripe returns the objects to merge from a group that can still grow: the earliest run that satisfies fanIn and
-// growth, extended as far as possible.
+// ripe returns the objects to merge from a group that can still grow, or nil. It picks the earliest sequence of at
+// least fanIn objects that total at least growth times the largest, and extends it as far as possible.
 func (g group) ripe() (run []command.Summary) {
 	for first := 0; first < len(g.objects) && run == nil; first++ {
 		var total, largest int64

@@ -33,7 +33,7 @@ type Backend interface {
 	// the required permissions, such as "list the bucket and read its objects".
 	Explain(err error, rights string) error
 	// AbortUploads aborts the multipart uploads that started before the given time and are not in use, and returns their
-	// number.
+	// number. It does nothing for Azure and Google, which discard unfinished uploads themselves.
 	AbortUploads(ctx context.Context, before time.Time) (int, error)
 }
 
@@ -79,7 +79,8 @@ type Dependencies struct {
 	// Reopen is true if this store has been opened before. A missing root directory of a file:// bucket is then not
 	// created, and makes the store unreachable.
 	Reopen bool
-	// Credentials replaces the environment's credentials, except for minio://. It is called again before they expire.
+	// Credentials, if not nil, supplies the credentials instead of the environment. It is called again before they expire.
+	// minio:// stores ignore it.
 	Credentials func(context.Context) (Credentials, error)
 	// InUse reports whether an object is still being uploaded, so that its multipart upload is not aborted as stale. It
 	// may be nil.
@@ -91,7 +92,8 @@ type Credentials struct {
 	ID, Secret, Token string
 	Signature         string    // an Azure shared access signature
 	Expires           time.Time // zero if the credentials do not expire
-	FromFile          bool      // true if read from a file, which may be replaced at any time
+	// True if the credentials come from a file that must be reread periodically, because it may be replaced.
+	FromFile bool
 }
 
 // Local provides default Backend methods for a store without a server, and is meant to be embedded. Its value is the

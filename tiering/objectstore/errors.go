@@ -17,13 +17,14 @@ var (
 	// ErrUnavailable means a temporary failure of the store or the network. The same request may succeed later. The
 	// outcome of a failed write is unknown.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrDenied means that the operation is not permitted, by the credentials or because the store is open read-only.
+	// ErrDenied means that the operation is not permitted, for example because of the credentials, file permissions, an
+	// unusable KMS key or a store that is open read-only.
 	ErrDenied = errors.New("access denied")
 	// ErrArchived means that the object is in an archive storage class, and cannot be read until an operator restores it.
 	ErrArchived = errors.New("object is archived")
 	// ErrLocked means that the store protects the object or version from deletion, for example with S3 Object Lock.
 	ErrLocked = errors.New("object is locked")
-	// ErrInvalidKey means that a key breaks the rules of CheckKey.
+	// ErrInvalidKey means that a key breaks the rules of CheckKey, or a further rule of the backend.
 	ErrInvalidKey = errors.New("invalid key")
 	// ErrChecksum means that an uploaded body does not match its declared checksum.
 	ErrChecksum = errors.New("checksum mismatch")
@@ -42,8 +43,8 @@ type Error struct {
 	Kind      error
 	Attempts  int // number of attempts that a Retrier made; 0 if no Retrier has handled the error
 	Err       error
-	// NeedsOperator is true if the failure is caused by this machine's clock or credentials. The request may be retried,
-	// but the failure does not count as an outage of the store.
+	// NeedsOperator marks a failure that may be retried, but is caused by this machine's clock or credentials. Open does
+	// not treat such a failure as an outage of the store.
 	NeedsOperator bool
 }
 

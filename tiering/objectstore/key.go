@@ -11,9 +11,10 @@ const (
 	maxComponentBytes = 255  // the file name limit of stores backed by a file system
 )
 
-// CheckKey rejects a key that some store or file system cannot hold. A key is printable ASCII, with components of at
-// most 255 bytes between single slashes. No component starts with a dot, which excludes "." and ".." and reserves names
-// for the stores. Callers must also never use both "a" and "a/b"; Memory and Directory reject the second one.
+// CheckKey rejects a key that some store or file system cannot hold. A key is 1 to 1024 bytes of printable ASCII, with
+// components of at most 255 bytes between single slashes. No component starts with a dot, which excludes "." and ".."
+// and reserves names for the stores. Callers must also never use both "a" and "a/b"; Memory and Directory reject the
+// second one.
 func CheckKey(key string) error {
 	if key == "" || len(key) > maxKeyBytes {
 		return fmt.Errorf("%w: %d bytes, but 1 to %d are allowed", ErrInvalidKey, len(key), maxKeyBytes)

@@ -18,14 +18,14 @@ type Probe struct {
 	Bucket Bucket // the store under test; it retries requests and adds Prefix to keys
 	Prefix string
 	Name   string // key prefix of the probe's objects within Bucket
-	Guest  bool   // true if opened with OpenAsGuest, for an export rather than for tiered storage
+	Guest  bool   // true if opened with OpenAsGuest, for an export or a table rather than for tiered storage
 
 	timeout time.Duration
 	retrier *Retrier
 }
 
-// Await retries a request until the store responds or the probe's timeout expires. It retries at a fixed interval, so
-// that a store that starts together with the node is used as soon as it is ready.
+// Await retries a request while it fails with ErrUnavailable, until the probe's timeout expires. It retries at a fixed
+// interval, so that a store that starts together with the node is used as soon as it is ready.
 func (p Probe) Await(ctx context.Context, request func(context.Context) error) error {
 	for began := time.Now(); ; {
 		err := p.retrier.try(ctx, Attempt{Operation: OpList, Key: Below(p.Prefix)}, request)

@@ -57,7 +57,8 @@ func slowLatency(samples []time.Duration) time.Duration {
 	return max(2*median, p90*3/2, minRepeatDelay)
 }
 
-// delay returns how long a read waits for its first byte before it is repeated.
+// delay returns how long a read waits for its first byte before it is hedged with a second request. known is false
+// until latencyBatch reads have been observed.
 func (r *repeats) delay() (delay time.Duration, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -92,8 +92,8 @@ func (s *Store) Probed() bool { return s.probed.Load() }
 // CreatesAtomically reports whether PutIfAbsent is safe against concurrent writers, as far as the probe has found.
 func (s *Store) CreatesAtomically() bool { return s.backend.Traits().CreatesAtomically }
 
-// KeptCopies describes where the store may keep data after Delete and Purge. It reads the bucket's settings on each
-// call, because they may have changed since the probe.
+// KeptCopies describes where the store may keep data after Delete and Purge. The result is not cached, because the
+// bucket's settings may have changed since the probe.
 func (s *Store) KeptCopies(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, s.retrier.policy.AttemptTimeout)
 	defer cancel()

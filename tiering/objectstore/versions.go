@@ -13,8 +13,9 @@ import (
 // Versions is implemented by a Bucket whose store can keep data that List does not show. It is optional. A wrapper that
 // neither changes keys nor restricts access can instead have a method Unwrap() Bucket.
 type Versions interface {
-	// ListVersions visits, in any order, the noncurrent versions, delete markers and unfinished uploads under a prefix. An
-	// error from visit ends the listing and is returned unchanged. visit must not block.
+	// ListVersions visits, in any order, the noncurrent versions, delete markers and unfinished uploads under a prefix, as
+	// far as the store can list them. An error from visit ends the listing and is returned unchanged. visit must not
+	// block.
 	ListVersions(ctx context.Context, prefix string, visit func(Version) error) error
 	// DeleteVersion permanently deletes a version. Deleting a missing version is not an error.
 	DeleteVersion(ctx context.Context, version Version) error
@@ -33,9 +34,9 @@ type VersionKind int
 
 // The kinds of versions.
 const (
-	// Noncurrent is a version that a newer one hides. Older delete markers count as Noncurrent, so that they are deleted
-	// before the newest marker. Otherwise a store might resurrect the object when a marker is deleted just as it becomes
-	// current.
+	// Noncurrent is a version that was overwritten or deleted, or an Azure snapshot. Older delete markers count as
+	// Noncurrent, so that they are deleted before the newest marker. Otherwise a store might resurrect the object when a
+	// marker is deleted just as it becomes current.
 	Noncurrent VersionKind = iota
 	// DeleteMarker hides the older versions of its key. Deleting it before those versions would bring the object back.
 	DeleteMarker
@@ -68,9 +69,9 @@ func (NoVersions) DeleteVersion(context.Context, Version) error { return nil }
 // lists again for the rest.
 const maxPurgeBatch = 100_000
 
-// Purge permanently deletes the noncurrent versions, delete markers and unfinished uploads that exist under a prefix
-// when it is called, and returns their number. If match is not nil, it selects the keys. Current objects are kept. A
-// multipart upload in progress is aborted and must start again.
+// Purge permanently deletes the noncurrent versions, delete markers and unfinished uploads that ListVersions finds
+// under a prefix, and returns their number. If match is not nil, it selects the keys. Current objects are kept. If the
+// store lists a multipart upload that is in progress, the upload is aborted and must start again.
 func Purge(ctx context.Context, bucket Bucket, prefix string, match func(key string) bool) (deleted int, err error) {
 	return purge(ctx, VersionsOf(bucket), prefix, match, maxPurgeBatch)
 }

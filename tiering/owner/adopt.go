@@ -33,9 +33,9 @@ func Check(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) er
 	return v.err()
 }
 
-// Inherit returns the bucket's newest checkpoint and generation, if the metadata lacks them. A quorum recovery
-// continues from the contents of the bucket, and records them as its own. Inherit fails if the check reports WrongStore
-// and the bucket contains no checkpoint newer than the metadata's.
+// Inherit returns the bucket's newest checkpoint and generation, if the metadata lacks them and no adoption is pending.
+// A quorum recovery continues from the contents of the bucket, and records them as its own. Inherit fails if the check
+// reports WrongStore and the bucket contains no checkpoint newer than the metadata's.
 func Inherit(ctx context.Context, bucket objectstore.Bucket, metadata Metadata) (command.BucketRecord, error) {
 	var missed command.BucketRecord
 	v, err := offline(bucket, metadata).check(ctx)
@@ -122,8 +122,9 @@ func (c *checker) adopt(ctx context.Context, v *verdict, writer string, now time
 	return err
 }
 
-// AdoptedAt returns the time of the cluster's last adoption of the bucket in Unix milliseconds, or 0 if there was none.
-// With an adoption, an operator accepts the loss of any objects that are missing at that time.
+// AdoptedAt returns the time of the cluster's last adoption of the bucket in Unix milliseconds, or 0 if no valid time
+// is recorded. With an adoption, an operator accepts the loss of any objects that are missing at that time. No time is
+// recorded for an adoption that precedes the cluster's first checkpoint.
 func (g *Guard) AdoptedAt(ctx context.Context) (int64, error) {
 	return readAdoptedAt(ctx, g.options.Bucket, g.checker.cluster)
 }

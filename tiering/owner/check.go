@@ -34,13 +34,14 @@ type checker struct {
 	suspect command.CheckpointID
 	// carrying is the generation number of the adoption that this node has started to carry out, or 0.
 	carrying uint64
-	// moved is true if the store's URL differs from the last one that passed the check, so the store may be an incomplete
-	// copy. unproved is then the cluster's newest checkpoint at the time of the change. Its presence in the new store does
-	// not prove that segments uploaded after it were copied.
+	// moved is true if the store may be an incomplete copy, because its URL differs from the last one that passed the
+	// check. PlanAdoption always assumes so. unproved is then the cluster's newest checkpoint at the time of the change.
+	// Its presence in the new store does not prove that segments uploaded after it were copied.
 	moved    bool
 	unproved command.CheckpointID
-	// logEnds holds the log end offsets with which a single-node cluster started after a crash, for checkUploads. It is
-	// nil once a check has passed, and in all other cases.
+	// logEnds holds the end offsets beyond which checkUploads expects no records in the bucket; nil skips that test. A
+	// Guard sets it when a single node starts after a crash, and clears it once a check has passed. PlanAdoption sets it
+	// to the remote ends.
 	logEnds map[kafka.TopicIDPartition]int64
 	// missing is the key of the segment whose absence last showed that the store is wrong, or "". Checks keep looking for
 	// it even after retention removes it from the log: deletions are blocked in the meantime, so the right store must

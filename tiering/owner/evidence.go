@@ -21,8 +21,9 @@ type evidence struct {
 	generations []listed               // oldest first; the listing may skip old ones
 	adoption    *generation            // the newest generation, if it is an adoption
 	generation  *generation            // the newest generation that is not an adoption, or nil
-	returned    []kafka.UUID           // unclaimed predecessors that have a checkpoint, and so can be restored again
-	read        map[listed]known       // the generation objects that were read, cached for the next check
+	// Predecessors that lack this cluster's takeover claim and have a checkpoint, and so can be restored again.
+	returned []kafka.UUID
+	read     map[listed]known // the generation objects that were read, cached for the next check
 }
 
 // claims summarizes the claims on a cluster and its predecessors.

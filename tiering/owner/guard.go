@@ -40,7 +40,8 @@ type Options struct {
 	SyncNotes func() error
 	// Shared reports whether the other nodes can see the bucket.
 	Shared func(*image.Image) bool
-	// Moved is true if the store's URL differs from the last one that passed the check.
+	// Moved is true if the store's URL differs from the last one that passed the check, so the store may be an incomplete
+	// copy. It is false during a restore.
 	Moved bool
 	// Crashed is true if the node was not shut down cleanly. A disk snapshot of a running node looks the same.
 	Crashed bool
@@ -56,7 +57,8 @@ type Options struct {
 	Doubted func()
 	// DiscardBackup deletes the continuous backup when an adoption abandons the copy of the cluster that wrote it.
 	DiscardBackup func(context.Context) error
-	// Passed is called when the bucket first passes the check, and when it passes again after a failure.
+	// Passed is called when a check first allows writes to the bucket, and again when it allows them after ownership was
+	// denied or a new checkpoint was awaited.
 	Passed func() error
 	// Interval is the checkpoint interval. The result of a check is valid for that long, but at most for maxValidity.
 	Interval time.Duration
@@ -73,7 +75,7 @@ type note struct {
 	Suspect  command.CheckpointID
 	Carrying uint64
 	Crashed  bool // the node crashed, and no check has passed since
-	Owned    bool // the last check that reached the store has passed
+	Owned    bool // the last completed check passed
 }
 
 var noteKey = []byte("owner")

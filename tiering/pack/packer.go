@@ -102,7 +102,8 @@ func (p *Prepared) Release() {
 	}
 }
 
-// Prepare packs an object if the feature level and its topic's settings allow that, and chooses its PutOptions.
+// Prepare chooses an object's PutOptions, and tries to pack the object if the feature level and its topic's settings
+// allow that and hints.Behind is false.
 func (p *Packer) Prepare(ctx context.Context, object *segment.Object, hints Hints) *Prepared {
 	prepared := &Prepared{Object: object}
 	if p != nil {

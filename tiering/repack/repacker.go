@@ -43,7 +43,7 @@ type Progress struct {
 	NoGain                  int64  // objects left unpacked because they do not compress
 	Unreadable              int64  // objects that are corrupt, missing or archived
 	Waiting                 string // why the run is paused, or ""
-	Err                     string // the first failure
+	Err                     string // the first failure, or a note that the run was stopped
 }
 
 // ErrBusy is returned by Start while another topic is being packed.
@@ -82,7 +82,7 @@ func (p *pace) set(bytesPerSecond int64) {
 	p.bytesPerSecond.Store(bytesPerSecond)
 }
 
-// New returns a Repacker. It is idle until Run is called.
+// New returns a Repacker. It packs nothing until Run or RunPostponed is called.
 func New(options Options) *Repacker {
 	return &Repacker{
 		options: options, codec: segment.NewCodec(options.Heavy), room: rewrite.NewRoom(1), rate: newPace(),

@@ -52,6 +52,7 @@ type evictions struct {
 const failureLife = time.Hour
 
 // Unconfirmed reports whether a store failure prevented the last check of a partition's objects before local deletion.
+// It returns false once no partition has had such a failure for failureLife.
 func (t *Tracker) Unconfirmed(id kafka.TopicIDPartition) bool {
 	e := &t.evictions
 	e.mu.Lock()
@@ -126,7 +127,8 @@ func (e *evictions) pending(id kafka.TopicIDPartition) *confirmation {
 	return nil
 }
 
-// finish records a result, and returns the Retry functions to call.
+// finish records the result of a confirmation, and returns the Eviction.Retry functions to call: c's own and, at the
+// start of a store outage, those of the pending evictions that are short of disk space.
 func (e *evictions) finish(c *confirmation, end int64, err error) []func() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -46,7 +46,8 @@ type Options struct {
 	// AdoptedAt returns when an operator last accepted the loss of missing objects by adopting the bucket, in Unix
 	// milliseconds, or 0.
 	AdoptedAt func(context.Context) (int64, error)
-	// Compacted returns the offset below which local compaction may have run, or 0 if the backup is off.
+	// Compacted returns the offset below which local compaction may have run, for segment.Tail.CompactedEnd. cleaned is
+	// the compaction progress that the local log records. The result is 0 if the continuous backup is off.
 	Compacted func(id kafka.TopicIDPartition, cleaned int64) int64
 	// Repaired is called after objects of a partition were replaced. It must not block.
 	Repaired func(kafka.TopicPartition)

@@ -104,7 +104,7 @@ type recordsResponse struct {
 	Batches   []byte
 	Epochs    epochs.History
 	Producers []byte
-	Compacted int64 // see Options.Compacted
+	Compacted int64 // the offset below which local compaction may have run; see Options.Compacted
 }
 
 func (r *Repairer) serveRecords(_ context.Context, request recordsRequest) (response recordsResponse, _ error) {

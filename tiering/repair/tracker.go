@@ -43,16 +43,16 @@ type TrackerOptions struct {
 	Manifests *manifest.Manifests
 	Heavy     *heavy.Budget // may be nil
 	Store     Store         // persists the tracked objects across restarts; may be nil
-	// WrongStore reports whether the bucket has failed the ownership check, or differs from the one that the other nodes
-	// use.
+	// WrongStore reports whether the bucket has failed the ownership check, or is a node's default local store, which the
+	// other brokers cannot read.
 	WrongStore func() bool
 }
 
 // Object is a remote segment or manifest object that is known or suspected to be damaged.
 type Object struct {
 	Key segment.Key
-	// Corrupt is true if the damage shows only when the content is read. Otherwise the object is missing or has the wrong
-	// size.
+	// Corrupt is true if a read found the object corrupt, truncated or archived, so checks must read its content.
+	// Otherwise the object is missing or has the wrong size.
 	Corrupt bool
 
 	since     time.Time // when it was first suspected

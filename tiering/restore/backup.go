@@ -18,14 +18,15 @@ import (
 
 // Backup is the part of a Plan that comes from the continuous backup.
 type Backup struct {
-	Point *backup.Point // nil if every restore point is corrupt
+	// The restore point to use; nil if none is readable, or if the record of an earlier restore is damaged.
+	Point *backup.Point
 	// Groups are the committed offsets and share group states at the restore point, without the groups' settings.
 	Groups []checkpoint.Group
 	// Converted is true if a restore has already turned the restore point into remote segments. Otherwise Conversions
 	// lists the remaining work, and the plan shows those partitions as if it were done.
 	Converted   bool
 	Conversions []Conversion
-	Passed      int      // newer restore points skipped because objects are missing
+	Passed      int      // number of newer restore points skipped because objects are missing
 	Damaged     []string // missing or corrupt objects
 	// Blocked lists the conversions that are impossible because the segments between RemoteEnd and From are damaged.
 	Blocked []Conversion
@@ -73,7 +74,7 @@ type atPoint struct {
 	// transaction markers that the restore adds.
 	converted bool
 	end       int64
-	at        int64 // the restore point holds every record up to this time, or 0
+	at        int64 // Unix ms up to which the restore point holds every record; 0 if unknown
 }
 
 // addBackup applies the newest usable restore point to the plan's topics. It replaces the checkpoint's committed

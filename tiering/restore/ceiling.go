@@ -25,7 +25,7 @@ func FirstLost(remoteEnd, ceiling, logEnd int64) int64 {
 // It omits the offsets that the log skipped to reach its ceiling.
 func appendUnrestored(ranges []Range, remoteEnd, ceiling int64, report checkpoint.Watermark) []Range {
 	first := FirstLost(remoteEnd, ceiling, report.Offset)
-	// Records before the skipped offsets, kept by a quorum recovery.
+	// Include the records before the skipped offsets, which a quorum recovery had kept but which were not uploaded.
 	if end := min(report.GapStart, first); remoteEnd < end {
 		ranges = append(ranges, Range{remoteEnd, end})
 	}

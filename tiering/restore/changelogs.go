@@ -27,7 +27,8 @@ type ChangelogAhead struct {
 	Group      string
 	Changelogs []string // the changelog topics with records newer than the rewound offsets
 	Inputs     []string // the topics that the group reads, without its internal ones
-	// Intact is true if all the application's internal topics are restored exactly to their checkpointed high watermarks.
+	// Intact is true if all the application's internal topics are restored exactly to their checkpointed high watermarks,
+	// and the plan inherits no rewinds from an earlier restore that it repeats.
 	Intact bool
 }
 

@@ -83,7 +83,7 @@ type objectChecker struct {
 	cluster   kafka.UUID
 	source    *checkpoint.Checkpoint
 	manifests *manifest.Manifests    // the manifests of source
-	salvaged  *checkpoint.Checkpoint // the plan's salvaged checkpoint, or nil
+	salvaged  *checkpoint.Checkpoint // the plan's checkpoint if it was read despite lost shards; otherwise nil
 }
 
 func (c *objectChecker) readNewest(ctx context.Context) (err error) {

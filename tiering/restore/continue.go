@@ -25,7 +25,7 @@ type Continued struct {
 	Newer bool // whether the checkpoint is newer than the surviving node's metadata
 	// Outdated is true if the lost nodes are known to have made progress that the surviving node missed.
 	Outdated bool
-	Dropped  []kafka.TopicID // the survivor's deleted topics that a newer checkpoint omits
+	Dropped  []kafka.TopicID // the survivor's deleted topics, except attached ones, that a newer checkpoint omits
 	// Warnings describe effects of the recovery that may surprise the operator.
 	Warnings []string
 

@@ -15,8 +15,9 @@ import (
 )
 
 // PlanConversions returns a plan for turning the newest restore point's records between the remote end and the last
-// stable offset into remote segments, or nil if there is no usable restore point. It also raises c's leader epochs to
-// the restore point's, and updates c.Outdated.
+// stable offset into remote segments. It also raises c's leader epochs to the restore point's, and updates c.Outdated.
+// It returns nil if the feature level is below feature.Backup, another cluster has taken over, or no restore point is
+// readable.
 func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image,
 	lost []kafka.BrokerID,
 ) (*Plan, error) {

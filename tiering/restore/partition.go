@@ -27,8 +27,9 @@ type planner struct {
 	cluster   kafka.UUID
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
-	uploads   []image.LastUpload // set only when planning a single deleted topic
-	resumes   bool               // true if surviving brokers may finish uploading deleted topics
+	// State of each partition's final upload if a deleted topic is being planned; otherwise nil.
+	uploads []image.LastUpload
+	resumes bool // true if surviving brokers may finish uploading deleted topics
 	// fences maps a partition to the lowest leader epoch from which uploads newer than its manifest are accepted.
 	// Partitions without an entry have no such limit.
 	fences map[kafka.TopicIDPartition]kafka.LeaderEpoch

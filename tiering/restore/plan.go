@@ -31,7 +31,7 @@ type Options struct {
 	// offsets. If it is nil, only remote segments are restored.
 	Backup NewReplay
 
-	successors []kafka.UUID // see planner.successors
+	successors []kafka.UUID // prevents endless recursion; see planner.successors
 }
 
 // Plan describes the result of a restore.
@@ -40,7 +40,7 @@ type Plan struct {
 	Checkpoint     checkpoint.Root
 	NewestKey      string         // the key of the newest checkpoint, even if it is unreadable
 	Damaged        []string       // newer checkpoints that cannot be read
-	LostShards     []string       // see checkpoint.Checkpoint.LostShards
+	LostShards     []string       // describes the checkpoint's unreadable shards; see Options.Salvage
 	Topics         []Topic        // in the order of Options.Topics, or else sorted by name
 	Deleted        []DeletedTopic // empty unless the whole cluster is restored
 	Erasures       []*image.Erasure
@@ -53,7 +53,8 @@ type Plan struct {
 	Backup         *Backup // nil if there is none, or it is not used
 	NextProducerID int64   // the lowest id that a new producer may get
 
-	// CompleteUntil is the earliest CompleteUntil of the partitions with remote storage; 0 if there are none.
+	// CompleteUntil is the time, in Unix milliseconds, before which no partition with remote storage has lost a record:
+	// the earliest of their Partition.CompleteUntil values. It is 0 if there is no such time or no such partition.
 	CompleteUntil int64
 	Rewinds       []Clamp // committed offsets that RewindGroups moves back
 	// RewoundAt is the time of the checkpoint from which Rewinds were taken, or 0 if groups go back to the log start
@@ -65,7 +66,8 @@ type Plan struct {
 	// that no readable checkpoint shows.
 	unreadableSuccessor bool
 	salvaged            *checkpoint.Checkpoint // the checkpoint, if it has lost shards; otherwise nil
-	earlierRewinds      []Clamp                // if RepeatsRestore, the rewinds for restoring the predecessor
+	// The rewinds that a restore of the predecessor cluster would make; set only if RepeatsRestore is true.
+	earlierRewinds []Clamp
 }
 
 // Topic is a topic as it would be restored.
@@ -76,7 +78,7 @@ type Topic struct {
 	Origins    []kafka.UUID // clusters that wrote its objects; empty only if it is not tiered
 	Tiered     bool         // if false, the topic is not in the bucket and is restored empty
 	Partitions []Partition
-	// ReplicationFactor is copied from checkpoint.Topic.
+	// ReplicationFactor is the intended number of replicas, or 0 if the checkpoint does not record it.
 	ReplicationFactor int16
 	// TieredAgain is true if tiered storage was being disabled, and Configs enables it again.
 	TieredAgain bool
@@ -84,11 +86,12 @@ type Topic struct {
 
 // Partition is a partition as it would be restored.
 type Partition struct {
-	LeaderEpoch   kafka.LeaderEpoch // higher than any epoch that the lost cluster is known to have used
-	Tiered        bool              // true if the partition has a tier state to restore
-	Start         int64             // log start offset
-	CheckpointEnd int64             // remote end in the checkpoint
-	End           int64             // remote end: the log continues from here
+	// The highest epoch that the lost cluster is known to have used; a restore adds epochs.Margin.
+	LeaderEpoch   kafka.LeaderEpoch
+	Tiered        bool  // true if the partition has a tier state to restore
+	Start         int64 // log start offset
+	CheckpointEnd int64 // remote end in the checkpoint
+	End           int64 // remote end: the log continues from here
 	Version       int64
 	Items         []command.Item // the manifest
 	Segments      int64          // number of live segments

@@ -13,7 +13,7 @@ import (
 
 // rewindToPredecessor handles a cluster that was itself restored from another, by rewinding its groups as a restore of
 // that predecessor would. The cluster's own checkpoints do not reach back that far, and do not show whether its groups
-// were rewound. It returns false if there is no single predecessor.
+// were rewound. It returns false if there is no single predecessor, or if the recursion has already visited it.
 func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 	predecessor := p.plan.predecessor()
 	if predecessor.IsZero() || slices.Contains(p.successors, predecessor) {

@@ -84,7 +84,8 @@ func (p *Plan) ProtectHistory(target Target, nowMs int64) (limits []Limit) {
 }
 
 // compareLimit reports whether the target's default for a topic setting deletes more records than the lost cluster's
-// did. If the old default is unknown, it assumes so for retention.ms and retention.bytes.
+// did. If the old default is unknown, it assumes so for retention.ms and retention.bytes. It returns false if no topic
+// added to an existing cluster inherits the default, or if a new cluster gets the old default as a dynamic setting.
 func (p *Plan) compareLimit(target Target, topicSetting string) (limit Limit, differs bool) {
 	root := &p.Checkpoint
 	setting, _ := settings.LookupTopic(topicSetting)

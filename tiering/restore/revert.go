@@ -15,7 +15,8 @@ import (
 )
 
 // RevertConversions marks the segments that a restore, finished or not, has converted from a cluster's backup as
-// abandoned. A later restore would otherwise prefer them to the cluster's own segments. It is idempotent.
+// abandoned. A later restore would otherwise prefer them to the cluster's own segments. It is idempotent, and does
+// nothing if no restore point is readable.
 func RevertConversions(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) error {
 	location := backup.Location{Bucket: bucket, Cluster: cluster}
 	choice, err := location.Choose(ctx)

@@ -58,7 +58,8 @@ func (p *planner) cutShares(group checkpoint.Group, topics map[kafka.TopicID]pla
 			})
 		}
 		if share.State = share.Cut(partition.End); partition.End == 0 {
-			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch} // the empty log's leader epochs may restart too
+			// The log restarts empty, so its leader epochs may restart too.
+			share.State = sharestate.State{LeaderEpoch: kafka.NoLeaderEpoch}
 		}
 		restored = append(restored, share)
 	}
@@ -88,7 +89,7 @@ func (p *planner) rewindShares(olderGroups []checkpoint.Group) {
 					target = share.Cut(topic.Partitions[share.Partition].VisibleStart())
 				}
 			}
-			// The group was reset to an earlier offset after that checkpoint.
+			// Do not move forward if the group was reset to an earlier offset after the older checkpoint.
 			if target = target.Cut(share.End()); target.Start > share.Start {
 				target = share.Cut(share.Start)
 			}

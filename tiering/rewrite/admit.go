@@ -21,7 +21,7 @@ type Checks struct {
 	SharedBucket bool     // the other nodes must see the same bucket
 	Cleaning     bool     // reject the rewrite: the log cleaner is compacting the partition
 	Backlog      *Backlog // the garbage backlog, which must not be full; may be nil
-	Checkpoint   bool     // wait until a checkpoint lists the topic, as uploads do
+	Checkpoint   bool     // wait until a checkpoint includes the topic's latest definition, as uploads do
 }
 
 // Errors that Admit returns when a precondition is not met.

@@ -27,7 +27,7 @@ const (
 type Stored struct {
 	Key   segment.Key
 	Bytes int64
-	Entry command.SegmentEntry // zero if it is not known
+	Entry command.SegmentEntry // the object's manifest entry; zero if it is not known
 
 	tail *segment.Tail // nil until it is read
 }

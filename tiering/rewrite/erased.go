@@ -10,9 +10,10 @@ import (
 )
 
 // guardErasure returns storage.ErrSegmentsChanged if the topic has an erasure and one of the sink's old segments has
-// been removed from the log. The sink may then hold erased records, and must not upload them: an erasure searches for
-// unreferenced objects one grace period after its last replacement, and would miss a later upload. guardErasure is
-// called after each reservation or renewal of the upload id, when the metadata is up to date.
+// been removed from the log, unless the sink is the erasure's own. The sink may then hold erased records, and must not
+// upload them: an erasure searches for unreferenced objects one grace period after its last replacement, and would miss
+// a later upload. guardErasure is called after each reservation or renewal of the upload id, when the metadata is up to
+// date.
 func (s *Sink) guardErasure(ctx context.Context) error {
 	l := s.log
 	ofTopic := func(e *image.Erasure) bool { return e.TopicID == l.tp.ID }

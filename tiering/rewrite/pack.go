@@ -11,7 +11,8 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// ErrNoGain is returned by Pack for an object that packing does not make smaller.
+// ErrNoGain is returned by Pack if none of the chunks that it tries shrinks by at least 10%, or if packing is not
+// enabled for the topic.
 var ErrNoGain = errors.New("packing does not make the object smaller")
 
 // packSamples is the maximum number of chunks that Pack test-compresses, so that it need not download all of an

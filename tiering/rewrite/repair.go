@@ -20,7 +20,8 @@ import (
 type Replica interface {
 	// Read returns the first batches of the offsets [from, to), or nothing if there are none.
 	Read(ctx context.Context, from, to int64) ([]byte, error)
-	// StateAt returns a tail with the LeaderEpochs, ProducerSnapshot and CompactedEnd of the records below an offset.
+	// StateAt returns the log's state at an offset, as a segment.Tail in which only LeaderEpochs, ProducerSnapshot and
+	// CompactedEnd are set.
 	StateAt(ctx context.Context, offset int64) (*segment.Tail, error)
 }
 

@@ -23,7 +23,7 @@ type restorable struct {
 
 type restorableLog struct {
 	offset int64  // compacted offset that checkpointsNeeded checkpoints include
-	next   int64  // replaces offset once checkpointsNeeded checkpoints reach index
+	next   int64  // pending value of offset, which takes effect once checkpointsNeeded checkpoints reach index
 	index  uint64 // metadata log index that the checkpoints must reach
 }
 

@@ -42,8 +42,8 @@ type Options struct {
 	Metadata  Metadata
 	Heavy     *heavy.Budget // paces checksums and decompression; it may be nil
 	Packer    *pack.Packer  // if nil, objects are stored unpacked in the default storage class
-	// Checkpoints lists the newest durable checkpoints. Uncollected returns the highest metadata log index of garbage
-	// that still waits for checkpoints, or 0.
+	// Checkpoints lists the newest durable checkpoints. Uncollected returns the metadata log index of the newest command
+	// whose garbage may still be in the bucket, or 0. Checkpoints from before that index may refer to that garbage.
 	Checkpoints func() ([]command.CheckpointID, error)
 	Uncollected func() (uint64, error)
 	Manifests   *manifest.Manifests
@@ -57,8 +57,8 @@ type Options struct {
 	ReadFailed func(segment.Key, error)
 	// Shared reports whether the other nodes see the same bucket. If it is nil, they do.
 	Shared func() bool
-	// Checkpointed blocks until a checkpoint lists the topic, after which new objects may be added to its logs. It may be
-	// nil.
+	// Checkpointed blocks until a checkpoint includes the topic's latest definition, after which new objects may be added
+	// to its logs. It may be nil.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 }
 

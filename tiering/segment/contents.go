@@ -21,10 +21,13 @@ type Contents struct {
 	DataBytes   int64
 	BatchCount  int64
 	RecordCount int64
-	// The smallest first-record timestamp of any batch (MaxTimestamp for a batch with a delete horizon), or −1.
-	MinTimestamp       int64
-	MaxTimestamp       int64 // the largest record timestamp, or −1
-	MaxTimestampOffset int64 // the offset of the first record with MaxTimestamp
+	// MinTimestamp is the smallest first-record timestamp of any batch, or −1 if there is none. For a batch with a delete
+	// horizon, the batch's largest timestamp is used instead.
+	MinTimestamp int64
+	MaxTimestamp int64 // the largest record timestamp, or −1
+	// The offset of the first record with MaxTimestamp, or the last offset of its batch if that cannot be decoded; −1 if
+	// there is none.
+	MaxTimestampOffset int64
 	ChunkBytes         int64
 	Checksums          []uint32 // the CRC-32C of each chunk of ChunkBytes; the last chunk may be shorter
 

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	offsetDigits   = 20 // as in the names of Kafka's segment files
-	epochDigits    = 10 // enough for any int32
-	uuidDigits     = 32
-	nameLength     = 2*offsetDigits + epochDigits + uuidDigits + len("---") // without the file extension
+	offsetDigits = 20 // as in the names of Kafka's segment files
+	epochDigits  = 10 // enough for any int32
+	uuidDigits   = 32
+	// Length of a key's last path element, without the extension.
+	nameLength     = 2*offsetDigits + epochDigits + uuidDigits + len("---")
 	endPosition    = offsetDigits + 1
 	epochPosition  = endPosition + offsetDigits + 1
 	uploadPosition = epochPosition + epochDigits + 1

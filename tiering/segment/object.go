@@ -12,7 +12,7 @@ import (
 // Object is a segment object ready for upload: the data, read in place without copying, followed by the tail in
 // memory. It supports concurrent reads for as long as the data stays readable.
 type Object struct {
-	Tail     *Tail // aliases encoded, not the Tail passed to New
+	Tail     *Tail // parsed from encoded, so it shares no memory with the Tail passed to New
 	data     io.ReaderAt
 	encoded  []byte // tail and trailer
 	checksum uint32

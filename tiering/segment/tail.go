@@ -86,7 +86,7 @@ type Tail struct {
 	EndOffset       int64
 	LeaderEpoch     kafka.LeaderEpoch // the leader epoch of the original upload; rewrites keep it
 	UploadID        kafka.UUID
-	LogStartOffset  int64 // at the time of the upload
+	LogStartOffset  int64 // the partition's log start offset at the time of the upload; at most BaseOffset
 	IndexBaseOffset int64 // base of the relative offsets in both indexes
 
 	Contents        // statistics and checksums of the data
@@ -120,9 +120,10 @@ type Tail struct {
 
 // AbortedTransaction is one entry of Kafka's transaction index.
 type AbortedTransaction struct {
-	ProducerID       int64
-	FirstOffset      int64
-	LastOffset       int64 // the offset of the abort marker, as in Kafka's file
+	ProducerID  int64
+	FirstOffset int64
+	// The offset of the abort marker, as in Kafka's file; a rewrite may lower it if the marker was lost.
+	LastOffset       int64
 	LastStableOffset int64
 }
 

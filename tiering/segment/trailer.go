@@ -48,8 +48,9 @@ const (
 // magic ends every trailer. Its line endings and DOS end-of-file byte reveal corruption by a text-mode transfer.
 const magic = "firn\r\n\x1a\n"
 
-// MaxTailBytes limits the tail size that a trailer may declare, and so what a reader allocates. It is far above two
-// full indexes (10 MiB each by Kafka's default), the checksums of a 2 GiB segment and the producer state.
+// MaxTailBytes limits the tail size that a trailer may declare, and so what a reader allocates. It is far above the
+// combined size of two full indexes (10 MiB each by Kafka's default), the checksums of a 2 GiB segment and the producer
+// state.
 const MaxTailBytes = 128 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

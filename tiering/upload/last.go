@@ -20,10 +20,11 @@ import (
 // Last describes the final upload of a deleted partition, which copies the records that exist only on brokers to the
 // bucket.
 type Last struct {
-	Partition Partition // Epoch is the one that the deletion assigns to this broker
+	Partition Partition // its Epoch is the leader epoch that the deletion assigns to this broker
 	Log       *storage.Log
 	Unsure    bool // true if the log may lack acknowledged records
-	// Diverges is true if the log does not continue the remote segments. None of its records are then uploaded.
+	// Diverges is true if the log's leader epochs were found to contradict those of the remote segments. None of its
+	// records are then uploaded.
 	Diverges bool
 }
 

@@ -145,9 +145,9 @@ func newest(segment storage.SegmentInfo) int64 {
 type Lag struct {
 	Segments int64 // number of sealed segments
 	Bytes    int64 // size of the sealed segments, as in Kafka's lag metric
-	// PendingBytes is like Bytes, but includes the active segment. Oldest is the append time of the oldest record that is
-	// not uploaded, in Unix milliseconds, or −1 if there is none. Without the continuous backup, a disaster loses the
-	// records appended since then.
+	// PendingBytes is like Bytes, but includes the active segment. Oldest is the first known append time of the segments
+	// that are not fully uploaded, in Unix milliseconds, or −1 if there is none. Without the continuous backup, a disaster
+	// loses the records appended since then.
 	PendingBytes int64
 	Oldest       int64
 }

@@ -14,18 +14,21 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// RestorePoints keeps uploads from overtaking the newest restore point; backup.Gate implements it.
+// RestorePoints delays uploads, for a limited time, so that they do not overtake the newest restore point. backup.Gate
+// implements it.
 type RestorePoints interface {
 	// MayUpload returns the offset, at most end, up to which a partition may be uploaded. If it is less than end, the
 	// task is woken later.
 	MayUpload(id kafka.TopicIDPartition, end int64) int64
-	// Compacted returns the offset below which local compaction may have run, or 0 if the backup is off.
+	// Compacted returns the offset below which local compaction may have run, for segment.Tail.CompactedEnd. cleaned is
+	// the compaction progress that the local log records. The result is 0 if the continuous backup is off.
 	Compacted(id kafka.TopicIDPartition, cleaned int64) int64
 }
 
-// boundByPoint lowers state.Bound to the last stable offset of the newest restore point. A segment beyond that offset
-// could show a transaction as committed that a restore aborts in other partitions. The bound is not lowered if the disk
-// is nearly full, because only uploaded segments can be deleted locally.
+// boundByPoint lowers state.Bound to the offset that RestorePoints.MayUpload allows, normally the last stable offset of
+// the newest restore point. A segment beyond that offset could show a transaction as committed that a restore aborts in
+// other partitions. The bound is not lowered if the backup does not cover the topic or the wait has timed out. Nor is
+// it lowered if the disk is nearly full, because only uploaded segments can be deleted locally.
 func (t *Task) boundByPoint(log *storage.Log, state *UploadState) {
 	if t.options.Points == nil || breakage.BackupUploadsDoNotWait {
 		return
@@ -41,7 +44,9 @@ func (t *Task) boundByPoint(log *storage.Log, state *UploadState) {
 	}
 }
 
-// compactedEnd returns segment.Tail.CompactedEnd for the object of a job.
+// compactedEnd returns the offset up to which the log may have been compacted, for the segment.Tail.CompactedEnd of a
+// job's object. It returns 0 if that offset is not above the job's end offset, or is not tracked because the continuous
+// backup is off.
 func (t *Task) compactedEnd(log *storage.Log, job Job) int64 {
 	end := t.compactedBefore
 	if t.options.Points != nil {
@@ -58,7 +63,8 @@ type Scratch struct {
 	Partition Partition // Epoch must be at least the leader epoch of every record
 	Log       *storage.Log
 	Tier      image.TierState // the remote segments that the log continues
-	// CompactedEnd is the segment.Tail.CompactedEnd of the last remote segment.
+	// CompactedEnd is the offset up to which the log may have been compacted, as recorded in the last remote segment's
+	// tail. New segments that end below it inherit it.
 	CompactedEnd int64
 	// StableOnly limits the upload to segments that end at or below the offset Stable, as the leader would have, and
 	// leaves open transactions alone.

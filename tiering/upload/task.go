@@ -26,8 +26,8 @@ type Partition struct {
 // Settings are the topic settings that may change while a task runs.
 type Settings struct {
 	Hold Hold
-	// Paused stops uploads, and the removal of remote segments that Off requests. It is set by remote.log.copy.disable,
-	// while the nodes do not share the bucket, and by a legal hold if Off is set.
+	// Paused stops uploads, and the removal of remote segments that Off requests. If Off is true, only a legal hold sets
+	// it. Otherwise it is set by remote.log.copy.disable, and while the nodes do not share the bucket.
 	Paused    bool
 	Off       bool // remote.storage.enable is false: no uploads; remote segments are removed unless Paused
 	Compacted bool // cleanup.policy includes compact

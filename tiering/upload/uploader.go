@@ -39,13 +39,16 @@ type Replicas interface {
 	// PrepareEmptyTier returns the offset at which the log will start once its remote segments are removed. ready is true
 	// when every replica holds all records from that offset on its disk. It is called repeatedly until then.
 	PrepareEmptyTier(ctx context.Context, id kafka.TopicIDPartition) (start int64, ready bool, err error)
-	// RepairLocalStarts repairs replicas whose local log starts above the remote end, and so leaves a gap.
+	// RepairLocalStarts takes one step toward repairing the replicas whose local log starts above the remote end, and so
+	// leaves a gap.
 	RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition)
 }
 
 // Undo delays the removal of deleted records, so that the deletion can be undone. Package tiering implements it.
 type Undo interface {
-	// Tend brings the undo state of a partition in line with its log and its cleanup policy.
+	// Tend updates a partition's undo state: it cuts the hidden range at the log end offset if the leader lacks hidden
+	// records, and adjusts the time until which compaction is delayed. compacted is true if cleanup.policy includes
+	// compact.
 	Tend(ctx context.Context, id kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool) error
 	// KeepsRemote is called for a partition whose tiered storage was disabled. It hides the records below start, and
 	// reports whether the remote segments must be kept for now. disabledFor is the time since this leader noticed the
@@ -55,7 +58,8 @@ type Undo interface {
 
 // Events holds callbacks for upload activity. Each is optional and must not block.
 type Events struct {
-	// Committed is called when an uploaded segment has become part of the log, so its local copies may be deleted.
+	// Committed is called when Task.Run has added an uploaded segment to the log, so its local copies may be deleted. It
+	// is not called for the final upload of a deleted partition.
 	Committed func(tp kafka.TopicPartition, entry command.SegmentEntry)
 	// Failed is called for an upload failure that will be retried. baseOffset is −1 if no segment is identified.
 	Failed func(tp kafka.TopicPartition, baseOffset int64, err error)
@@ -77,8 +81,8 @@ type Options struct {
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
 	Undo         Undo          // if nil, records are removed without delay
 	Points       RestorePoints // if nil, uploads do not wait for restore points
-	// DiskShort reports whether a log directory is so full that it is about to reject writes. It is required if Points is
-	// set.
+	// DiskShort reports whether a log directory has too little free space for uploads to wait for the next restore point.
+	// It is required if Points is set.
 	DiskShort func(dir string) bool
 	Packer    *pack.Packer // if nil, objects are stored unpacked in the default storage class
 	Events    Events
@@ -122,7 +126,7 @@ type Uploader struct {
 	budget   *limit.Bytes
 	// rollAfter is the current Limits.RollAfter, in nanoseconds.
 	rollAfter atomic.Int64
-	failures  atomic.Int64 // failed uploads since the last write that the bucket accepted
+	failures  atomic.Int64 // number of failed uploads since the last successful upload or probe
 }
 
 // New returns an Uploader. The caller runs its tasks.

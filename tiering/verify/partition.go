@@ -61,7 +61,7 @@ type partition struct {
 	tp      kafka.TopicIDPartition
 	topic   *image.Topic
 	depth   Depth
-	initial bool  // copied from Progress.Initial
+	initial bool  // true in a scrub started by Schedule
 	offset  int64 // offset at which the next call of verifyWindow starts
 	done    bool
 

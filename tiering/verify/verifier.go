@@ -50,10 +50,12 @@ type Options struct {
 	Manifests  *manifest.Manifests
 	Store      Store
 	Tracker    Tracker // may be nil
-	// Compare, if set, compares the metadata of the nodes. It returns nil if there is nothing to compare.
+	// Compare, if set, compares the metadata of the nodes. It returns nil on a single node and below feature level 9.
 	Compare func(context.Context) (*command.Comparison, error)
 	Heavy   *heavy.Budget // paces decompression; it may be nil
-	// Checkpoint, if set, reads the newest checkpoint, and returns the error for each unreadable object, by key.
+	// Checkpoint, if set, reads the newest checkpoint recorded in the metadata, and returns the error for each unreadable
+	// object, by key. It asks the controller to write those objects again. It does nothing if there is no checkpoint or
+	// the nodes do not share the bucket.
 	Checkpoint func(context.Context) (map[string]error, error)
 	// Backup, if set, checks the newest restore point, and returns the error for each unreadable object, by key. It reads
 	// the objects' contents only if pace, which throttles those reads, is not nil.
@@ -84,7 +86,7 @@ type Kind string
 
 // The kinds of findings.
 const (
-	Missing  Kind = "missing"  // in the manifest, but archived or absent from the bucket
+	Missing  Kind = "missing"  // listed in a manifest, checkpoint or restore point, but archived or absent from the bucket
 	Size     Kind = "size"     // the object's size differs from the manifest's
 	Damaged  Kind = "damaged"  // the object's contents are corrupt
 	Unknown  Kind = "unknown"  // neither referenced nor pending deletion

@@ -68,10 +68,10 @@ type window struct {
 // Log is the audit log of a node. A nil *Log discards all events, but Run must not be called on it.
 type Log struct {
 	logger *slog.Logger
-	begun  chan struct{} // signals that a window has begun
+	begun  chan struct{} // tells Run that an interval has begun
 
 	mu            sync.Mutex // guards the fields below
-	window        *window    // nil until the first event after a flush
+	window        *window    // the events of the current interval; nil until the first event after a flush
 	recentDenials map[event]*RecentDenial
 }
 

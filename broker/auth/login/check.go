@@ -28,7 +28,7 @@ const (
 
 // CheckPassword checks an HTTP client's user name and password against the listener's PLAIN and SCRAM users. remote is
 // the client's HOST:PORT. It returns ErrRejected, after the configured failure delay, for wrong credentials, or ctx's
-// error if ctx ends before the check.
+// error if ctx ends while the check waits for its turn to hash the password.
 func (l *Listener) CheckPassword(ctx context.Context, remote, name, password string) (principal string, err error) {
 	const how = "HTTP Basic"
 	right, known := l.checkPlain(name, password)

@@ -25,7 +25,7 @@ type Listener struct {
 	users     *users
 	passwords map[string][sha256.Size]byte // PLAIN passwords by user, hashed to equal length for constant-time comparison
 	own       access.Credential            // this node's credential, on a controller listener with SCRAM
-	keys      *keySet                      // nil without OAUTHBEARER
+	keys      *keySet                      // the token issuer's public keys; nil without OAUTHBEARER
 	checked   *checkedPasswords
 }
 

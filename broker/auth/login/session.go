@@ -41,12 +41,12 @@ type Session struct {
 
 	greetings int
 	mechanism string
-	exchange  exchange  // nil unless a login is under way
+	exchange  exchange  // the SASL exchange in progress; nil before the handshake and after a successful login
 	bare      bool      // SASL tokens come without request headers, after SaslHandshake v0
-	ofNode    bool      // the handshake's client id was nodeClientID
+	ofNode    bool      // the client claims to be a firn node: the handshake's client id was nodeClientID
 	failure   error     // why the login has failed
 	rejected  bool      // a SASL_AUTHENTICATION_FAILED response was returned
-	who       *identity // nil before the first login
+	who       *identity // the authenticated user; nil before the first login
 	renewed   time.Time
 }
 

@@ -13,8 +13,8 @@ import (
 type Ticket struct {
 	Principal string
 	Expires   time.Time // the token's expiry; zero for a password
-	// Holds reports whether the login is still valid. For a password, the user must still exist with that password. For a
-	// token, the token must still be valid.
+	// Holds reports whether the login is still valid. For a password, the user must still exist with that password. A
+	// token must not have expired, and a catalog token also requires that its user's password is unchanged.
 	Holds func() bool
 }
 

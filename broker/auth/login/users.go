@@ -15,7 +15,7 @@ import (
 // users holds the cluster's SCRAM credentials, and tracks the sessions on this node that authenticated with them.
 type users struct {
 	mu       sync.Mutex          // guards the fields below; no other lock is taken under it
-	image    *image.Image        // nil before the first apply
+	image    *image.Image        // the latest metadata; nil before the first apply
 	first    []access.Credential // the bootstrap users; dropped once the metadata contains a user
 	secret   string              // the seed for the fake salts of unknown users
 	sessions map[access.CredentialID]map[*Session]struct{}

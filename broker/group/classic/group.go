@@ -50,7 +50,7 @@ type Group struct {
 	leader     string // member id; empty if there is none
 
 	protocolType string     // set by the member that joins the empty group
-	protocol     *string    // the protocol chosen for this generation; nil if the group is empty
+	protocol     *string    // the protocol chosen for this generation; nil if the generation began without members
 	topics       topicSet   // what the members of the generation subscribe to; nil if that is not known
 	support      votes      // the number of members that support each protocol
 	members      []*member  // in join order, which keeps the state machine deterministic
@@ -67,7 +67,7 @@ type Group struct {
 	delay        time.Duration
 	extension    time.Duration
 	joinDeadline time.Time // when PreparingRebalance ends; zero in other states
-	syncDeadline time.Time // when all members must have sent SyncGroup; zero once they have
+	syncDeadline time.Time // when all members must have sent SyncGroup; zero once they have, or a new rebalance starts
 	writing      bool      // the assignment of this generation is being written
 
 	next time.Time // lower bound of all deadlines; zero means that there are none

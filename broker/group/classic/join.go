@@ -86,7 +86,8 @@ func (g *Group) turnAway(now time.Time, memberID string, step *machine.Step) {
 	g.maybeCompleteJoin(now, step)
 }
 
-// supports reports whether a member speaks a protocol that all members of the group speak.
+// supports reports whether a joining member has the group's protocol type, and offers a protocol that all members
+// support. An empty group accepts any member that names a protocol type and at least one protocol.
 func (g *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0

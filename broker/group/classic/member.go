@@ -20,11 +20,12 @@ type member struct {
 	protocols        []protocol // in the member's order of preference
 	assignment       []byte
 
-	isNew    bool           // true while the member's first JoinGroup is pending
-	join     machine.Waiter // the JoinGroup that waits for the end of a rebalance; 0 if there is none
-	sync     machine.Waiter // the SyncGroup that waits for the assignment; 0 if there is none
-	unsynced bool           // true until the member sends SyncGroup in the current generation
-	session  time.Time      // session deadline; zero if it passed while a request was pending
+	isNew bool           // true while the member's first JoinGroup is pending
+	join  machine.Waiter // the JoinGroup that waits for the end of a rebalance; 0 if there is none
+	sync  machine.Waiter // the SyncGroup that waits for the assignment; 0 if there is none
+	// True from the start of a generation until the member sends SyncGroup or the next rebalance begins.
+	unsynced bool
+	session  time.Time // session deadline; zero if it passed while a request was pending
 }
 
 // protocol is an assignor that a member supports, with the member's metadata for it.

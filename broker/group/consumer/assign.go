@@ -36,7 +36,8 @@ func (g *Group) nextAssignment() time.Time {
 	return time.UnixMilli(g.targetAt).Add(g.intervals().Assignment)
 }
 
-// assignorName returns the configured assignor that most members request.
+// assignorName returns the configured assignor that the most members request. A tie, as when no member requests one,
+// goes to the earliest in Settings.Assignors.
 func (g *Group) assignorName() string {
 	votes := map[string]int{}
 	for _, m := range g.members {

@@ -61,9 +61,11 @@ type Group struct {
 	metadataHash int64 // hash of the subscribed topics' metadata in this epoch
 	members      map[string]*member
 	targetEpoch  int32 // the epoch for which the target was computed
-	targetAt     int64 // when the target was computed, or when the group became empty; Unix ms
-	target       map[string]assignor.Assignment
-	expressions  map[string]*expression
+	// targetAt is when the target was computed or the group became empty, in Unix milliseconds. It is 0 for a target taken
+	// over from a classic group.
+	targetAt    int64
+	target      map[string]assignor.Assignment
+	expressions map[string]*expression
 
 	// These fields are indexes derived from the members.
 	static membership.Static
@@ -190,7 +192,8 @@ func (g *Group) unowned() machine.PartitionCheck {
 	}
 }
 
-// stale returns the error for a wrong epoch in the member's protocol.
+// stale returns the error for a request with the wrong member epoch: ILLEGAL_GENERATION for a classic member, and
+// otherwise STALE_MEMBER_EPOCH.
 func (m *member) stale() error {
 	if m.classic() {
 		return kafka.IllegalGeneration

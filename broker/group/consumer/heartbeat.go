@@ -227,8 +227,8 @@ func HashTopics(topics Topics, names []string) int64 {
 	return int64(h.Sum64())
 }
 
-// heartbeatResponse builds the heartbeat response. It includes the assignment if that has changed, or for a join or a
-// full request.
+// heartbeatResponse builds the heartbeat response. It includes the assignment if that has changed, if the member joins,
+// or if the request repeats the member's rebalance timeout, subscription and owned partitions.
 func (g *Group) heartbeatResponse(request *kmsg.ConsumerGroupHeartbeatRequest, before, after *member) kmsg.Response {
 	response := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	response.MemberID, response.MemberEpoch = &after.id, after.epoch

@@ -126,8 +126,9 @@ func (g *Group) mayDowngrade(members int) bool {
 	return (policy == Downgrades || policy == Bidirectional) && members > 0 && members <= g.settings.Classic.MaxSize
 }
 
-// downgrade converts the group to a classic one, and starts a rebalance, after its last consumer protocol member was
-// removed. It returns false if that is not possible.
+// downgrade converts the group to a classic one, and starts a rebalance. It returns false and changes nothing if a
+// consumer protocol member remains, the group is empty or too large for a classic group, or the migration policy
+// forbids it.
 func (c *change) downgrade() bool {
 	if !c.mayDowngrade(len(c.members)) || c.consumers() > 0 {
 		return false
@@ -155,8 +156,9 @@ func (g *Group) consumers() int {
 	return count
 }
 
-// downgradeByReplacement converts the group to a classic one when a classic member replaces its last consumer protocol
-// member under the same instance id. The new member then joins the classic group.
+// downgradeByReplacement converts the group to a classic one if j replaces its last consumer protocol member under the
+// same instance id, and the settings allow a downgrade. The new member then joins the classic group. The boolean result
+// reports whether the group is converted.
 func (g *Group) downgradeByReplacement(now time.Time, j classic.Join) (machine.Step, bool) {
 	if j.Request.InstanceID == nil || j.Request.MemberID != "" || !g.mayDowngrade(len(g.members)) {
 		return machine.Step{}, false

@@ -55,7 +55,7 @@ type Committer struct {
 	// Generation is a classic member's generation or a KIP-848 member's epoch. It is negative if the request has neither.
 	Generation int32
 	// Transactional is true for TxnOffsetCommit. Version is the OffsetCommit version or, for TxnOffsetCommit, the
-	// equivalent one. Both affect which error a rejected commit gets.
+	// equivalent one. Both affect whether a commit is accepted, and which error it gets otherwise.
 	Transactional bool
 	Version       int16
 }
@@ -68,8 +68,9 @@ type Summary struct {
 	Members      int
 	// Empty is true if the group has no members. Non-members may then change its offsets, and it may be deleted.
 	Empty bool
-	// Subscribed reports whether a member reads a topic. It may be nil if the subscriptions are unknown or the group has
-	// no members.
+	// Subscribed reports whether a member subscribes to a topic. It may be nil if the group has no members. In a classic
+	// group, it matches no topic unless the protocol type is "consumer", and then all topics if the subscriptions are
+	// unknown.
 	Subscribed func(topic string) bool
 }
 

@@ -61,6 +61,6 @@ type Step struct {
 	AfterEarlier bool
 	// Rebalance, if not nil, is the reason why this step starts a rebalance. The coordinator logs it.
 	Rebalance *Rebalance
-	// Successor, if not nil, replaces the machine, as when the group changes its protocol.
+	// Successor, if not nil, becomes the group's state machine, as when the group is created or changes its protocol.
 	Successor Group
 }

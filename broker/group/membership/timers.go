@@ -38,7 +38,7 @@ func (t *Timers) Set(member string, timer Timer, deadline time.Time) {
 // Clear removes a deadline.
 func (t *Timers) Clear(member string, timer Timer) { t.Set(member, timer, time.Time{}) }
 
-// IsSet reports whether a member has a deadline.
+// IsSet reports whether the given timer is set for a member.
 func (t *Timers) IsSet(member string, timer Timer) bool {
 	return t.byMember[member] != nil && !t.byMember[member][timer].IsZero()
 }

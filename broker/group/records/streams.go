@@ -24,9 +24,11 @@ type KeyValue = kmsg.TopicInfoConfig
 
 // StreamsMetadataValue is the value of a StreamsMetadata record, which holds a streams group's epoch and related state.
 type StreamsMetadataValue struct {
-	Epoch                  int32
-	MetadataHash           int64      // hash of the metadata of the topology's topics
-	ValidatedTopologyEpoch int32      // -1 while the existing topics do not match the topology
+	Epoch        int32
+	MetadataHash int64 // hash of the metadata of the topology's topics
+	// ValidatedTopologyEpoch is the epoch of the topology that was found to match the existing topics, or -1 while topics
+	// are missing or wrongly partitioned.
+	ValidatedTopologyEpoch int32
 	AssignmentConfigs      []KeyValue // the settings that affect the assignment, as of this epoch
 	ShutdownRequestedBy    string     // the member that requested an application shutdown, or empty; not stored by Kafka
 }

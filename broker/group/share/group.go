@@ -34,9 +34,11 @@ type Group struct {
 	members  map[string]member
 	states   map[kafka.TopicIDPartition]sharestate.State
 
-	timers      membership.Timers
-	hashed      consumer.Topics // the snapshot of the topics for which assign last computed the metadata hash
-	initialized int32           // the last group epoch in which every subscribed partition was found in states
+	timers membership.Timers
+	hashed consumer.Topics // the snapshot of the topics for which assign last computed the metadata hash
+	// initialized is the last group epoch in which every subscribed partition had a state, or -1 after a state was
+	// deleted. Uninitialized skips its check in that epoch.
+	initialized int32
 }
 
 type member struct {

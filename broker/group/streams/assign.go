@@ -62,8 +62,8 @@ func (c *change) refresh(l *layout, membersChanged bool) {
 
 func (g *Group) awaitsTarget() bool { return g.metadata.Epoch > g.assignment.Epoch }
 
-// nextAssignment returns the earliest time at which the next target assignment may be computed, and the full length of
-// the delay or interval that ends then.
+// nextAssignment returns the earliest time at which the next target assignment may be computed. longest is the
+// configured length of the wait that ends then: the initial rebalance delay, the assignment interval, or 0 for no wait.
 func (g *Group) nextAssignment() (at time.Time, longest time.Duration) {
 	settings := g.settings()
 	switch {

@@ -24,7 +24,9 @@ type Settings struct {
 	MaxSize               int
 	TaskOffsetInterval    time.Duration // how often members should report task offsets; sent in heartbeat responses
 	AcceptableRecoveryLag int64         // sent to members in heartbeat responses
-	RequiredTags          []string      // members that lack one of these client tags get a warning
+	// The keys in streams.rack.aware.assignment.tags; a member that lacks one of these client tags gets a warning status
+	// in heartbeat version 1 and later.
+	RequiredTags []string
 }
 
 // Cluster provides the current topics and settings. A group calls it at each event.
@@ -56,8 +58,9 @@ type Group struct {
 	routes    *routes // caches the result of currentRoutes
 
 	// Lost when the coordinator changes.
-	timers       membership.Timers
-	delayedUntil time.Time // the end of the initial rebalance delay; zero once tasks have been assigned
+	timers membership.Timers
+	// The end of the initial rebalance delay; zero once a target assignment has been computed, and after a load.
+	delayedUntil time.Time
 	progress     map[string]progress
 }
 

@@ -33,8 +33,8 @@ func NewResponse() *Response {
 	return response
 }
 
-// respond builds the heartbeat response. It includes the member's tasks if they have changed, or if the member may have
-// missed an earlier response.
+// respond builds the heartbeat response. It includes the member's assigned tasks if the member joins, if they have
+// changed, or if they differ from the tasks that it reports.
 func (g *Group) respond(h Heartbeat, l *layout, before, after *member) *Response {
 	settings, response := g.settings(), NewResponse()
 	response.MemberID, response.MemberEpoch, response.Missing = after.id, after.epoch, l.Missing
@@ -84,7 +84,7 @@ func (g *Group) statuses(l *layout) []status {
 	return all
 }
 
-// lacks returns the keys for which the member has no client tag.
+// lacks returns the elements of keys for which the member has no client tag.
 func (m *member) lacks(keys []string) []string {
 	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		return slices.ContainsFunc(m.metadata.ClientTags, func(tag records.KeyValue) bool { return tag.Key == key })

@@ -16,7 +16,7 @@ type role int
 const (
 	active role = iota
 	standby
-	warmup // members may report it, but it is never assigned
+	warmup // members may report warm-up tasks, but the coordinator never assigns any
 )
 
 // replica is one copy of a task: active, standby or warm-up.

@@ -22,8 +22,8 @@ type Standing struct {
 type Replica struct {
 	ID    kafka.BrokerID
 	Epoch int64 // the broker epoch; −1 if the broker is not registered
-	// Barred is true if the replica must not join the ISR, because its broker is fenced, unhealthy or shutting down
-	// (KIP-841). Being barred does not remove a replica from the ISR; that is left to the controller.
+	// Barred is true if the replica must not join the ISR, for example because its broker is unregistered, fenced or
+	// shutting down (KIP-841). Being barred does not remove a replica from the ISR; that is left to the controller.
 	Barred bool
 }
 
@@ -35,13 +35,14 @@ type follower struct {
 	Replica
 	proved int64 // the broker epoch of its last fetch; unknown before the first
 	end    int64 // its log end offset
-	// caughtUp is when the follower last had all the leader's records.
+	// caughtUp is when the follower last had all the leader's records. Joining the ISR, or being in it when the leader
+	// epoch starts, counts as catching up. It is zero if no such time is known.
 	caughtUp time.Time
 	// fetched is the time of its last fetch, and leaderEnd the leader's log end offset then. A later fetch at
 	// leaderEnd shows that the follower was caught up as of that time.
 	fetched   time.Time
 	leaderEnd int64
-	// advanced is when the follower's log end offset or broker state last changed.
+	// advanced is when the follower's log end offset, registered broker epoch or Barred flag last changed.
 	advanced time.Time
 	// appended is when the follower's log end offset last changed.
 	appended time.Time

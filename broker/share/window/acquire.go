@@ -71,7 +71,7 @@ type Request struct {
 	// BatchSize is the number of records after which an acquired range is split at the next batch boundary. It is ignored
 	// if Exact is set.
 	BatchSize int64
-	// Exact forbids rounding MaxRecords up to the end of a batch (KIP-1206).
+	// Exact makes MaxRecords a strict limit. Otherwise the acquisition may extend to the end of a batch (KIP-1206).
 	Exact bool
 	Now   time.Duration
 }

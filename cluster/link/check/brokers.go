@@ -32,9 +32,10 @@ type probeRequest struct {
 }
 
 type probeResponse struct {
-	Failure   string   // why the broker cannot reach all brokers of the source; empty if it can
-	FreeBytes int64    // free disk space, plus the space that copies from this source already use
-	Producers []string // topic and id of each local producer whose id is in probeRequest.Ranges
+	Failure   string // why the broker cannot reach all brokers of the source; empty if it can
+	FreeBytes int64  // free disk space, plus the space that copies from this source already use
+	// Topic and id of the producers in unlinked, non-internal topics whose ids are in probeRequest.Ranges.
+	Producers []string
 }
 
 const probeRPC = rpc.Method[probeRequest, probeResponse](rpc.LinkProbe)

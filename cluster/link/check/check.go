@@ -29,7 +29,7 @@ type Checker struct {
 	Now        func() time.Time
 	Authorizer bool // the cluster enforces ACLs
 
-	// FreeBytes is the free space in this broker's log directories.
+	// FreeBytes returns the free space in this broker's log directories, excluding the reserved space.
 	FreeBytes func() int64
 	Logs      func() []*storage.Log
 }
@@ -47,7 +47,8 @@ type run struct {
 
 	topics     []*topic
 	partitions []kafka.TopicPartition
-	// localBytes is the disk space that all replicas of localTopics need.
+	// localBytes is the estimated disk space that all replicas of the copied topics need in this cluster. localTopics
+	// names the topics that contribute to it.
 	localBytes  int64
 	localTopics []string
 }

@@ -14,7 +14,8 @@ type run struct {
 	epoch     kafka.LeaderEpoch // the highest leader epoch
 	compacted bool              // some offsets have no record
 	intact    int               // total bytes of the leading batches that show no compaction
-	err       error             // why the data after the batches is invalid; nil if it is just an incomplete batch
+	// Why the data after the batches is invalid; nil if there is none, or just an incomplete batch.
+	err error
 }
 
 // prepare scans fetched batches that continue a log at offset, and summarizes them. Replication needs a leader epoch in

@@ -116,8 +116,8 @@ func (c *Copier) find(of *replica.Partition) *partition {
 	return c.partitions[of]
 }
 
-// leaderCount returns the number of brokers that lead a partition which a link is copying, or 1 if there are none.
-// These brokers share the link's rate limit equally.
+// leaderCount returns how many brokers lead the partitions that a link is copying, but at least 1. These brokers share
+// the link's rate limit equally.
 func leaderCount(img *image.Image, link string) int {
 	leaders := map[kafka.BrokerID]bool{}
 	for _, topic := range img.LinkTopics(link) {

@@ -36,7 +36,7 @@ type broker struct {
 }
 
 type brokerState struct {
-	contact time.Time // when the last fully processed response arrived
+	contact time.Time // when the last fully processed response arrived, not counting throttled or failed ones
 	// delivered is the time of the last response with records. withheld is the time of the last response that omitted
 	// available records although they would have fit within the fetch size limit.
 	delivered, withheld time.Time
@@ -85,7 +85,8 @@ type line struct {
 	topics   map[sourceTopic]kafka.TopicID // maps the topics in responses to their local ids
 	maxBytes int32
 	sizes    *sizer
-	// The arrival time and the throttle time of the last response.
+	// received is when the last response arrived that was neither throttled nor failed. throttle is the throttle time of
+	// the last response.
 	received time.Time
 	throttle time.Duration
 }

@@ -70,7 +70,7 @@ type partition struct {
 
 	mu sync.Mutex // guards the fields below; acquire it before task.mu and broker.mu
 	progress
-	stream    *stream // nil unless the partition is being fetched
+	stream    *stream // the current fetch from the source; nil during a comparison, a backoff or a stop
 	comparing bool
 	closed    bool
 	stopped   *stopError
@@ -86,15 +86,18 @@ type partition struct {
 
 // progress tracks how far the copy is behind the source. It carries over to the next leader epoch on this broker.
 type progress struct {
-	sourceStart, sourceEnd int64     // sourceEnd is -1 before the first contact
+	// The source's log start offset and high watermark; sourceEnd is -1 before the first contact.
+	sourceStart, sourceEnd int64
 	begun, contact         time.Time // when copying began, and when the source last responded
 	// caughtUp is the latest time for which the log holds every record that the source had then. target is the source's
 	// end offset at the time targetAt. When the log reaches target, caughtUp advances to targetAt.
 	caughtUp, targetAt time.Time
 	target             int64
-	historyEnd         int64     // the log end offset when the copy first caught up
-	emptyAt            time.Time // when the log was last seen without records
-	// firstStart is the source's log start offset when the topic was linked, or -1 before that is known.
+	historyEnd         int64 // the log end offset when the copy first caught up
+	// When the log was last seen empty or, without --keep, holding only records that the source has deleted.
+	emptyAt time.Time
+	// firstStart is the source's log start offset when the topic was linked; offsets below it are not reported as a gap.
+	// It is -1 until the first successful comparison, or 0 if this leader started too late to know it: see firstContact.
 	firstStart int64
 	firstEnd   int64 // the log end offset when this broker began to copy
 	// compactedEnd is the end of the last range that was reported as compacted.

@@ -31,7 +31,7 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// requestTimeout bounds a request to the source or the controller.
 	requestTimeout = 30 * time.Second
-	// minRound and idleRound are the shortest and the longest interval between two passes over a task's partitions.
+	// minRound and idleRound bound the interval between two passes over a task's partitions.
 	minRound, idleRound = 10 * time.Millisecond, 5 * time.Second
 	// startRetry is the retry delay when advancing a log start offset must wait for the high watermark or the
 	// controller.
@@ -61,7 +61,8 @@ type task struct {
 	floors     []command.EpochFloor
 	brokers    map[kafka.BrokerID]*broker
 	topics     map[kafka.TopicID]sourceTopic // keyed by local topic id
-	byName     bool                          // true if the source has no topic id for at least one topic
+	// byName makes fetches identify topics by name. It is set once the source has reported a topic without a topic id.
+	byName bool
 }
 
 func newTask(c *Copier, name string) *task {

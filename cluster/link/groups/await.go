@@ -36,7 +36,8 @@ type wait struct {
 	ends    link.Ends
 	behind  []string
 	renewed bool // true if the wait was restarted because the group committed at the source
-	joined  bool // true if the wait ended with a member joining; the member's OffsetFetch reuses ends
+	// True if the wait ended with a member joining; that member's OffsetFetch then reuses the same end offsets.
+	joined  bool
 	askedAt time.Time
 }
 
@@ -114,7 +115,7 @@ func keyOf(lookup group.Lookup) waitKey {
 	return waitKey{lookup.Group, strings.Join(lookup.Topics, " "), lookup.Members, lookup.Stable}
 }
 
-// streamsTopics filters topics to those that hold a group's Kafka Streams state.
+// streamsTopics filters topics in place to those that hold a group's Kafka Streams state.
 func streamsTopics(lookup group.Lookup, topics []string) []string {
 	return slices.DeleteFunc(topics, func(name string) bool {
 		return lookup.Share || !link.IsStreamsTopic(lookup.Group, name)
@@ -122,7 +123,8 @@ func streamsTopics(lookup group.Lookup, topics []string) []string {
 }
 
 // readOwnEnds reads the source's end offsets of the topics in offsets, and of the group's Kafka Streams topics.
-// stateful is true if the group has Streams topics.
+// stateful is true if the group has Streams topics. Deleted and pending offsets are ignored; if there are no others, it
+// reads nothing and returns nil and false.
 func (f *Follower) readOwnEnds(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
 	offsets []group.SourceOffset,
 ) (ends link.Ends, stateful bool, err error) {

@@ -179,7 +179,7 @@ func (f *Follower) describe(l *image.Link) (result response, err error) {
 	return result, err
 }
 
-// addWaits fills in the topics that each group is waiting for, and how long it has waited.
+// addWaits adds to each group's status the lagging topics that delay its offsets, and the length of the delay.
 func addWaits(groups map[string]link.Group, copied map[string][]kafka.TopicPartition, held *backlog,
 	waiting map[string][]string,
 ) {

@@ -74,12 +74,13 @@ func identityOf(l *image.Link) identity {
 
 // linkState is this broker's state for copying the group offsets of one link. It is kept only in memory.
 type linkState struct {
-	selection    link.Selection
-	selects      func(group string) bool
-	wake         chan struct{}
-	warnings     limit.Log
-	seen         atomic.Pointer[survey]
-	failingSince atomic.Pointer[time.Time] // since when listing the source's groups has been failing, or nil
+	selection link.Selection
+	selects   func(group string) bool
+	wake      chan struct{}
+	warnings  limit.Log
+	seen      atomic.Pointer[survey]
+	// Since when listing the source's groups has been failing without even a partial result, or nil.
+	failingSince atomic.Pointer[time.Time]
 	backlog      atomic.Pointer[backlog]
 	waits        waits
 
@@ -202,7 +203,7 @@ func (f *Follower) Partition(tp kafka.TopicPartition) (linked group.LinkedPartit
 	if !found || topic.Link == nil {
 		return linked
 	}
-	// True while a promoted topic is being linked again, which may still fail.
+	// True while a promoted topic is being linked again. That may still fail, so the topic does not count as linked yet.
 	resuming := topic.Link.Is(image.LinkSealed) && topic.Link.Before == image.LinkOpen
 	linked.Linked, linked.LeaderEpoch = topic.Linked() && !topic.Link.Is(image.LinkEnding) && !resuming, p.Epoch
 	if linked.Linked {

@@ -55,8 +55,8 @@ func (f *Follower) LookUp(lookup group.Lookup, then func(context.Context, []grou
 	return true
 }
 
-// lookUpAt reads a group's offsets at the source of one link. It returns an error if the group must wait, or if ctx
-// ends. If it returns neither offsets nor an error, the offsets that were last copied apply.
+// lookUpAt reads a group's offsets at the source of one link. An error means that the group must wait, or that ctx has
+// ended. If it returns neither offsets nor an error, the offsets that were last copied apply.
 func (f *Follower) lookUpAt(ctx context.Context, img *image.Image, l *image.Link, lookup group.Lookup,
 ) ([]group.SourceOffset, error) {
 	state, timeout := f.stateOf(l), optionalTimeout

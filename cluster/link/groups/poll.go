@@ -45,7 +45,7 @@ type sourceGroup struct {
 	rewound                bool      // true if any of the group's offsets has source.Commit.Rewound set
 	count                  int       // the number of the group's offsets in the link's topics
 	sum                    int64     // the sum of the group's offsets in the link's topics
-	movedAt                time.Time // when the sum last changed
+	movedAt                time.Time // when a poll last detected a commit by the group at the source; zero if none has
 }
 
 // poll periodically copies a link's group offsets, until the link is deleted or ctx ends.

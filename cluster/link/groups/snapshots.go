@@ -123,7 +123,8 @@ func (f *Follower) collect(ctx context.Context, ends link.Ends) reports {
 			f.diverged[r.Partition] = true
 		case r.Verified:
 			delete(f.diverged, r.Partition)
-		case f.diverged[r.Partition]: // a leader forgets a divergence when the topic is paused or sealed
+		case f.diverged[r.Partition]:
+			// Restore the divergence, which a leader forgets when the topic is paused or enters image.LinkSealed.
 			r.Stop = image.StopDiverged
 		}
 	}
@@ -211,9 +212,10 @@ func (f *Follower) behind(img *image.Image, s *snapshot, found reports, decided 
 	})
 }
 
-// holdBack sets the Safe field of each offset that is ahead of the same partition's offset in passed, an older reading
-// that the link has caught up with. It skips the topics being promoted (final). If passed lacks the partition, Safe is
-// the log start offset, because storing no offset would let auto.offset.reset skip to the end.
+// holdBack keeps a group's stored offsets from running ahead of the copied records. passed holds older offsets of the
+// group that the link has caught up with. For each offset ahead of those, holdBack sets Safe to the older offset, or to
+// the log start offset if there is none: storing nothing would let auto.offset.reset skip to the end. It skips the
+// topics being promoted (final).
 func holdBack(id string, offsets, passed []group.SourceOffset, found reports, final map[string]bool) {
 	before := make(map[kafka.TopicIDPartition]group.SourceOffset, len(passed))
 	for _, one := range passed {

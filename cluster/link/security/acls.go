@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// planACLs returns the source's ACLs to add to this cluster, DENY rules first. held describes each ACL that cannot be
-// copied, with the reason. If a DENY is not copied, neither is any ALLOW that it restricts, so that no client gets more
-// permissions than it has at the source.
+// planACLs returns the source's ACLs to add to this cluster, DENY rules first. It ignores ALLOW rules for linkUser and
+// for ClusterAction. held describes each ACL that is invalid or unsafe to copy, with the reason. If a DENY is not
+// copied, neither is any ALLOW that it restricts, so that no client gets more permissions than it has at the source.
 func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser string) (
 	add []access.ACL, held []string,
 ) {
@@ -52,7 +52,8 @@ func planACLs(img *image.Image, policy acl.Policy, theirs []access.ACL, linkUser
 	return add, held
 }
 
-// compare returns the ACLs that only the source has, DENY first, and the permissions that only this cluster grants.
+// compare returns the ACLs that only the source has, DENY first, and the ALLOW rules that only this cluster has, except
+// those for super users.
 func compare(img *image.Image, policy acl.Policy, theirs []access.ACL) (missing, granted []access.ACL) {
 	lacking := make(map[access.ACL]bool, len(theirs))
 	for _, rule := range theirs {

@@ -62,7 +62,8 @@ func (c *Client) Close() {
 	c.idle, c.closed = nil, true
 }
 
-// User returns the link's SASL user name, or else the subject of its certificate. It is "" if there is neither.
+// User returns the link's SASL user name or, without SASL, the subject of its client certificate. It returns "" if
+// there is no such name, or if the link's properties file cannot be loaded.
 func (c *Client) User() string {
 	switch cfg, err := c.options.load(c.link); {
 	case err != nil:

@@ -26,13 +26,13 @@ type OpenTransaction struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	End           int64     // the end offset of the local log
-	CaughtUp      time.Time // when the local log was last caught up with the source; zero if unknown
+	CaughtUp      time.Time // a time at which the local log was known to be caught up with the source; zero if unknown
 }
 
 // Decision specifies whether to commit or abort an open transaction, and why.
 type Decision struct {
 	Commit bool
-	Known  bool // true if the source's own decision was found; if false, the transaction is aborted
+	Known  bool // true if the source's own decision was found; otherwise Commit is false
 	Reason string
 }
 

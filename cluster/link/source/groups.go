@@ -77,7 +77,7 @@ type Commit struct {
 	Advanced int64 // the amount that ShareStarts has added to the offset reported by the source
 
 	epoch    kafka.LeaderEpoch // the leader epoch of the last consumed record, or -1
-	finished bool              // true if the share group has no lag in this partition
+	finished bool              // true if the source reports that the share group has no lag in this partition
 }
 
 // CommitQuery narrows a read of committed offsets.

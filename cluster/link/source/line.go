@@ -39,9 +39,9 @@ type Line struct {
 	stream    io.ReadWriter // the socket, or TLS over it
 	versions  map[int16]kmsg.ApiVersionsResponseApiKey
 	opened    time.Time
-	renewAt   time.Time // when to reconnect, shortly before the SASL session expires; zero if it never expires
-	// deniedConfigList is true once the source has rejected ListConfigResources. The request is then not repeated, to keep
-	// it out of the source's audit log.
+	renewAt   time.Time // when to reconnect, ahead of the SASL session's expiry; zero if it never expires
+	// deniedConfigList is true once the source has rejected ListConfigResources. The request is then not repeated on this
+	// connection, to keep it out of the source's audit log.
 	deniedConfigList bool
 
 	sent    int32

@@ -14,7 +14,7 @@ import (
 // Metadata is one broker's view of the source. It lacks the topics that the link's user may not describe.
 type Metadata struct {
 	ClusterID string
-	Brokers   map[kafka.BrokerID]string // addresses; read-only
+	Brokers   map[kafka.BrokerID]string // each broker's HOST:PORT; must not be modified
 	Topics    []Topic                   // sorted by name
 }
 
@@ -22,7 +22,8 @@ type Metadata struct {
 type Topic struct {
 	Name string
 	ID   kafka.TopicID // zero before Kafka 2.8
-	// Link names the link over which the source, if it runs firn, itself copies the topic. It is empty after promotion.
+	// Link is set if the source runs firn and is itself copying the topic from another cluster. It is the name of that
+	// link, and is empty once the source has promoted the topic.
 	Link       string
 	LinkSource string // the id of the cluster from which Link copies the topic
 	Err        error

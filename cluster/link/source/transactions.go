@@ -16,7 +16,7 @@ type Transaction struct {
 	ID, State     string
 	ProducerID    int64
 	ProducerEpoch int16
-	Start         time.Time              // by the source's clock; zero if unknown
+	Start         time.Time              // when the transaction began, by the source's clock; zero if unknown
 	Partitions    []kafka.TopicPartition // the partitions that have no marker yet
 }
 

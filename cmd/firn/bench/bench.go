@@ -103,7 +103,8 @@ func setDefault(flags *pflag.FlagSet, name, value string) {
 	flag.DefValue = value
 }
 
-// settle sets the defaults that depend on other flags. given reports whether a flag was set on the command line.
+// settle sets the defaults that depend on other flags. The function given reports whether a flag was set on the command
+// line.
 func (l *loadFlags) settle(given func(flag string) bool) {
 	l.SendingFlags.Settle(given)
 	if l.records == 0 && !given("duration") {

@@ -141,7 +141,7 @@ type benchReading struct {
 // readerCount counts the records and bytes that one client has read.
 type readerCount struct {
 	records, bytes atomic.Int64
-	// Arrival times of the first and last batch; safe to read once the client has stopped.
+	// When the first and the last fetch result were processed; safe to read once the client has stopped.
 	first, last time.Time
 	batch       *kgo.FetchPartition // the fetch result that held the most recent record
 }
@@ -223,7 +223,7 @@ func (b *benchReading) take(count *readerCount, fetched *kgo.FetchPartition, rec
 	if b.request.Limit > 0 && b.left.Add(-1) < 0 {
 		return errEnough
 	}
-	if fetched != count.batch { // read the clock once per batch; doing so per record would distort the result
+	if fetched != count.batch { // read the clock once per fetch result; doing so per record would distort the measurement
 		now := time.Now()
 		if limit := b.request.duration; limit > 0 && now.Sub(b.began) >= limit { // the timer may be late
 			return errTimeUp

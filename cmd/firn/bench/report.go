@@ -37,7 +37,7 @@ type loadSettings struct {
 	Idempotent             bool     `json:"idempotent"`
 	Compression            string   `json:"compression"`
 	Partitioner            string   `json:"partitioner"`
-	InFlight               int      `json:"in_flight"` // maximum in-flight requests per broker
+	InFlight               int      `json:"in_flight"` // maximum in-flight requests per client and broker
 	LingerMs               float64  `json:"linger_ms"`
 	BatchSizeBytes         int64    `json:"batch_size_bytes"`
 	BufferMemoryBytes      int64    `json:"buffer_memory_bytes"`
@@ -132,12 +132,13 @@ type sendingResults struct {
 	Failed  int64 `json:"failed"`
 	Unknown int64 `json:"unknown"` // records still in flight when the benchmark was aborted
 	Unsent  int64 `json:"unsent"`  // records that were scheduled, but not sent before the deadline
-	// FirstFailure is the error of the first record that failed.
+	// FirstFailure is the first produce error of one of the clients, or empty if no record failed.
 	FirstFailure string `json:"first_failure,omitempty"`
 	// AcknowledgedMs is the latency from a record's scheduled send time to its acknowledgement. With an unlimited rate, it
 	// is measured from the call to the producer.
 	AcknowledgedMs latencyMs `json:"acknowledged_ms"`
-	// StartDelayMs is the delay between a record's scheduled send time and the call to the producer.
+	// StartDelayMs is the delay between a record's scheduled send time and the call to the producer. It is not measured
+	// with an unlimited rate.
 	StartDelayMs latencyMs `json:"start_delay_ms"`
 }
 

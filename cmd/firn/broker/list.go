@@ -24,8 +24,8 @@ type listedBroker struct {
 	Cordoned bool   `json:"cordoned"` // drained or being drained
 	Replicas int    `json:"replicas"`
 	Leaders  int    `json:"leaders"`
-	// Bytes is the size of the broker's logs, and FreeBytes its free disk space. They are null if it does not
-	// respond.
+	// Bytes is the size of the broker's logs, and FreeBytes its free disk space. They are null if its log directories
+	// could not be described.
 	Bytes     *int64 `json:"bytes"`
 	FreeBytes *int64 `json:"free_bytes"`
 }

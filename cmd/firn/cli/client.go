@@ -138,8 +138,8 @@ type Session struct {
 	*kgo.Client
 	Admin *kadm.Client
 	Login *clientconfig.Login // nil without SASL
-	// Ctx is cancelled when the command ends, or when the cluster has been unreachable for too long. context.Cause returns
-	// the reason.
+	// Ctx is cancelled when the command ends, when the session is closed, or when the cluster has been unreachable or has
+	// rejected the login for too long. context.Cause returns the reason.
 	Ctx    context.Context
 	Cancel context.CancelCauseFunc
 }
@@ -276,7 +276,7 @@ func unreachable(cfg *clientconfig.Config, seeds []string, err error) error {
 type reachability struct {
 	config      *clientconfig.Config
 	cancel      context.CancelCauseFunc
-	giveUpAfter time.Duration // 0: never give up
+	giveUpAfter time.Duration // how long the cluster may be unreachable; 0 means no limit
 
 	mu             sync.Mutex // guards the fields below
 	firstFailure   time.Time  // when connection attempts began to fail; zero after a success

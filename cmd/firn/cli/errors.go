@@ -37,7 +37,7 @@ func (e usageError) Unwrap() error { return e.err }
 // UsageError marks err as caused by an invalid command line, and adds a pointer to the command's --help.
 func UsageError(cmd *cobra.Command, err error) error { return usageError{cmd.CommandPath(), err} }
 
-// partialError means that some items failed. The command's output lists them.
+// partialError is an error with the exit status ExitPartial, for example because only some items failed.
 type partialError struct{ err error }
 
 func (e partialError) Error() string { return e.err.Error() }
@@ -51,7 +51,7 @@ func (e soleError) Error() string { return e.err.Error() }
 func (e soleError) Unwrap() error { return e.err }
 
 // Failures combines the errors of a command that acts on total items. noun is the kind of item, such as "topic". It
-// returns nil if no item failed, and normally an error with status ExitPartial if only some did.
+// returns nil if no item failed. If only some did, the error is marked as by Partial.
 func Failures(noun string, total int, failed []error) error {
 	switch {
 	case len(failed) == 0:

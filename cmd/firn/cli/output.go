@@ -30,7 +30,8 @@ type result[T any] interface {
 }
 
 // PrintResult sets up cmd to call the function do, and to print its result in the format that --format selects. A
-// non-nil result is normally printed even with an error, because part of the work may have succeeded.
+// non-nil result is printed even with an error, because part of the work may have succeeded. As an exception, text
+// output is omitted if the error comes from Failures for a single item.
 func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command, []string) (R, error)) *cobra.Command {
 	cmd.RunE = printer[T](addFormatFlag(cmd), do)
 	return cmd

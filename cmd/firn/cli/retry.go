@@ -16,7 +16,7 @@ import (
 // Retriable reports whether err may be transient, as during a leader election, a broker restart or a coordinator's
 // loading.
 func (s *Session) Retriable(err error) bool {
-	if errors.Is(err, kerr.UnknownTopicOrPartition) { // final, because kgo has already refreshed its metadata
+	if errors.Is(err, kerr.UnknownTopicOrPartition) { // not retriable, because kgo has already refreshed its metadata
 		return false
 	}
 	return kerr.IsRetriable(err) || s.brokerDown(err)

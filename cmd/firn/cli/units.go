@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// UnitsHelp describes what SettingValue reads, for the commands that change settings.
+// UnitsHelp is the help text about the units that SettingValue accepts.
 const UnitsHelp = "Times take the units ms, s, m (minutes), h, d, w and y (with leap days), as in 7y or 1h30m. " +
 	"Sizes take\nKiB, MiB, GiB and TiB; KB, MB, GB and TB mean the same."
 

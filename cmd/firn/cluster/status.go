@@ -38,7 +38,8 @@ type nodeStatus struct {
 	DirectoryID  string `json:"directory_id"`
 	Address      string `json:"address"`        // controller listener, if any
 	LogEndOffset *int64 `json:"log_end_offset"` // null if unknown
-	Lag          *int64 `json:"lag"`            // entries behind the leader
+	// The number of metadata log entries by which the node trails the leader; null if unknown.
+	Lag          *int64 `json:"lag"`
 	LastFetch    *int64 `json:"last_fetch_timestamp"`
 	LastCaughtUp *int64 `json:"last_caught_up_timestamp"`
 }

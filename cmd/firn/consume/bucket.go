@@ -20,7 +20,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// StoreOfBroker is the value of --from-bucket when no URL is given. It selects the broker's own object store.
+// StoreOfBroker is the value of --from-bucket when no URL is given. It selects the object store that the broker reports
+// for the topic.
 const StoreOfBroker = "the broker's"
 
 // DefaultPinLease is the default for --lease: how long a pin protects objects from deletion if the command does not

@@ -53,7 +53,7 @@ func (l *bucketLoad) run(ctx context.Context) error {
 		case !errors.As(err, &gone) || l.source.renew == nil:
 			return err
 		case l.gone != nil && l.gone.Partition == gone.Partition && l.gone.Next == gone.Next && l.gone.Key == gone.Key:
-			return err // the newest checkpoint still lists the missing object
+			return err // the renewed snapshot still lists the missing object
 		}
 		l.gone = gone
 		if err := l.renew(ctx); err != nil {

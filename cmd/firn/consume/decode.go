@@ -68,7 +68,8 @@ type decodedField struct {
 	registries   map[string]*schema.Registry // by topic, because an attached topic uses its source's schema ids
 }
 
-// newDecoder validates the decoding flags and returns a decoder, or nil if decoding is off. It opens no connection.
+// newDecoder validates the decoding flags and returns a decoder, or nil if it would neither decode nor suggest
+// --decode. It opens no connection.
 func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error) {
 	mode, registry, isText := c.decode.mode, c.decode.registry, c.format == records.FormatText
 	if registry.URL != "" && !cmd.Flags().Changed("decode") {

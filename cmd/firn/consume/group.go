@@ -260,8 +260,8 @@ func (m *membership) endOf(topic string, partition int32) int64 {
 	return m.ends[kafka.TopicPartition{Topic: topic, Partition: partition}]
 }
 
-// revoked is kgo's callback for revoked or lost partitions. It need not commit, because rebalances are blocked until
-// the offsets of printed records are committed.
+// revoked is kgo's callback for revoked or lost partitions. It need not commit, because the poll loop blocks rebalances
+// until commitPrinted has returned.
 func (m *membership) revoked(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 	m.change(assignmentChange{taken: partitions})
 }

@@ -32,7 +32,7 @@ type bookmarkJSON struct {
 	Cluster string          `json:"cluster"` // the cluster id, in hexadecimal
 	Topic   string          `json:"topic"`
 	TopicID string          `json:"topic_id"`
-	Next    map[int32]int64 `json:"next"` // by partition: the first offset that was not printed
+	Next    map[int32]int64 `json:"next"` // the offset at which to resume in each partition
 	Window  records.Window  `json:"window,omitzero"`
 }
 
@@ -100,7 +100,7 @@ func (b *bookmark) begin(snapshot *bulk.Snapshot, spans map[int32]records.Span) 
 	return b.write()
 }
 
-// note records that all of a partition's records below next have been printed.
+// note records next as the offset at which to resume a partition. It does nothing without --resume.
 func (b *bookmark) note(partition int32, next int64) {
 	if b.file != "" {
 		b.Next[partition] = next

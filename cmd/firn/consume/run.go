@@ -98,9 +98,10 @@ type Reading struct {
 	control   bool // print control records, too
 	Output    records.Output
 	progress  *cli.Progress
-	total     int64      // the initial number of offsets to read, for the progress line
-	bytes     int64      // size of the records read
-	discovery *discovery // nil if the set of partitions is fixed
+	total     int64 // the initial number of offsets to read, for the progress line
+	bytes     int64 // size of the records read
+	// Finds new topics and partitions during --follow; nil without --follow, or with --partitions or --group.
+	discovery *discovery
 	notes     []string
 	line      []byte // reused from record to record
 	// printed holds the offsets to commit next. It is nil outside a group.
@@ -350,8 +351,8 @@ func (r *Reading) probe(client *cli.Session) {
 	}
 }
 
-// emptyUpTo fetches once from offset. If the batches have no records to print, it returns the offset after them. Any
-// failure is left to the next poll, which reports or retries it.
+// emptyUpTo fetches once from offset. If the batches contain no records that a poll would return, it returns the offset
+// after them and true. Any failure is left to the next poll, which reports or retries it.
 func (r *Reading) emptyUpTo(client *cli.Session, topic string, partition int32, offset int64) (next int64, ok bool) {
 	fetched, next, err := records.FetchOnce(client.Ctx, client.Client, topic, partition, offset, r.Isolation.Level())
 	return next, err == nil && len(fetched.Records) == 0 && next > offset

@@ -61,7 +61,7 @@ type shareMember struct {
 	out      *bufio.Writer
 	spans    TopicSpans // the partitions to read, with their end offsets at startup
 	left     int64      // number of records still to print before the limit
-	failures chan error // the first failed acknowledgement since the last flush
+	failures chan error // holds the first acknowledgement error that accept has not yet reported
 	note     func(string)
 }
 

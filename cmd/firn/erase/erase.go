@@ -25,7 +25,7 @@ var errNoMatch = errors.New("no record matches the file: check the topic, and th
 
 type flags struct {
 	keys, encoding, offsets string
-	salt                    string // identifies the erasure to resume
+	salt                    string // the value of --resume: the salt that an erasure printed when it was started
 	dryRun, wait            bool
 	server                  *cli.HTTPFlag
 }

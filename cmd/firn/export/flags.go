@@ -58,7 +58,8 @@ type flags struct {
 
 func newFlags(cmd *cobra.Command) *flags {
 	f := &flags{cmd: cmd, brokers: cli.AddBrokerFlag(cmd), server: cli.AddHTTPFlag(cmd)}
-	cmd.Flags().Lookup("http").DefValue = "" // no default: the address is discovered through the brokers
+	// Show no default in the help, because the address is discovered through the brokers.
+	cmd.Flags().Lookup("http").DefValue = ""
 	return f
 }
 

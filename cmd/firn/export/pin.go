@@ -14,7 +14,8 @@ import (
 )
 
 // takePin pins the topic's remote segments, starting at each partition's offset in from, so that they can be read
-// directly from the bucket. It does nothing with --no-broker or --from-brokers.
+// directly from the bucket. It pins nothing with --no-broker or --from-brokers, or if none of those offsets is
+// uploaded. If pinning fails, the export may fall back to the brokers (see doWithoutBucket).
 func (s *session) takePin(from map[int32]int64) error {
 	if s.client == nil || s.flags.fromBrokers {
 		return nil

@@ -74,8 +74,8 @@ func (r *Reader) Wanted(window records.Window) ([]export.Wanted, error) {
 	return r.session.wanted()
 }
 
-// Prepare pins the topic's remote segments, starting at each partition's offset in from. It also sets the time window;
-// reads may skip records outside it.
+// Prepare tries to pin the topic's remote segments, starting at each partition's offset in from, unless --no-broker or
+// --from-brokers is set. It also sets the time window; reads may skip records outside it.
 func (r *Reader) Prepare(window records.Window, from map[int32]int64) error {
 	r.session.source.Window = window
 	return r.session.takePin(from)

@@ -27,7 +27,8 @@ type result struct {
 	// Table is set for an Iceberg table.
 	Table *printedTable `json:"table,omitempty"`
 	// TableMisfits counts the values in the whole Iceberg table that do not fit their columns and have not been repaired,
-	// including those from earlier exports.
+	// including those from earlier exports. It also lists fields that are split across several columns, unless
+	// --type-changes add accepts them.
 	TableMisfits []columns.Misfit `json:"table_misfits,omitempty"`
 	// Diverged lists exported offset ranges whose records the log has since lost. Their rows remain in the table.
 	Diverged []export.Range `json:"diverged,omitempty"`
@@ -83,7 +84,8 @@ func (r *result) WriteText(w io.Writer) (err error) {
 	return err
 }
 
-// problems returns an error if records or values are missing from the table, or if it has diverged from the log.
+// problems returns the error for exit status 3 if the table lacks or may lack records, has more misfits than it
+// tolerates, or has rows whose records the log has lost.
 func (r *result) problems() error {
 	var found []error
 	if r.Dead > 0 {

@@ -44,7 +44,7 @@ type session struct {
 
 	misfitsNoted bool // true once misfits have been reported; --every then warns only if there are new ones
 
-	telling sync.Mutex // guards stderr
+	telling sync.Mutex // serializes the notes written to stderr
 }
 
 // begin opens the topic and the destination for a new plan. It opens the topic first, so that a wrong topic name leaves
@@ -147,7 +147,8 @@ func (s *session) openTopic(topic string) (err error) {
 	if err != nil {
 		return err
 	}
-	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster) // fails only for clusters other than firn
+	// An id that is not a UUID, from a cluster other than firn, is ignored.
+	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster)
 	s.topicID, s.partitions = kafka.TopicID(found[topic].ID), len(found[topic].Partitions)
 	s.source.Brokers = &source.Brokers{Client: s.client.Client, Topic: topic, TopicID: s.topicID}
 	s.Lineage = s.source.Brokers

@@ -85,8 +85,9 @@ func (s *session) ask(ctx context.Context, path string, into any) error {
 }
 
 // checkOwner returns an error if the cluster must not write to the Iceberg table: a restored cluster has taken over its
-// bucket, or it runs from old or cloned disks. The check is skipped if the cluster's health is unavailable. Even then,
-// the leader epochs stored in the table fence the old cluster once its successor has written to the table.
+// bucket, or it runs from old or cloned disks. With --no-broker, it checks only for a takeover, by reading the bucket.
+// Otherwise it asks for the cluster's health, and skips the check if that is unavailable. Even then, the leader epochs
+// stored in the table fence the old cluster once its successor has written to the table.
 func (s *session) checkOwner(ctx context.Context) error {
 	if s.Table == nil || s.clusterID == (kafka.UUID{}) {
 		return nil

@@ -28,11 +28,12 @@ type listing struct {
 	groups   map[string]listedGroup
 	answered int   // number of brokers that responded
 	gap      error // why groups may be missing
-	lasts    bool  // true if retrying would not resolve gap
+	lasts    bool  // true if retrying would not make the listing complete
 }
 
 // listAll lists the groups of all brokers, sorted by name. It retries an incomplete listing for up to failoverTimeout,
-// and then returns the groups that it found together with an error.
+// unless retrying cannot help. If the listing stays incomplete, it returns an error, together with the groups of any
+// brokers that responded.
 func listAll(client *cli.Session, types, states []string) (*groupList, error) {
 	for begun := time.Now(); ; {
 		found := listOnce(client, types, states)
@@ -157,8 +158,8 @@ func leaders(metadata *kmsg.MetadataResponse) (ids []int32) {
 	return ids
 }
 
-// downBroker returns an error if any broker is fenced, because its groups may be missing from a listing. It is the
-// fallback for users who are not authorized to describe __consumer_offsets.
+// downBroker returns an error if DescribeCluster reports a fenced broker, because its groups may be missing from a
+// listing. It is the fallback for users who are not authorized to describe __consumer_offsets.
 func downBroker(client *cli.Session) error {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true

@@ -14,8 +14,8 @@ import (
 // typeShare is the type of share groups (KIP-932). The commands show their start offsets as committed offsets.
 const typeShare = "share"
 
-// describeShareGroup describes a share group. It returns GROUP_ID_NOT_FOUND for other group types, and if the cluster
-// does not support share groups.
+// describeShareGroup describes a share group. It returns GROUP_ID_NOT_FOUND if there is no share group of that name, or
+// if it cannot confirm that the cluster supports share groups.
 func describeShareGroup(client *cli.Session, name string) (groupDescription, error) {
 	if cli.CheckShareGroups(client) != nil {
 		return groupDescription{}, kerr.GroupIDNotFound

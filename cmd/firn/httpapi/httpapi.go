@@ -80,7 +80,8 @@ func (c Client) Upload(ctx context.Context, path string, file []byte, into any) 
 	return c.retrying(ctx, into, func() (rawResponse, error) { return c.roundTrip(ctx, http.MethodPost, path, file) })
 }
 
-// retrying repeats a request while the node rejects it with Retry-After, as it does during startup.
+// retrying calls send and decodes the response. It retries for up to timeout while the node responds with 503 and
+// Retry-After, as it does during startup.
 func (c Client) retrying(ctx context.Context, into any, send func() (rawResponse, error)) error {
 	var got rawResponse
 	return retry.Do(ctx, retry.Policy{

@@ -21,10 +21,10 @@ type input struct {
 	name      string
 	files     []string // empty for a stream, which can be read only once
 	stream    func() (io.ReadCloser, error)
-	warning   string // set if the file belongs to a Delta Lake, Hudi or Iceberg table
+	warning   string // a warning for the user if the file belongs to a Delta Lake, Hudi or Iceberg table
 	constants []rowfile.Constant
 
-	reader *rowfile.Reader // nil while it is closed
+	reader *rowfile.Reader // nil while the input is closed
 	source io.Closer       // the reader's underlying source
 }
 
@@ -97,7 +97,8 @@ func (r *request) addDirectoryFields(inputs []*input) {
 	}
 }
 
-// streamOf returns an input for an argument that is standard input or a pipe, and otherwise nil.
+// streamOf returns an input if arg is "-" for standard input, or names a special file such as a pipe or a device.
+// Otherwise it returns nil.
 func streamOf(arg string, stdin io.Reader) *input {
 	if arg == "-" {
 		return &input{name: "stdin", stream: func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }}

@@ -24,7 +24,7 @@ const markerOffsets = 10_000
 // loss describes imported records that are missing from the topic. Records removed by retention, compaction or a
 // deletion do not count as lost.
 type loss struct {
-	cause string // empty if nothing is lost
+	cause string // describes the known or suspected loss; empty if none was found
 	whole bool   // true if all imported records are lost, so that the import can start over
 	doubt bool   // true if the stored import position has too little detail to rule out a loss in an unclean election
 }

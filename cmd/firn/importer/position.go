@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// namePrefix is the prefix of every input's group id and transactional id, so that one ACL covers them.
+	// namePrefix is the prefix of every input's group id and transactional id, so that prefixed ACLs can cover all
+	// imports.
 	namePrefix      = kafka.ImportPrefix
 	positionVersion = 1
 	// sumBytes is the block size for the checksums in a file's fingerprint.

@@ -55,7 +55,7 @@ type producer struct {
 
 	committed  position
 	marks      marks // offset ranges of the committed records
-	incomplete bool  // true if some of the stored offset ranges could not be read
+	incomplete bool  // true if a part of the stored offset ranges or of a Writer's state is missing or invalid
 }
 
 // connect creates an input's transactional producer, which aborts any transaction left by an earlier run. Unless the

@@ -41,7 +41,7 @@ type sender struct {
 
 	at      position // position after the last row sent
 	pending int64    // bytes of the open transaction
-	notes   []string // warnings about this input, for the command's result
+	notes   []string // warnings and parsing decisions about this input, for the command's result
 }
 
 // chunk is a piece of the input with its records. It is reused once they are all acknowledged.

@@ -32,8 +32,8 @@ func (p *producer) writePosition(at position, m marks) error {
 	return p.writeOffsets(p.group, at.row, at.metadata(m))
 }
 
-// readState appends the parts of a Writer's state that are stored in additional groups to p.committed.State. It sets
-// p.incomplete if a part is missing or is from another transaction.
+// readState appends the remaining parts of a Writer's state, which are stored in additional groups, to
+// p.committed.State. It sets p.incomplete if a part is missing or is from another transaction.
 func (p *producer) readState() error {
 	for n := 1; n <= p.committed.MoreState; n++ {
 		offsets, err := p.fetchOffsets(kadm.RequireStable(p.client.Ctx), p.stateGroup(n))

@@ -148,8 +148,8 @@ func (t *target) checkBatch(record *kgo.Record) error {
 	return nil
 }
 
-// reject returns an error if the broker would reject the record. The caller sets such a row aside, because sending it
-// would fail the whole transaction.
+// reject returns an error if the record is too large, lacks a key in a compacted topic, or has a timestamp too far in
+// the future. The caller sets such a row aside, because sending it would fail the whole transaction.
 func (t *target) reject(record *kgo.Record, now time.Time) error {
 	switch err := t.checkBatch(record); {
 	case err != nil:

@@ -33,7 +33,7 @@ type TargetOptions struct {
 	Brokers *cli.BrokerFlag
 	Topic   string
 	Sending produce.SendingFlags
-	Force   bool // like `firn import --force`
+	Force   bool // ignore settings that would delete the records or overwrite their timestamps
 	Await   bool // wait for the topic to appear, because it was just created
 }
 

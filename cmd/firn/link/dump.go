@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// maxDumpLineBytes is twice the largest batch of Kafka's metadata log.
+	// maxDumpLineBytes limits the length of a line in a dump. It is twice the largest batch of Kafka's metadata log.
 	maxDumpLineBytes = 16 << 20
 
 	setRecord    = "USER_SCRAM_CREDENTIAL_RECORD"
@@ -28,7 +28,7 @@ const (
 		".log files in __cluster_metadata-0"
 )
 
-// dumpedFile is the part of a dump that shows one snapshot or log segment.
+// dumpedFile is the part of kafka-dump-log's output that shows one snapshot or segment of the metadata log.
 type dumpedFile struct {
 	snapshot   bool
 	start, end int64 // the range of metadata log offsets that the file covers

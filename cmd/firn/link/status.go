@@ -65,8 +65,8 @@ func getStatus(ctx context.Context, server *cli.HTTPFlag, names []string) (*stat
 	return &result, nil
 }
 
-// firstBehind returns the first link that has not caught up, or nil if all have. It returns an error if waiting cannot
-// help: a link is stopped or paused, or no link exists.
+// firstBehind returns the first link that has not caught up, or nil if all have. It ignores deleted links. It returns
+// an error if waiting cannot help: a link is stopped or paused, or there is no link to wait for.
 func (s *status) firstBehind() (behind *view.Link, err error) {
 	if len(s.Links) == 0 {
 		return nil, errors.New("there is no link to wait for")

@@ -113,7 +113,8 @@ type dumpedCheckpoint struct {
 	BrokerConfigs  map[string]string `json:"brokerConfigs"`
 	// SingleBrokerConfigs holds the per-broker settings, by broker id.
 	SingleBrokerConfigs map[string]map[string]string `json:"singleBrokerConfigs"`
-	FeatureLevel        int16                        `json:"featureLevel"` // 0 if the checkpoint predates feature levels
+	// 0 if the cluster was at feature level 0, or the checkpoint predates feature levels.
+	FeatureLevel int16 `json:"featureLevel"`
 }
 
 // String formats the checkpoint as a heading line.

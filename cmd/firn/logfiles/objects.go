@@ -52,8 +52,8 @@ func isObjectName(name string) bool {
 
 func (o bucketObject) isSegment() bool { return path.Ext(o.name) == segmentSuffix }
 
-// eachObject visits the objects that a path or URL names, and counts them. A local path without objects is not an
-// error, because it may hold log files.
+// eachObject visits and counts the objects that a path or URL names. A URL that matches no object is an error, but a
+// plain path without objects is not, because it may hold log files.
 func eachObject(ctx context.Context, place string, visit func(bucketObject) error) (found int, err error) {
 	counting := func(object bucketObject) error {
 		found++

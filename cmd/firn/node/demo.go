@@ -81,7 +81,7 @@ func DemoCommand() *cobra.Command {
 	return cmd
 }
 
-// configForDemo returns the demo node's configuration. It ignores config files and the environment.
+// configForDemo returns the demo node's configuration. It reads no settings from config files or the environment.
 func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
 	if settings == nil { // use free ports, since only the demo connects to this node
 		settings = []string{

@@ -89,7 +89,8 @@ func (c *devCluster) brokerDir(id int) string {
 	return filepath.Join(c.dir, fmt.Sprintf("broker-%d", id))
 }
 
-// config returns one broker's configuration. It applies --set, but ignores config files and the environment.
+// config returns one broker's configuration. It applies --set, but reads no settings from config files or the
+// environment.
 func (c *devCluster) config(id int) (firn.Config, error) {
 	bucket, err := filepath.Abs(filepath.Join(c.dir, "bucket"))
 	if err != nil {

@@ -40,7 +40,8 @@ func totalMemory(root fs.FS) int64 {
 	return machine
 }
 
-// bytes returns the memory from which the node derives its budgets, or 0 if there is no limit.
+// bytes returns the memory from which the node derives its budgets, or 0 if the total is unknown and the garbage
+// collector has no limit either.
 func (m processMemory) bytes() int64 {
 	bytes := m.collector
 	if m.total > 0 {

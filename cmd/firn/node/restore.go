@@ -114,7 +114,8 @@ func (f *restoreFlags) run(cmd *cobra.Command) (*restoreResult, error) {
 	return result, err
 }
 
-// damage returns the error for exit status 3 if the report lists a missing or corrupt object.
+// damage returns the error for exit status 3 if the report lists a missing or corrupt object of a checkpoint or a
+// partition. Damage to the continuous backup is reported by inexact.
 func (r *restoreResult) damage() error {
 	if len(r.LostShards) > 0 {
 		return cli.Partial(errors.New("the checkpoint is damaged, so a restore needs --allow-damaged: see the report"))

@@ -18,8 +18,8 @@ const maxInexactRows = 100
 // usedPoint reports whether the restore used a restore point of the continuous backup.
 func (r *restoreResult) usedPoint() bool { return r.Backup != nil && r.Backup.PointAt != "" }
 
-// exact reports whether the restore matches the restore point exactly, and no topic outside the backup has lost
-// records. If so, no group is known to have committed input whose output was lost.
+// exact reports whether the restore matches the restore point exactly, and no topic outside the backup is known to have
+// lost records. If so, no group is known to have committed input whose output was lost.
 func (r *restoreResult) exact() bool {
 	return r.Backup != nil && r.Backup.Exact && !slices.ContainsFunc(r.Topics, func(topic firn.RestoredTopic) bool {
 		return slices.Contains(r.Backup.Uncovered, topic.Name) &&

@@ -143,8 +143,8 @@ func quotedIfEmpty(value string) string {
 	return value
 }
 
-// writeLastWarning warns if records were lost and groups were not rewound. It comes last in the report, so that an
-// operator cannot miss it.
+// writeLastWarning warns if an inexact restore has lost records and groups were not rewound. It comes last in the
+// report, so that an operator cannot miss it.
 func (r *restoreResult) writeLastWarning(w io.Writer) {
 	if r.GroupsRewound || r.exact() || !r.lostRecords() {
 		return

@@ -31,7 +31,7 @@ type encoder struct {
 	registry     *cli.RegistryFlag
 
 	session *cli.Session
-	source  *schema.Client // nil until it is needed
+	source  *schema.Client // the schema registry client; nil until it is needed
 	named   map[inputSchema]*schema.Encoder
 }
 

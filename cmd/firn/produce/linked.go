@@ -43,7 +43,8 @@ func (d *delivery) awaitPromotion(ctx context.Context) {
 	}
 }
 
-// linkedReason returns a message if a destination topic is read-only because a link is copying it, and otherwise nil.
+// linkedReason returns a message if a destination topic is read-only because a link is copying it. It returns nil if
+// there is no such topic or the Metadata request fails.
 func (d *delivery) linkedReason(ctx context.Context) *string {
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range d.limits.Topics() {

@@ -51,8 +51,8 @@ func (r *rejections) Log(_ kgo.LogLevel, message string, values ...any) {
 // errorCodes is an exclusive upper bound on Kafka's error codes, for iterating over them.
 const errorCodes = 200
 
-// retriedFor extracts the error code from kgo's log summary of a Produce response. It returns nil if nothing is
-// retried.
+// retriedFor extracts the error code of a retried batch from kgo's log summary of a Produce response. It returns nil if
+// nothing is retried, or the summary names no retriable code.
 func retriedFor(account string) *kerr.Error {
 	_, rest, retried := strings.Cut(account, "retrying@")
 	for number := int16(1); retried && number < errorCodes; number++ {

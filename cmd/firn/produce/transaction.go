@@ -79,7 +79,7 @@ func (t *transactionFlags) run(client *cli.Session, send func() error) error {
 		t.outcome = transactionCommitted
 		return nil
 	}
-	t.outcome = transactionUnknown // unless the error shows that nothing was committed
+	t.outcome = transactionUnknown // changed to aborted below if the error shows that nothing was committed
 	if errors.Is(err, kerr.OperationNotAttempted) || errors.Is(err, kerr.TransactionAbortable) {
 		err = errors.Join(err, t.abort(ctx, client))
 	}

@@ -98,7 +98,7 @@ func (c *Client) cancelMoves(choice cli.PartitionChoice, result *cancelled) erro
 		result.Notes = append(result.Notes,
 			"firn.rebalance will plan again after its quiet period, unless you set it to false")
 	}
-	// Become the throttle's owner in the cluster settings, which stops the previous owner from starting more moves.
+	// Replace the throttle's owner in the cluster settings, which stops the previous owner from starting more moves.
 	owner := "cancel " + kafka.NewUUID().String()
 	if _, err := c.narrow(owner); err != nil {
 		return err

@@ -76,14 +76,16 @@ type mover struct {
 	*Client
 	flags *Flags
 	owner string
-	// True while this command believes it owns the cluster's throttle.Note; another command may replace the note.
+	// True while this command believes it owns the cluster's replication throttle. The owner is recorded in a
+	// throttle.Note, which another command may replace.
 	noted bool
 
 	waiting  []balance.Move
 	active   moves
 	done     []balance.Move
 	rejected []Failure
-	// When an active move was first seen to have ended without its planned replicas; zero if there is no such move.
+	// When a move was first seen to have ended without its planned replicas, or zero if there is no such move. The
+	// metadata gets metadataLagTimeout from then to catch up, and no new moves start meanwhile.
 	astray time.Time
 }
 
@@ -159,8 +161,9 @@ func (m *mover) copied() int64 {
 // metadataLagTimeout is how long to wait for a broker's lagging metadata before treating a move as failed.
 const metadataLagTimeout = 2 * time.Second
 
-// collect removes from m.active the moves that are not in moving, the cluster's running reassignments. It returns an
-// error if such a partition still lacks its planned replicas after metadataLagTimeout.
+// collect removes finished moves from m.active. moving holds the cluster's running reassignments. A move that has ended
+// without its planned replicas stays active, because the metadata may lag, and causes an error after
+// metadataLagTimeout.
 func (m *mover) collect(moving moves) error {
 	ended := slices.DeleteFunc(m.active.sorted(), func(move balance.Move) bool {
 		_, is := moving[move.Partition]

@@ -24,7 +24,7 @@ const (
 // progress prints the progress of moves: as a bar on a terminal, and otherwise as periodic lines.
 type progress struct {
 	out      io.Writer
-	terminal *cli.Progress // nil unless out is a terminal
+	terminal *cli.Progress // draws the bar; nil if out is not a terminal or TERM is dumb
 	moves    int
 	bytes    int64
 

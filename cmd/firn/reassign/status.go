@@ -26,7 +26,7 @@ type status struct {
 type moveStatus struct {
 	MoveReport
 	CopiedBytes int64 `json:"copied_bytes"`
-	// Lag is the largest lag among the new replicas, in records.
+	// Lag is the largest lag among the new replicas, in offsets.
 	Lag int64 `json:"lag"`
 }
 

@@ -21,7 +21,8 @@ const planVersion = 1
 type plan struct {
 	Version int            `json:"version"`
 	Window  records.Window `json:"window"`
-	// Repartition is the target's partition count with --repartition, and otherwise 0.
+	// Repartition is the number of partitions over which --repartition spreads the records: the target's partition count
+	// when the replay began. It is 0 if records keep their partitions.
 	Repartition int32 `json:"repartition,omitempty"`
 	NoBroker    bool  `json:"no_broker,omitempty"` // made with --no-broker, so it covers only uploaded records
 	// Number of planned offsets skipped because the source had deleted or lost them.
@@ -33,7 +34,7 @@ type plan struct {
 type span struct {
 	partition        int32
 	first, next, end int64
-	epoch            kafka.LeaderEpoch // leader epoch of the span's last record, or -1
+	epoch            kafka.LeaderEpoch // leader epoch of the span's last record, for detecting lost records; -1 if unknown
 }
 
 // MarshalJSON implements json.Marshaler.

@@ -27,7 +27,7 @@ type job struct {
 	windowErr error // why the time window is invalid for a new replay
 
 	source   *export.Reader
-	decoder  *schema.Registry // nil without --decode
+	decoder  *schema.Registry // decodes keys and values for the filters; nil without --decode
 	target   *importer.Target
 	byKey    kgo.TopicPartitioner
 	schemas  schema.Comparison

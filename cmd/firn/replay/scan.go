@@ -32,7 +32,8 @@ type chunk struct {
 	span    int // index into plan.Spans
 	next    int64
 	records []kgo.Record
-	deleted *export.GapError // offsets after the chunk's records, up to next, that the source has deleted; nil if none
+	// Offsets that the source has deleted, which follow the chunk's records and end at next; nil if none.
+	deleted *export.GapError
 
 	data    []byte
 	headers []kgo.RecordHeader

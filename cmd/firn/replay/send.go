@@ -57,7 +57,8 @@ func (s *sender) take(c *chunk) error {
 	}
 	s.address(c)
 	at, next, deleted := &s.plan.Spans[c.span], c.next, c.deleted
-	// Check before the span can be committed as done, because a later run checks only the others.
+	// Check the source for lost records before this partition can be committed as done, because a later run checks only
+	// unfinished partitions.
 	if at.next < at.end && next >= at.end {
 		if err := s.checkSource(map[int32]int64{at.partition: s.from[at.partition]}); err != nil {
 			return err

@@ -15,8 +15,8 @@ import (
 
 // packResult is the output of `tier pack`.
 type packResult struct {
-	Estimate *view.PackEstimate `json:"estimate"` // null with --stop
-	Run      *packing           `json:"run"`      // null with --dry-run
+	Estimate *view.PackEstimate `json:"estimate"` // the estimated saving; null with --stop
+	Run      *packing           `json:"run"`      // the progress of the packing; null with --dry-run
 }
 
 // packing is the last polled progress of `tier pack`.

@@ -34,7 +34,8 @@ type Change struct {
 	Broker int32              // the broker, if Source is a per-broker config
 	DryRun bool
 
-	static map[string]string // broker retention settings that DescribeConfigs omits from a topic's synonyms
+	// The brokers' log.retention.minutes and log.retention.hours, set if the change may make topics fall back to them.
+	static map[string]string
 }
 
 // ParseChanges reads the arguments of -c and --delete into the Values of a Change.

@@ -24,7 +24,8 @@ const cleanupPolicy = "cleanup.policy"
 // createdTopics is the result of `topic create`.
 type createdTopics struct {
 	Topics []createdTopic `json:"topics"`
-	// brokers is the number of brokers. It is set only if the default replication factor was used.
+	// brokers is the number of brokers, for the note that suggests more replicas. It is set only if the default
+	// replication factor was used.
 	brokers int
 }
 

@@ -42,7 +42,7 @@ type topicDescription struct {
 
 type configDescription struct {
 	Name      string  `json:"name"`
-	Value     *string `json:"value"` // null when sensitive
+	Value     *string `json:"value"` // null if the broker returns no value, as for a sensitive setting
 	Source    string  `json:"source"`
 	Sensitive bool    `json:"sensitive"`
 }

@@ -47,7 +47,8 @@ type replicaKey struct {
 type replicaFacts struct {
 	leaders leaderFacts
 	ends    map[replicaKey]int64
-	moves   kadm.ListPartitionReassignmentsResponses // empty if the user lacks the Describe permission on the cluster
+	// Running reassignments; empty if they could not be listed, as without the Describe permission on the cluster.
+	moves kadm.ListPartitionReassignmentsResponses
 }
 
 // askReplicas fetches the followers' log end offsets and the running reassignments in parallel. Call it after listing
@@ -67,7 +68,8 @@ func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leade
 		}
 	})
 	facts := replicaFacts{leaders: *leaders, ends: map[replicaKey]int64{}}
-	if !replicated && len(followed) == 0 { // without followers there are no reassignments either
+	// No follower is online, so skip the requests, including the one for reassignments.
+	if !replicated && len(followed) == 0 {
 		return facts
 	}
 	var asking sync.WaitGroup

@@ -15,8 +15,9 @@ import (
 type topicStorage struct {
 	view.HistoryUse
 	Currency string `json:"currency"`
-	Oldest   int64  `json:"oldest"` // lower bound on the first record's timestamp; -1 if there is none
-	Newest   int64  `json:"newest"`
+	// Lower bound on the first record's timestamp; -1 if there is no record or it is unknown.
+	Oldest int64 `json:"oldest"`
+	Newest int64 `json:"newest"`
 }
 
 // addStorage adds each topic's size and cost from firn's HTTP API. It ignores errors, because these details are

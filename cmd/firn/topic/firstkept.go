@@ -11,14 +11,16 @@ import (
 	"github.com/firnlog/firn/internal/records"
 )
 
-// lookBack is the number of offsets that firstKept also reads before the result of a timestamp lookup.
+// lookBack is how many offsets before the result of a timestamp lookup firstKept starts reading, because the lookup
+// skips records without a timestamp.
 const lookBack = 16
 
 var errKept = errors.New("a record is kept")
 
 // firstKept returns the offset of the first record for whose timestamp keeps returns true, or bounds.End if there is
 // none. It reads records starting just before bounds.FromTime, because the timestamp lookup alone is inexact: it stops
-// at transaction markers and skips records without a timestamp. On error, it returns the offset that it reached.
+// at transaction markers and skips records without a timestamp. Reading a record that has no timestamp and is not kept
+// is an error. On error, it returns the offset that it reached.
 func firstKept(client *cli.Session, topic kadm.TopicDetail, partition int32, bounds records.PartitionBounds,
 	keeps func(timestampMs int64) bool,
 ) (int64, error) {

@@ -101,7 +101,8 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 }
 
 // fallbackRetention returns a broker's log.retention.minutes and log.retention.hours, which may take effect if the
-// change deletes retention.ms or log.retention.ms. It returns an empty map if the change cannot make them apply.
+// change deletes retention.ms or log.retention.ms. It returns an empty map if the change leaves the retention time
+// alone or sets it in milliseconds.
 func (c Change) fallbackRetention(client *cli.Session) (map[string]string, error) {
 	static := map[string]string{}
 	if !c.touches(retentionMs) || c.Values[retentionMs] != nil || c.Values["log."+retentionMs] != nil {

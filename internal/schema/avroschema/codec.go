@@ -24,7 +24,7 @@ const (
 )
 
 // Codec returns the Avro library's form of the schema, for encoding and decoding values. It omits invalid defaults and
-// invalid logical types.
+// invalid logical types. If the library rejects the full schema, all defaults and aliases are omitted too.
 func (s *Schema) Codec() *avro.Schema { return s.codec }
 
 func (s *Schema) newCodec() (*avro.Schema, error) {

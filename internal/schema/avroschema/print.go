@@ -13,7 +13,7 @@ type printer struct {
 	// Reports whether to print a named type's definition at its first use, instead of just its name.
 	define  func(*node) bool
 	sorted  bool
-	bare    bool           // omit what does not affect decoding
+	bare    bool           // omit the attributes that do not affect decoding, such as docs, aliases and defaults
 	valid   *compat.Budget // if not nil, invalid defaults and logical types are omitted; this budget limits the validation
 	defined map[string]bool
 }

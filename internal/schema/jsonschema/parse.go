@@ -18,8 +18,8 @@ const maxURI = 1024
 
 type parser struct {
 	nodes     map[*jsontree.Object]*node
-	resources map[string]*resource // by URI
-	named     map[string]*resource // by the name of the reference
+	resources map[string]*resource // the documents, and the subschemas with their own $id, by URI
+	named     map[string]*resource // the documents, by reference name; the main schema has the name ""
 	refs      []ref
 	yes, no   *node // the schemas true and false
 }
@@ -154,7 +154,8 @@ func (p *parser) resolve(r ref) (*node, error) {
 		if in = p.named[name]; err == nil {
 			in = cmp.Or(p.resources[location.String()], in, p.named[strings.TrimPrefix(name, "./")])
 		}
-		if in == nil && err == nil && location.Host == "json-schema.org" { // a metaschema
+		// Treat a $ref to a metaschema as accepting every value.
+		if in == nil && err == nil && location.Host == "json-schema.org" {
 			return p.yes, nil
 		} else if in == nil {
 			return nil, errors.New("no reference has this name; register that schema and add it to the references, " +

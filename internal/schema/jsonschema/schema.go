@@ -95,7 +95,7 @@ type rules struct {
 	children []*node
 	weight   int // the cost in budget steps of one pass over the keywords; 0 if there are no constraints
 
-	enums      []enum // enum and const
+	enums      []enum // the allowed values, with one entry for each of the keywords enum and const that is present
 	limits     []limit
 	multipleOf *big.Rat
 	pattern    *pattern
@@ -104,7 +104,7 @@ type rules struct {
 	patternProperties []patternProperty
 	additional        *node
 	propertyNames     *node
-	required          []string // sorted
+	required          []string // the names of the required properties, sorted
 	dependencies      members
 
 	prefixItems []*node

@@ -67,8 +67,8 @@ type validator struct {
 	caches   bool // keep compiled patterns in the schema, for later validations
 }
 
-// evaluated is the set of indexes of the properties or items that a schema has evaluated. It is nil unless an
-// unevaluatedProperties or unevaluatedItems keyword needs it.
+// evaluated is the set of indexes of the properties or items that a schema has evaluated. The keywords
+// unevaluatedProperties and unevaluatedItems apply to the remaining ones. The set is nil if no such keyword needs it.
 type evaluated map[int]bool
 
 func (e evaluated) mark(i int) {

@@ -78,7 +78,8 @@ func camelCase(name string) string {
 	return out.String()
 }
 
-// mayBeMap reports whether a field has the label and the type name that a map would have.
+// mayBeMap reports whether a field has the form of a map field: it is repeated, is not an extension, and has the type
+// name that protoc generates, such as FooBarEntry for the field foo_bar.
 func mayBeMap(field *fieldProto) bool {
 	return isRepeated(field) && field.Extendee == nil && shortTypeName(field) == camelCase("_"+field.GetName())+"Entry"
 }

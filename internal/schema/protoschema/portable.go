@@ -72,7 +72,8 @@ func descriptorBytes(text string) ([]byte, bool) {
 	return data, err == nil
 }
 
-// IsDescriptor reports whether a schema is a FileDescriptorProto in base64.
+// IsDescriptor reports whether a schema is base64, the form of a serialized FileDescriptorProto, instead of .proto
+// text. It does not validate the descriptor.
 func IsDescriptor(text string) bool {
 	_, is := descriptorBytes(text)
 	return is
@@ -129,7 +130,7 @@ func dropPlaceholders(messages []*messageProto) []*messageProto {
 func rewrite(printed string, sorted bool, change func(*fileProto)) string {
 	file, err := parseText(rootFile, printed)
 	if err != nil {
-		return printed // parsing can fail, because qualified names can exceed the limits
+		return printed // parsing can fail, because qualifying the names can make the text exceed the parser's limits
 	}
 	change(file)
 	filterOptions(file, func(_ proto.Message, option *rawOption) bool { return optionName(option) != "map_entry" })

@@ -16,8 +16,8 @@ import (
 // only rejected when the printed text is parsed.
 type printer struct {
 	sorted bool
-	// entries is true to print map entries as explicit messages instead of map fields. A client that registers a
-	// descriptor counts the entries in its message indexes.
+	// entries is true to print map entries as explicit messages instead of map fields. This preserves the message indexes
+	// of a client that registers a descriptor, because such a client counts the entries.
 	entries bool
 	unknown map[proto.Message][]*rawOption
 

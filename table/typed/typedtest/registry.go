@@ -41,7 +41,7 @@ func (r *Registry) Avro(subject, text string) func(value any) string {
 	}
 }
 
-// Record returns the Avro schema of a record with some fields.
+// Record returns the Avro schema of a record named Row. fields is a comma-separated list of JSON field definitions.
 func Record(fields string) string { return `{"type":"record","name":"Row","fields":[` + fields + `]}` }
 
 func (r *Registry) versionsOf(subject string) []schema.Stored {

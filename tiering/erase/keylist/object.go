@@ -70,7 +70,7 @@ func Decode(data []byte) (*List, error) {
 	return l, nil
 }
 
-// ErrLost means that a stored list is missing or corrupt.
+// ErrLost means that a stored list is missing, corrupt or in an unsupported format.
 var ErrLost = errors.New("the key list is lost: restore the object, or repeat `firn erase` with --resume SALT")
 
 // Load reads a stored list.

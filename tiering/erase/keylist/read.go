@@ -22,7 +22,7 @@ import (
 // Format specifies how the lines of an input file are interpreted.
 type Format string
 
-// The formats.
+// The supported input formats.
 const (
 	Text    Format = "text" // a key in UTF-8; surrounding spaces are part of the key
 	Hex     Format = "hex"

@@ -41,7 +41,8 @@ func (b blob) info() objectstore.ObjectInfo {
 	return objectstore.ObjectInfo{Key: b.Name.Text, Size: b.Size}
 }
 
-// pager returns a Pager that lists the blobs under prefix, beginning at the key start (inclusive).
+// pager returns a Pager that lists the blobs under prefix. If start begins with prefix, the listing begins at that key
+// (inclusive).
 func (c *container) pager(prefix, start, include, size string) remote.Pager[blob] {
 	return func(ctx context.Context, cursor string) ([]blob, string, error) {
 		query := map[string]string{

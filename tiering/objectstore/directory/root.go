@@ -24,8 +24,8 @@ func reopenDirectory(fsys vfs.FS, dir string) (*Directory, error) {
 }
 
 // replacedName is a marker file that records that an operator has declared the objects lost. It exists until the node
-// has acted on the declaration. The operator makes the declaration by creating an empty scratchDir, a state that a
-// Directory never leaves behind.
+// has acted on the declaration. The operator makes the declaration by creating an empty scratchDir. Normally scratchDir
+// is not empty, because an opened Directory leaves its lock file there.
 const replacedName = scratchDir + "/replaced"
 
 func (d *Directory) noteReplaced() error {

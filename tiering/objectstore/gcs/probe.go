@@ -44,8 +44,8 @@ func (b *bucket) Probe(ctx context.Context, p objectstore.Probe) error {
 	return nil
 }
 
-// ensureBucket checks that the bucket can be listed. It creates a missing bucket only in an emulator, because creating
-// one at Google requires a project and a location.
+// ensureBucket checks that the bucket can be listed. It creates a missing bucket only at a non-Google endpoint, such as
+// an emulator, because creating one at Google requires a project and a location.
 func (b *bucket) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	err := p.Await(ctx, func(ctx context.Context) error {
 		_, _, err := b.pager(objectstore.Below(p.Prefix)+p.Name, "", false)(ctx, "")

@@ -111,7 +111,7 @@ type ResponseError struct {
 	Status        int
 	Code, Message string
 	Kind          error // the value for objectstore.Error.Kind
-	Renew         bool  // true if a retry with fresh credentials may succeed
+	Renew         bool  // true if the store rejected the credentials, so that a retry with fresh ones may succeed
 }
 
 // Error implements error.

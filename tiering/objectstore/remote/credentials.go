@@ -29,8 +29,8 @@ const (
 	// RereadInterval is how long credentials from a file are cached before the file is read again, unless they have an
 	// expiry time.
 	RereadInterval = 10 * time.Second
-	// CredentialsRequestTimeout is the time limit of one request for credentials. It is several times the latency of a
-	// request to another region.
+	// CredentialsRequestTimeout is the time limit of one request for credentials by the S3 back end. It is several times
+	// the latency of a request to another region.
 	CredentialsRequestTimeout = 3 * time.Second
 	// CredentialsTimeout is the time limit for fetching credentials, including retries. It is shorter than the idle
 	// timeout of a transfer, so that waiting for credentials is not reported as a stalled store.
@@ -50,7 +50,7 @@ type CredentialCache struct {
 
 	mu      sync.Mutex // guards the fields below
 	current objectstore.Credentials
-	renewAt time.Time // when to fetch again; zero if current must not be used
+	renewAt time.Time // when to fetch again, if current expires or comes from a file; zero if current must not be used
 	forever bool      // current does not expire
 }
 
@@ -68,7 +68,8 @@ func (c *CredentialCache) Close() {
 	<-c.fetching
 }
 
-// Look returns the cached credentials. They are fresh until their renewal is due, and usable until they expire.
+// Look returns the cached credentials without fetching any. fresh is true until their renewal is due, and usable until
+// they expire. Both are false before the first successful fetch and after Forget.
 func (c *CredentialCache) Look() (current objectstore.Credentials, fresh, usable bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,7 +81,7 @@ func (c *CredentialCache) Look() (current objectstore.Credentials, fresh, usable
 	return c.current, fixed || now.Before(c.renewAt), c.forever || now.Before(c.current.Expires)
 }
 
-// Get returns valid credentials, and fetches them if necessary. Its error is a *credentialError.
+// Get returns the cached credentials, or fetches new ones if their renewal is due. Its error is a *credentialError.
 func (c *CredentialCache) Get(ctx context.Context) (objectstore.Credentials, error) {
 	current, fresh, usable := c.Look()
 	if fresh {

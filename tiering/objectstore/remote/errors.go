@@ -28,7 +28,7 @@ func KindWithoutResponse(err error) (status string, kind error) {
 	return "network", objectstore.ErrUnavailable
 }
 
-// StatusCredentials is the status of a request that was not sent because there are no credentials.
+// StatusCredentials is the status of a request that was not sent because credentials could not be obtained or applied.
 const StatusCredentials = "credentials"
 
 func isCredentialsError(err error) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-// The S3 error codes that need special handling.
+// S3 error codes for a missing object, bucket, upload or version, a wrong region, and clock skew.
 const (
 	codeNoSuchKey     = "NoSuchKey"
 	codeNoSuchBucket  = "NoSuchBucket"
@@ -49,8 +49,8 @@ func kindOfCode(code string) error {
 	return nil
 }
 
-// errUploadGone means that a running multipart upload was aborted, for example by a lifecycle rule. Only a new upload
-// can succeed.
+// errUploadGone means that the store no longer knows a multipart upload. It was aborted, for example by a lifecycle
+// rule, or was completed by a request whose response was lost.
 var errUploadGone = errors.New("the multipart upload no longer exists")
 
 // errPlainNotFound explains a 404 response without an S3 error code.

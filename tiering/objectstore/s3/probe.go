@@ -121,7 +121,8 @@ func (s *S3) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 	return err
 }
 
-// codeOf returns the S3 error code in the status of an *Error.
+// codeOf returns the part of an *objectstore.Error's Status after the first space. For an error response such as "404
+// NoSuchKey", that is the S3 error code.
 func codeOf(err error) string {
 	_, code, _ := strings.Cut(objectstore.StatusOf(err), " ")
 	return code

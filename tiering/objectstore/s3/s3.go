@@ -32,13 +32,15 @@ type Config struct {
 	FIPS      bool // use Amazon's FIPS-certified endpoints
 	DualStack bool // use Amazon's dual-stack (IPv4 and IPv6) endpoints
 	Checksums bool // send the CRC32C of uploads, which a few stores reject
-	// StorageClass is the storage class of segment objects. Empty selects the store's default.
+	// StorageClass is the storage class of segment objects that are expected to be kept for at least that class's minimum
+	// storage duration. Other objects, and all objects if it is empty, get the store's default class.
 	StorageClass string
 	// IdleTimeout is the time without progress after which a transfer is canceled. The default is 15 s.
 	IdleTimeout time.Duration
 	// Transport carries the requests.
 	Transport http.RoundTripper
-	// Heavy is the background work budget that paces requests. It may be nil.
+	// Heavy is the background work budget, with which Amazon's library yields to live traffic while it builds a request.
+	// It may be nil.
 	Heavy *heavy.Budget
 
 	encryption encryption
@@ -65,7 +67,7 @@ type S3 struct {
 	checksums     atomic.Bool  // true if uploads include a CRC32C
 	conditional   atomic.Bool  // true if If-None-Match is believed to work
 	oneByOne      atomic.Bool  // true if the store rejects multi-object deletes
-	sending       atomic.Int32 // multipart uploads that are sending their parts
+	sending       atomic.Int32 // number of multipart uploads that are sending their parts
 
 	// These default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes int64
@@ -84,7 +86,7 @@ func newS3(library sdk, credentials *remote.CredentialCache, config Config, setu
 	return s
 }
 
-// statusOf returns the HTTP status in an error, or 0 if there was no response.
+// statusOf returns the HTTP status in an error, or 0 if there was no response or the library hides its status.
 func (s *S3) statusOf(err error) int {
 	if err == nil {
 		return 0
@@ -307,7 +309,7 @@ func (s *S3) putIfUnseen(ctx context.Context, key string, data []byte) (bool, er
 type putOnly struct {
 	ifAbsent bool
 	class    string
-	sent     func(bytes int64) // see PutOptions
+	sent     func(bytes int64) // progress callback; see objectstore.PutOptions.Sent
 }
 
 // putBytes is putObject for a byte slice.

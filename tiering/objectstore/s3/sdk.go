@@ -22,10 +22,11 @@ type sdk interface {
 	// the first key greater than after.
 	listObjects(ctx context.Context, prefix, after, cursor string) (objectPage, error)
 	deleteObject(ctx context.Context, key string) error
-	// deleteObjects returns the keys that could not be deleted.
+	// deleteObjects deletes keys with a multi-object delete, and returns the keys that could not be deleted.
 	deleteObjects(ctx context.Context, keys []string) ([]undeleted, error)
 
-	// createUpload starts an upload, and puts name into the object's metadata if the store supports that.
+	// createUpload starts a multipart upload. It stores name in the object's user metadata, under the key uploadName, if
+	// the store supports that.
 	createUpload(ctx context.Context, key, name, class string, checksums bool) (id string, err error)
 	putPart(ctx context.Context, key, id string, number int, body *remote.BodyReader, part payload) (etag string,
 		err error)
@@ -76,8 +77,8 @@ type objectBody struct {
 // objectHead is the metadata of an object.
 type objectHead struct {
 	size      int64
-	upload    string // the uploadName metadata, if the store keeps it
-	encrypted string // sseS3, sseKMS, sseC or empty
+	upload    string // name of the multipart upload that created the object, or ""; see uploadName
+	encrypted string // the server-side encryption mode: sseS3, sseKMS, sseC or empty
 }
 
 // uploadName is the user metadata key for the random name of the multipart upload that created an object.

@@ -61,7 +61,8 @@ func newMinio(cfg Config, credentials *remote.CredentialCache) (*minioSDK, error
 // minioProvider supplies the cached credentials to MinIO's library, which calls one method at a time.
 type minioProvider struct {
 	credentials *remote.CredentialCache
-	given       objectstore.Credentials // last returned; in use until IsExpired returns true
+	// The credentials last returned to the library, which uses them until IsExpired returns true.
+	given objectstore.Credentials
 }
 
 func (p *minioProvider) RetrieveWithCredContext(cc *miniocredentials.CredContext) (miniocredentials.Value, error) {

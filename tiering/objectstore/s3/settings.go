@@ -56,7 +56,7 @@ type lifecycleRule struct {
 	Classes   []string `xml:"Transition>StorageClass"`
 	AbortDays int      `xml:"AbortIncompleteMultipartUpload>DaysAfterInitiation"`
 
-	// Google's action, and the conditions that limit it to noncurrent versions.
+	// The delete action of a Google Cloud Storage rule, and the conditions that limit it to noncurrent versions.
 	Delete         *struct{} `xml:"Action>Delete"`
 	IsLive         string    `xml:"Condition>IsLive"`
 	NewerVersions  int       `xml:"Condition>NumberOfNewerVersions"`

@@ -28,7 +28,8 @@ type Layout struct {
 	// are nil unless the topology can run.
 	Tasks      map[string]int32
 	Partitions map[string]int32
-	// Missing lists the internal topics to create, with their partition counts.
+	// Missing lists the internal topics to create, with their partition counts. It is nil unless Status is
+	// MissingInternalTopics.
 	Missing []kmsg.TopicInfo
 }
 

@@ -27,7 +27,7 @@ const (
 // Topology is a valid topology. It is immutable.
 type Topology struct {
 	encoded       []byte
-	subtopologies []records.Subtopology // ordered by id
+	subtopologies []records.Subtopology // ordered by the length of the id, then by id
 	readers       map[string][]int      // for each input topic, the subtopologies that read it
 	// The partition counts that the application has set explicitly, by repartition topic.
 	fixed  map[string]int32

@@ -33,7 +33,7 @@ type Load struct {
 	// Duration and Records limit the run, whichever is reached first. 0 means no limit; at least one must be set.
 	Duration time.Duration
 	Records  int64
-	// Timeout aborts the run if no outstanding record completes for this long.
+	// Timeout aborts the run if no outstanding record completes for this long. 0 means no timeout.
 	Timeout time.Duration
 	// Observe, if not nil, is called once a second.
 	Observe func(Progress)
@@ -89,8 +89,8 @@ type phase struct {
 	open     bool
 	total    int64     // the number of records to send; math.MaxInt64 means no limit
 	bounded  bool      // true if deadline is set, in which case fewer than total records may be sent
-	deadline time.Time // nothing is sent after it
-	track    tracker   // may be nil
+	deadline time.Time // if bounded is true, no record is passed to a producer after this time
+	track    tracker   // numbers the records of an EndToEnd run; otherwise nil
 }
 
 // tracker identifies produced records by number, so that they can be matched with consumed records.

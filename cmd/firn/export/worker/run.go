@@ -16,8 +16,8 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// errForeign is returned for a table that another program has written. Without this check, a topic's owner could modify
-// any table that the cluster's credentials can access.
+// errForeign is returned for a table that another program has written. If such tables were accepted, a topic's owner
+// could modify any table that the cluster's credentials can access.
 var errForeign = errors.New("the table has rows of another program, and the cluster writes only to tables that are " +
 	"empty or were written by firn: choose another name")
 
@@ -60,7 +60,7 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 			from[partition], offsets = start, offsets+end-start
 		}
 	}
-	// This also releases any pin left by a killed process.
+	// Pin the objects that this run will read. That also releases any pin left by a killed process.
 	pin, err := tables.PinCall.Call(ctx, r.node, tables.PinRequest{Job: r.job.ID, From: from})
 	if r.detour(errors.Join(err, r.use(ctx, pin))); last == nil || last.Number == 0 {
 		return r.admitBackfill(offsets)

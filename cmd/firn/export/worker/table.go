@@ -19,8 +19,8 @@ import (
 	"github.com/firnlog/firn/table/source"
 )
 
-// overlap is the worker's value of export.Export.Overlap, the number of extra offset ranges that may wait for I/O. It
-// is half of what `firn export` uses, because many tables may be written at once.
+// overlap is the worker's value of export.Export.Overlap: how many extra offset ranges are read concurrently to hide
+// I/O latency. It is half of what `firn export` uses, because many tables may be written at once.
 const overlap = 32
 
 // table is the state of one table's export job that persists between export runs.
@@ -72,7 +72,7 @@ func (t *table) permit(ctx context.Context) error {
 
 func (t *table) note(ctx context.Context, warning bool, format string, args ...any) {
 	note := tables.Note{Job: t.job.ID, Text: inSettings(fmt.Sprintf(format, args...)), Warning: warning}
-	_, _ = tables.NoteCall.Call(ctx, t.node, note) // it fails only if the job has ended
+	_, _ = tables.NoteCall.Call(ctx, t.node, note) // logging is best effort
 }
 
 // run exports the new records, and maintains the table.
