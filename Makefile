@@ -113,7 +113,7 @@ FUZZER := $(CACHE)/fuzz/test
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME (20s)
 	@for package in $$(git grep -lE '^func Fuzz' -- '*_test.go' | xargs -n 1 dirname | sort -u); do \
-	  CGO_ENABLED=0 $(GO) test -c -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
+	  CGO_ENABLED=0 $(GO) test -c -tags integration -vet=off -fuzz Fuzz -o $(FUZZER) ./$$package; \
 	  for target in $$(cd $$package && $(FUZZER) -test.list '^Fuzz' | grep '^Fuzz'); do \
 	    echo "fuzz $$package $$target"; \
 	    (cd $$package && $(FUZZER) -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZTIME) \

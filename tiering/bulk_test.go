@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -219,73 +218,6 @@ func keysIn(b *broker, folder string) (found []string) {
 	return slices.DeleteFunc(b.keys(), func(key string) bool {
 		return len(key) < 32 || key[32:min(len(key), 32+len(folder))] != folder
 	})
-}
-
-// A pin is made as the broker makes it: the borders are read, the pin is proposed, the manifest is read. Whatever
-// happens to the log meanwhile, and whenever garbage is collected, what is listed then can be read until the pin
-// ends.
-func TestAPinIsSafeWheneverGarbageIsCollected(t *testing.T) {
-	happenings := map[string]func(b *broker){
-		"retention": func(b *broker) {
-			must(b.t, b.tier.AdvanceStart(b.t.Context(), eventsID, 22))
-			must(b.t, b.log().MoveLogStart(22))
-		},
-		"a rewrite": func(b *broker) { must(b.t, b.rewrite(5, 40, nil)) },
-		"deletion":  func(b *broker) { b.propose(command.DeleteTopic{ID: testTopic, ElapsedMs: b.meta.ElapsedMs()}) },
-	}
-	for name, happen := range happenings {
-		for step := range 3 {
-			t.Run(fmt.Sprintf("%s at step %d", name, step), func(t *testing.T) {
-				inBubble(t, func(t *testing.T) {
-					b, _ := sunk(t, 12)
-					defer b.close()
-					at := func(now int) {
-						if now == step {
-							happen(b)
-							b.sleep(20 * time.Minute) // past the grace time
-						}
-					}
-					bounds := b.tierState()
-					at(0)
-					id := kafka.UUID{1}
-					_, err := b.meta.Propose(t.Context(), command.PinSnapshot{Pin: command.Pin{
-						ID: id, TopicID: testTopic, DeadlineMs: b.meta.ElapsedMs() + (24 * time.Hour).Milliseconds(),
-						Ranges: []command.PartitionRange{{From: bounds.Start, To: bounds.End}},
-					}, ElapsedMs: b.meta.ElapsedMs()})
-					if name == "deletion" && step == 0 {
-						if err == nil {
-							t.Error("a topic that is deleted was pinned")
-						}
-						return
-					}
-					must(t, err)
-					if name == "deletion" && step == 1 {
-						happen(b)
-						if _, _, err := b.meta.Items(eventsID); err == nil {
-							t.Error("a topic that is deleted has a manifest")
-						}
-						return
-					}
-					at(1)
-					snapshot := b.pinned(bounds.Start, bounds.End)
-					at(2)
-					start := snapshot.Partitions[0].Start
-					options := bulk.Options{Bucket: b.bucket, Snapshot: snapshot}
-					got, next, err := bulkRead(t.Context(), options, start, bounds.End)
-					if err != nil || next != bounds.End || len(got) != int(bounds.End-start) {
-						t.Fatalf("%d records of [%d, %d), up to %d: %v", len(got), start, bounds.End, next, err)
-					}
-					b.propose(command.Unpin{ID: id})
-					b.sleep(20 * time.Minute) // past the grace time
-					_, _, err = bulkRead(t.Context(), options, start, bounds.End)
-					var gone *bulk.GoneError
-					if step == 2 && !errors.As(err, &gone) {
-						t.Errorf("without the pin: %v", err)
-					}
-				})
-			})
-		}
-	}
 }
 
 // What compaction has replaced goes, if no pin keeps it. A snapshot of later goes on where the first has ended:

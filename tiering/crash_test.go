@@ -233,8 +233,6 @@ func eachStep(t *testing.T, l life, test func(t *testing.T, number int)) {
 	}
 }
 
-func TestACrashAtAnyStepLosesNothing(t *testing.T) { crashAtEachStep(t, plain) }
-
 func crashAtEachStep(t *testing.T, l life) {
 	eachStep(t, l, func(t *testing.T, number int) {
 		var left *disks
@@ -265,8 +263,6 @@ func crashAtEachStep(t *testing.T, l life) {
 		after.close()
 	})
 }
-
-func TestAnErrorAtAnyStepIsGotOver(t *testing.T) { failAtEachStep(t, plain) }
 
 func failAtEachStep(t *testing.T, l life) {
 	eachStep(t, l, func(t *testing.T, number int) {

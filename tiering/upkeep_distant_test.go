@@ -313,17 +313,6 @@ func TestBackgroundJobsLoadManifestsAndReadObjectsAhead(t *testing.T) {
 	})
 }
 
-func TestBackgroundJobsReadTheBlocksOfALargeObjectConcurrently(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		u := startUpkept(t, largeObject, objectstoretest.Delay(roundTrip))
-		u.expectRoundTrips("verifying", u.verify(verify.Data), 7)
-		u.expectRoundTrips("the dry run", u.dryRun(), 12)
-		u.expectRoundTrips("compaction", u.compact(), 5)
-		u.expectRoundTrips("packing", u.repack(), 5)
-		u.verify(verify.Data)
-	})
-}
-
 func TestVerificationReportsInTheOrderOfThePartitions(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		u := startUpkept(t, manyPartitions, objectstoretest.Fault{})

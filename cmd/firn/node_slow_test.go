@@ -3,6 +3,11 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -46,5 +51,41 @@ func TestCommandsAgainstANode(t *testing.T) {
 		{"the metadata quorum of a single node", testQuorum},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, s) })
+	}
+}
+
+func TestTheDemoShowsWhatItPromises(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "demo")
+	got := firn(t, "", "demo", "--dir", dir, "-f", "json")
+	var summary struct {
+		Events        int
+		Keys          int
+		Objects       int64
+		Same          bool
+		Remote        int64 `json:"remote_end_offset"`
+		DayStart      int64 `json:"day_start_offset"`
+		LocalBytes    int64 `json:"local_bytes"`
+		RemoteBytes   int64 `json:"remote_bytes"`
+		PlainBytes    int64 `json:"plain_bytes"`
+		EventBytes    int64 `json:"event_bytes"`
+		LocalStartsAt int64 `json:"local_start_offset"`
+		DayEndsAt     int64 `json:"day_end_offset"`
+		RestoredEnd   int64 `json:"restored_end_offset"`
+	}
+	if err := json.Unmarshal([]byte(got.out), &summary); err != nil || got.status != 0 {
+		t.Fatalf("status %d, error %q, printed %q", got.status, got.err, got.out)
+	}
+	if summary.Events != 27004 || summary.Keys != 3148 || !summary.Same || summary.Objects < 25 || summary.Objects > 35 ||
+		summary.Remote < 25000 || summary.LocalStartsAt != summary.Remote || summary.DayEndsAt-summary.DayStart != 767 ||
+		summary.LocalBytes >= summary.PlainBytes || summary.PlainBytes < summary.EventBytes ||
+		summary.RemoteBytes > summary.PlainBytes/5 || summary.Remote >= 27004 || summary.RestoredEnd != 27004 {
+		t.Errorf("%+v", summary)
+	}
+	verify := firn(t, "", "log", "verify", filepath.Join(dir, "log"), filepath.Join(dir, "bucket"))
+	if verify.status != 0 || !strings.Contains(verify.out, fmt.Sprintf("%d records", summary.Events)) {
+		t.Errorf("verify what it left: status %d, error %q, printed\n%s", verify.status, verify.err, verify.out)
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) == 0 {
+		t.Errorf("--dir holds %v, error %v", entries, err)
 	}
 }

@@ -1,3 +1,3 @@
 // Package erasure tests, in fake time, that an erasure leaves no copy of a record in a cluster or its bucket.
-// All but its quick scenarios need the build tag integration.
+// Its scenarios need the build tag integration.
 package erasure

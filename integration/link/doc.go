@@ -1,3 +1,3 @@
 // Package link tests links between two clusters of whole nodes, in fake time.
-// All but its quick scenarios need the build tag integration.
+// Its scenarios need the build tag integration.
 package link

@@ -1,3 +1,3 @@
 // Package readreplica tests read replicas and their sources as whole nodes, in fake time.
-// All but its quick scenarios need the build tag integration.
+// Its scenarios need the build tag integration.
 package readreplica

@@ -1,3 +1,3 @@
 // Package repair tests, in fake time, how a cluster finds damaged segments, objects and checkpoints, and repairs them
-// from an intact copy. All but its quick scenarios need the build tag integration.
+// from an intact copy. Its scenarios need the build tag integration.
 package repair

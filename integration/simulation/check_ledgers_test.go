@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // ledgers compares each partition with what was acknowledged or read.

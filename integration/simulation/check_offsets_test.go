@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // offsetsInOrder checks the order of each replica's offsets, and that those of a leader only grow.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // checkers judge the cluster, whatever the workloads are. The expensive ones are drawn.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // firewall keeps other nodes from connecting to a broker. Clients reach it, and so do the responses to its heartbeats.

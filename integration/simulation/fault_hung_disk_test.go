@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // hungDisk blocks the syncs of a node's log disk, its metadata disk, or both.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // lostNode ends a node that stays down until after the liveness phase, so that other faults hit a reduced cluster.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // pauseProcess stops a process as SIGSTOP does. Its connections stay open, and it resumes with what it knew before.

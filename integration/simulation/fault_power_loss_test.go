@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // powerLoss ends a machine without a word to its peers. Writes that were not flushed may be lost or torn.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // remount detaches a volume and mounts it again without a reboot, often before anybody has noticed.

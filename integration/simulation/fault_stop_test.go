@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // cleanStop shuts a node down and starts it again.

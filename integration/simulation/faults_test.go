@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // faults happen to nodes, disks, the network, clocks and the bucket, or are an operator's work.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // dedicatedControllers gives the votes of one or all of the first three brokers to nodes that are no brokers.

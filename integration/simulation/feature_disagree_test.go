@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // filesDisagree gives one broker other values of cluster-wide settings. None of them may cost a record: the cluster

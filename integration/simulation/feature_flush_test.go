@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // flushPolicy replaces the default policy, auto.

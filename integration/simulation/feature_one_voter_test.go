@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // oneVoter leaves the metadata to one of the brokers, which nobody fences while it restarts.

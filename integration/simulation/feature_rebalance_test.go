@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // automaticRebalance has the controller replace brokers that stay away for a few sessions.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // smallFetches has followers copy a backlog in many steps, between which faults happen.

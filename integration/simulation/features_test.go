@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // features shape the cluster and its settings.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // newBroker adds a broker to the running cluster. Reassignments may then give it replicas.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 import (
@@ -26,7 +28,7 @@ var (
 )
 
 // TestSeed runs one seed. `make simulate` runs many, each in a process of its own. Without -seed, as under
-// `go test ./...`, it runs a small plan: a failure of a full one could not be replayed there.
+// `make integration`, it runs a small plan: a failure of a full one could not be replayed there.
 func TestSeed(t *testing.T) {
 	p := plan{seed: *seedFlag, with: names(*withFlag), without: names(*withoutFlag), overlay: *overlayFlag}
 	if p.minimal = *minimalFlag; !given("seed") {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package simulation
 
 // workloads are the clients. They tell the ledgers what they write and read, and check what only they know.

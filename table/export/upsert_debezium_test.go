@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
-	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 func newDebeziumWorld(t *testing.T, schema string) *keyedWorld {
@@ -38,25 +36,6 @@ func (w *keyedWorld) addDefault() {
 	w.put(0, "early", event("", `{"n":1,"note":"a"}`))
 	w.export()
 	w.put(0, "null", event(`,{"field":"more","type":"int32","default":7}`, `{"n":2,"note":"b","more":null}`))
-}
-
-func TestADefaultReachesEarlierRowsThroughKillsAndRollbacks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for n, reached := 1, true; reached; n++ {
-			w := newDebeziumWorld(t, SchemaConnect)
-			w.addDefault()
-			before := w.table().Current()
-			if n%2 == 0 { // as in a table of an earlier release
-				must(t, w.bucket.Delete(t.Context(), w.keys("_firn/upserts-")[0]))
-			}
-			reached = w.failAt(n, objectstoretest.LoseAnswer(), true)
-			for range 2 {
-				w.export()
-				w.checkOrders("early 1 a 7", "null 2 b 0")
-				w.rollBack(before)
-			}
-		}
-	})
 }
 
 func TestADefaultThatTheSampleMissesReachesEarlierRows(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // build builds the test binary. It returns the options with its path, and without the overlay if that does not fit.
 func build(o options, out io.Writer) (options, error) {
 	o.binary = filepath.Join(o.directory, "test")
-	arguments := []string{"test", "-c", "-vet=off", "-tags", "breakages", "-o", o.binary}
+	arguments := []string{"test", "-c", "-vet=off", "-tags", "integration,breakages", "-o", o.binary}
 	if o.overlay {
 		index, err := writeOverlay(o)
 		switch {

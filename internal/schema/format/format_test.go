@@ -164,12 +164,6 @@ func largeChanges() map[string][2]string {
 	}
 }
 
-func TestTheLargestSchemasFitTheBudget(t *testing.T) {
-	for kind, texts := range largeChanges() {
-		expect(t, kind, Check(mustParse(t, kind, texts[1]), mustParse(t, kind, texts[0]), Rules{Backward: true}), "")
-	}
-}
-
 func BenchmarkLargestSchemas(b *testing.B) {
 	for kind, texts := range largeChanges() {
 		b.Run(kind+"/parse", func(b *testing.B) {

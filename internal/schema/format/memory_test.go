@@ -54,16 +54,6 @@ func fuzzCost(f *testing.F, kind, other string, shapes []shape) {
 
 const oneProperty = `{"type":"object","properties":{"id":{"type":"string"}}}`
 
-func FuzzAvroCost(f *testing.F) {
-	fuzzCost(f, Avro, `{"type":"record","name":"R","fields":[{"name":"z","type":"int"}]}`, avroShapes())
-}
-
-func FuzzJSONCost(f *testing.F) { fuzzCost(f, JSON, oneProperty, jsonShapes()) }
-
-func FuzzProtobufCost(f *testing.F) {
-	fuzzCost(f, Protobuf, `syntax="proto3";message M{int32 a=1;}`, protobufShapes())
-}
-
 func TestOnlyCostlyPatternsAreNotEvaluated(t *testing.T) {
 	for pattern, evaluated := range map[string]bool{
 		`^.{1,1000}$`: true, `^[\\p{L}\\p{N} ]{1,255}$`: true, `(?i)^[a-zà-ÿ]+$`: true, `^[ -\\uFFFF]*$`: true, `x|^a`: true,

@@ -1,0 +1,121 @@
+//go:build integration
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/metastore/command"
+)
+
+func TestWindowSelectsWhatAFullScanDoes(t *testing.T) {
+	t.Parallel()
+	r, random := newWindowRig(t, command.Level9, shortSegments), rand.New(rand.NewPCG(7, 9))
+	r.disorder(random, 0, 15)
+	oldEnd := r.evict()
+	raise := kmsg.NewPtrUpdateFeaturesRequest()
+	raise.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: command.Feature, MaxVersionLevel: command.Level10, UpgradeType: 1}}
+	r.await("the feature level", func() bool {
+		response, err := raise.RequestWith(t.Context(), r.plain)
+		return err == nil && response.ErrorCode == 0
+	})
+	r.disorder(random, 15, 45)
+	remoteEnd, bounded := r.evict(), 0
+	for file, tail := range r.tails() {
+		if tail.TimeBounds.Min.Known {
+			if bounded++; tail.BaseOffset < oldEnd {
+				t.Errorf("%s has time bounds below level 10", file)
+			}
+		}
+	}
+	if bounded < 5 {
+		t.Fatalf("only %d segments have time bounds", bounded)
+	}
+	r.disorder(random, 45, 50)
+	check := func(windows int) int {
+		all := r.consume("")
+		r.checkWindow(all, remoteEnd, math.MinInt64, windowEpoch+3*hourMs, "")
+		r.checkWindow(all, remoteEnd, -30*hourMs, hourMs, "")
+		r.checkWindow(all, remoteEnd, windowEpoch+40*hourMs, math.MaxInt64, "")
+		for range windows { // each starts at a record, or ends at or just after one
+			at, length := all[random.IntN(len(all))].Timestamp+random.Int64N(2), 1+random.Int64N(4*hourMs)
+			since := at - length*random.Int64N(2)
+			r.checkWindow(all, remoteEnd, since, since+length, "")
+		}
+		return len(all)
+	}
+	before := check(15)
+	r.ok(t, "", "topic alter t -c cleanup.policy=compact")
+	r.ok(t, "", "topic compact t --http "+r.http)
+	if after := check(5); after >= before {
+		t.Errorf("compaction has left %d of %d records", after, before)
+	}
+	r.tails()
+}
+
+// The other objects are deleted, so a reader that needs one fails.
+func TestWindowOfAnHourNeedsOnlyTheSegmentsThatOverlapIt(t *testing.T) {
+	t.Parallel()
+	for level, lateness := range map[int]string{command.Level10: "", command.Level9: "10m"} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			t.Parallel()
+			const segmentHours, since = 120, windowEpoch + 1210*hourMs
+			r, want := newWindowRig(t, level, "-c segment.ms=1000"), 1
+			for first := int64(0); first < 365*24; first += segmentHours {
+				timestamps := make([]int64, segmentHours)
+				for i := range timestamps {
+					timestamps[i] = windowEpoch + (first+int64(i))*hourMs
+				}
+				if first == 50*segmentHours && lateness == "" {
+					timestamps[7], want = since+1, 3
+				}
+				r.batch(r.plain, timestamps...)
+			}
+			remoteEnd := r.evict()
+			if lateness == "" {
+				r.batch(r.plain, since+2)
+			}
+			all, deleted := r.consume("--meta-only --from-bucket --http "+r.http), 0
+			all = append(all, r.consume(fmt.Sprint("-o ", all[len(all)-1].Offset+1))...)
+			for file, tail := range r.tails() {
+				if entry := tail.Entry(); entry.MaxTimestamp < since || entry.MinTimestamp >= since+hourMs {
+					r.must(os.Remove(file))
+					deleted++
+				}
+			}
+			if got := r.checkWindow(all, remoteEnd, since, since+hourMs, lateness); got != want || deleted < 71 {
+				t.Errorf("selected %d records without %d segments, want %d", got, deleted, want)
+			}
+		})
+	}
+}
+
+func TestWindowSkipsABackfillDespiteTheTimesOfItsMarkers(t *testing.T) {
+	t.Parallel()
+	r := newWindowRig(t, command.Level10, strings.Replace(shortSegments, "=24", "=36", 1))
+	for hour := range int64(16) {
+		r.transaction(kgo.TryCommit, windowEpoch+hour*hourMs)
+	}
+	r.evict()
+	export := func(flags string) (done struct {
+		Rows        int
+		BucketBytes int `json:"bucket_bytes"`
+	},
+	) {
+		r.must(json.Unmarshal([]byte(r.ok(t, "", "export t -f json --from-bucket --to "+t.TempDir()+flags)), &done))
+		return done
+	}
+	all, hour := export(""), export(fmt.Sprint(" --until 1h --since ", windowEpoch+13*hourMs))
+	if hour.Rows != 1 || hour.BucketBytes == 0 || hour.BucketBytes > all.BucketBytes/4 {
+		t.Errorf("one hour takes %+v, and all take %+v", hour, all)
+	}
+}
