@@ -344,7 +344,7 @@ type reservation struct {
 	leaderEpoch kafka.LeaderEpoch
 	lowest      int64 // lower bound on the base offset of the uploaded object
 	deadlineMs  int64
-	rewrite     bool // the object may replace manifest items, and may be a part of the manifest instead of a segment
+	rewrite     bool // for a rewritten segment or a sealed manifest object, not a new segment
 }
 
 func (r reservation) encode() []byte {

@@ -138,7 +138,8 @@ func (c *Coordinator) serveFor(user, transactionalID string, event func(Transact
 	return cl.promise
 }
 
-// locked calls do with the locked registry of a transactional id. It fails if this broker does not serve the id.
+// locked locks the registry of the __transaction_state partition that owns transactionalID, and passes it to do. It
+// fails if this broker does not serve that partition.
 func (c *Coordinator) locked(transactionalID string, do func(*registry)) error {
 	shard, err := c.runtime.Find(transactionalID)
 	if err != nil {

@@ -149,7 +149,8 @@ func Change(partitions []*Partition, index int) *Partition {
 	return &changed
 }
 
-// WithConfigs returns a copy of the topic with new settings. The copy retains configs.
+// WithConfigs returns a copy of the topic with its settings replaced by configs. The map is not cloned, so the caller
+// must not modify it afterwards.
 func (t *Topic) WithConfigs(configs map[string]string) *Topic {
 	next := *t
 	next.Configs = configs

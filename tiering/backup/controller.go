@@ -74,7 +74,7 @@ type controller struct {
 	damaged     bool          // an object is missing or corrupt, and no new restore point has repaired the backup yet
 	lateBefore  time.Duration // how long the previous controller went without a complete restore point
 	completeAt  time.Time     // start of the last complete round, or of the term if there was none
-	completed   bool          // a round of this term was complete
+	completed   bool          // this controller has taken a complete restore point since its election
 	problem     error         // why the last round failed, or nil
 }
 

@@ -36,9 +36,9 @@ type Quorum interface {
 
 // Ownership decides whether the cluster may write checkpoints. owner.Guard implements it.
 type Ownership interface {
-	// Inspect checks ownership in the bucket, and returns ErrNotOwner if nothing may be written. lost is true if the
-	// bucket lacks the last recorded checkpoint, or an operator has adopted it. The next checkpoint is then due at once
-	// and must not rely on earlier checkpoints.
+	// Inspect checks that the cluster owns the bucket, and returns ErrNotOwner if nothing may be written. lost is true if
+	// the bucket lacks the last checkpoint recorded in the metadata, or if an operator has accepted the bucket with `firn
+	// tier adopt`. The next checkpoint is then due at once and must not rely on earlier checkpoints.
 	Inspect(ctx context.Context) (lost bool, err error)
 	// Advance obtains the right to write one checkpoint.
 	Advance(ctx context.Context) error

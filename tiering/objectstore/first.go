@@ -5,7 +5,7 @@ import (
 	"io/fs"
 )
 
-// shortPage is the listing page size that FirstKey requests. It is more than one because a page may contain folder
+// shortPage is the listing page size that FirstKey requests. It is more than one because a page may contain directory
 // marker objects, which listings skip.
 const shortPage = 10
 

@@ -17,7 +17,7 @@ import (
 type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
-	dirs    map[string]int // how many objects lie below each folder
+	dirs    map[string]int // how many objects lie below each directory
 	history memoryHistory
 }
 

@@ -35,14 +35,14 @@ const (
 type Directory struct {
 	fs      vfs.FS
 	dir     string
-	scratch string    // folder for this Directory's temporary files
+	scratch string    // directory for this Directory's temporary files
 	lock    io.Closer // file lock that marks scratch as in use
 
 	mu      sync.Mutex               // guards the fields below
 	serial  int64                    // number of the most recent temporary file
 	writers map[string]chan struct{} // locked keys; each channel is closed on unlock
 	users   map[string]int           // writes in progress per path; prune keeps these paths
-	durable map[string]struct{}      // folders whose whole path from dir is known to be synced
+	durable map[string]struct{}      // directories whose whole path from dir is known to be synced
 }
 
 var _ objectstore.Bucket = (*Directory)(nil)

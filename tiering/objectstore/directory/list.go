@@ -15,7 +15,7 @@ import (
 func (d *Directory) List(
 	ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error,
 ) error {
-	dir := "" // the deepest folder that contains all keys with this prefix
+	dir := "" // the deepest directory that contains all keys with this prefix
 	if slash := strings.LastIndexByte(prefix, '/'); slash >= 0 {
 		dir = prefix[:slash]
 	}

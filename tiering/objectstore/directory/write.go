@@ -153,7 +153,7 @@ func (d *Directory) place(temp, key string) error {
 	if err == nil {
 		err = d.fs.Rename(temp, d.path(key))
 	}
-	if errors.Is(err, fs.ErrNotExist) { // another process removed a folder that had become empty
+	if errors.Is(err, fs.ErrNotExist) { // another process removed a directory that had become empty
 		d.forget(dirs)
 		if err = d.makeDirs(dirs); err == nil {
 			err = d.fs.Rename(temp, d.path(key))
@@ -353,7 +353,7 @@ func (d *Directory) releaseKey(key string, done chan struct{}) {
 	close(done)
 }
 
-// use adds change (1 or -1) to the number of writes that are using key and each of its folders. prune does not remove a
+// use adds change (1 or -1) to the number of writes that are using key and its directories. prune does not remove a
 // path that is in use.
 func (d *Directory) use(key string, dirs []string, change int) {
 	d.mu.Lock()
