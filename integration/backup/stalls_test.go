@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,8 +46,15 @@ func TestPointsContinueBesideABrokerWhoseStoreHangs(t *testing.T) {
 }
 
 func TestHealthKeepsWarningOfALateBackupUnderANewController(t *testing.T) {
+	t.Run("the controller leads", func(t *testing.T) { replaceLateController(t, 0) })
+	t.Run("another broker leads", func(t *testing.T) { replaceLateController(t, 2) })
+}
+
+// replaceLateController puts the controller at a position in the only partition's list of replicas.
+func replaceLateController(t *testing.T, position int) {
 	inCluster(t, 3, nil, func(c *testbed.Cluster) {
-		create(c, "t", 1)
+		replicas := slices.Insert(c.Others(c.Controller()), position, c.Controller())
+		c.CreateOn(replicas, "t", map[string]string{"remote.storage.enable": "true"})
 		c.Sleep(aPoint)
 		onAllNodes(c, refuseBackup())
 		write(c, c.Client(), "t", 0, "a")

@@ -120,12 +120,28 @@ func (r *round) drop(broker kafka.BrokerID, reason string) {
 	}
 }
 
+// tellOthers sends a check to the brokers that lead no partition, without waiting for them. After a failover, they may
+// be the only ones that can tell the next controller how late the backup is.
+func (r *round) tellOthers(ctx context.Context, s step) {
+	s.Round = r.id
+	steps := map[kafka.BrokerID]step{}
+	for _, broker := range r.options.Metadata.Image().Brokers {
+		if !slices.Contains(r.brokers, broker.ID) {
+			steps[broker.ID] = s
+		}
+	}
+	r.exchange.call(ctx, steps, 0)
+}
+
 // check polls the brokers before any of them pauses its high watermarks, so that a dead broker does not cause a useless
 // pause. It reports whether the newest restore point is still current.
 func (r *round) check(ctx context.Context) (unchanged bool, err error) {
 	r.mu.Lock()
 	s := step{Action: actionCheck, Committed: r.committed, Damaged: r.damaged, Late: r.sinceComplete()}
 	r.mu.Unlock()
+	if s.Late >= quietFor {
+		r.tellOthers(ctx, s)
+	}
 	results := r.call(ctx, s, checkTimeout)
 	unchanged = r.settled && len(r.problems) == 0
 	r.mu.Lock()
