@@ -76,8 +76,8 @@ func Command() *cobra.Command {
 			"  firn produce orders --schema orders-value -i orders.jsonl\n" +
 			"  firn produce blobs -f raw -i photo.jpg --sync\n" +
 			"  firn produce framed -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
-			"  firn consume from -f json | firn produce to -f json\n" +
-			"  firn consume -r . -f json | firn produce -f json -b other:9092   # copy all topics",
+			"  firn consume from --isolation read_committed -f json | firn produce to -f json\n" +
+			"  firn consume -r . --isolation read_committed -f json | firn produce -f json -b other:9092",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
