@@ -72,7 +72,7 @@ func occupiedError(occupants []kafka.UUID) error {
 		return nil
 	}
 	ids := strings.Join(hexIDs(occupants), ",")
-	return fmt.Errorf("this node has no data, but firn.object.store has records of cluster %s: if that cluster's disks "+
+	return fmt.Errorf("this node has no data, but firn.object.store has data of cluster %s: if that cluster's disks "+
 		"are lost, run `firn restore --cluster %s` with this node's settings; to create an empty cluster beside it, set "+
 		"%s=%s, or use another prefix", ids, occupants[0].Hex(), settings.OtherClusters, ids)
 }

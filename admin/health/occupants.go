@@ -14,7 +14,7 @@ func (j *judge) occupants() {
 	}
 	all := strings.Join(first.Occupants, ",")
 	j.find("bucket_occupied", view.Warning, s,
-		"This cluster was created empty, but its object store has records of cluster "+all+", which nobody has restored.",
+		"This cluster was created empty, but its object store has data of cluster "+all+", which nobody has restored.",
 		"If that cluster's disks are lost, stop this one, move its directories away and run `firn restore --cluster "+
 			first.Occupants[0]+"`. If both clusters are intended, set `"+settings.OtherClusters+"="+all+
 			"` in the configuration or as a dynamic cluster default.")

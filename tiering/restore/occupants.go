@@ -10,7 +10,8 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Occupants returns the given clusters that have records in the bucket and that no finished restore has taken over.
+// Occupants returns the given clusters that have records in the bucket, or whose checkpoint shows records that were
+// still to be uploaded. It leaves out those that a finished restore has taken over.
 func Occupants(ctx context.Context, bucket objectstore.Bucket, clusters []kafka.UUID) ([]kafka.UUID, error) {
 	var occupants []kafka.UUID
 	for _, cluster := range clusters {
@@ -38,18 +39,24 @@ func isOccupant(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	if uploaded, err := hasRecords(ctx, bucket, cluster); uploaded || err != nil {
 		return uploaded, err
 	}
-	return hasInheritedSegments(ctx, bucket, cluster)
+	return checkpointShowsRecords(ctx, bucket, cluster)
 }
 
-// hasInheritedSegments reports whether a restored cluster's checkpoint lists segments from a predecessor, and the
-// cluster still owns them.
-func hasInheritedSegments(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
+// checkpointShowsRecords reports whether a cluster's checkpoint has a tiered topic that the cluster created and wrote
+// to, or lists segments from a predecessor that the cluster still owns.
+func checkpointShowsRecords(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	read, err := checkpoint.Read(ctx, bucket, cluster)
 	if errors.Is(err, checkpoint.ErrNone) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
+	}
+	written := func(p checkpoint.Partition) bool { return p.Tiered && p.Watermark.Offset > p.Start }
+	for i := range read.Topics {
+		if topic := &read.Topics[i]; len(topic.Origins) == 0 && slices.ContainsFunc(topic.Partitions, written) {
+			return true, nil
+		}
 	}
 	topics := slices.Clone(read.Topics)
 	for i := range read.Deleted {
