@@ -85,6 +85,10 @@ func (l *Log) ReadBytes(request ReadRequest) ([]byte, error) {
 	return batches, err
 }
 
+func (r ReadRequest) needsAborted(result ReadResult) bool {
+	return r.WithAborted && r.Tally == nil && result.Size > 0
+}
+
 func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 	offset := req.Offset
 	if l.hasNothingAt(offset, req.UpTo) {
@@ -109,7 +113,7 @@ func (l *Log) readFrom(req ReadRequest, resident bool) (ReadResult, error) {
 			result, err = view.read(req, offset, resident)
 		}
 		switch {
-		case err == nil && req.WithAborted && req.Tally == nil && result.Size > 0:
+		case err == nil && req.needsAborted(result):
 			if result, err = l.withAborted(result, view.segment, req.Offset); err != errSegmentRemoved {
 				return result, err
 			}

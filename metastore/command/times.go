@@ -4,7 +4,7 @@ import "slices"
 
 // At replaces the proposer's elapsed time in a command with the leader's, so that other nodes' clocks do not matter. A
 // deadline is shifted by the same amount.
-func At(cmd Command, elapsedMs int64) Command {
+func At(cmd Command, elapsedMs int64) Command { //nolint:gocyclo // one case for each command
 	switch c := cmd.(type) {
 	case DeleteTopic:
 		c.ElapsedMs = elapsedMs
