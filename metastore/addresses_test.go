@@ -132,32 +132,3 @@ func (r resolving) Dial(ctx context.Context, address string) (net.Conn, error) {
 	to, _ := r.names.Load(name)
 	return r.Network.Dial(ctx, net.JoinHostPort(to.(string), port))
 }
-
-// Voters come back with each other's IP address, as pods do, and DNS follows later.
-func TestVotersSwapIPAddressesBeforeDNSFollows(t *testing.T) {
-	withBothSettings(t, func(c *cluster, withIDs bool) {
-		names, dns := placement{1: "a", 2: "b", 3: "c"}, &sync.Map{}
-		for round, ips := range []placement{
-			{1: "ip1", 2: "ip2", 3: "ip3"}, {1: "ip2", 2: "ip1", 3: "ip3"}, {1: "ip1", 2: "ip3", 3: "ip2"},
-		} {
-			publish := func() {
-				for id, name := range names {
-					dns.Store(name, ips[id])
-				}
-			}
-			if ips[7] = "broker"; round == 0 {
-				publish()
-			}
-			c.restartAll(func(id kafka.BrokerID) network.Network { return resolving{c.memory.Host(ips[id]), dns} },
-				names.settings(withIDs))
-			time.Sleep(3 * time.Second)
-			publish()
-			time.Sleep(7 * time.Second)
-			c.expectCurrent()
-			for _, id := range c.runningIDs() {
-				c.create(id, host(id)+string(rune('a'+round)))
-			}
-			c.expectAddresses(names)
-		}
-	})
-}

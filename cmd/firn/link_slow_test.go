@@ -88,3 +88,19 @@ func TestTheLinkGuideKeepsAStandbyAndAnArchive(t *testing.T) {
 		t.Errorf("the archive has %q", got)
 	}
 }
+
+func TestLinkedSchemasAreReadOnlyUntilThePromotion(t *testing.T) {
+	source := startRegistry(t)
+	expect(t, 0, "schema add money money.avsc", "with id 1")
+	startRegistry(t)
+	expect(t, 0, "link create old --dry-run --from "+source.broker, "No errors")
+	expect(t, 1, "link check old", "does not exist", "--from")
+	expect(t, 0, "link create old --from "+source.broker)
+	expect(t, 0, "link status --wait")
+	expect(t, 0, "link check old --from "+source.broker, "No errors")
+	expect(t, 0, "topic describe _schemas", "read-only until `firn link promote old`")
+	expect(t, 0, "schema add money money.avsc", "with id 1")
+	expect(t, 1, "schema add pay pay.proto", "read-only", "firn link promote old _schemas")
+	expect(t, 0, "link promote old")
+	expect(t, 0, "schema add pay pay.proto", "with id 2")
+}

@@ -93,22 +93,6 @@ func TestStatusShowsTheTopicsThatADeletedLinkLeftReadOnly(t *testing.T) {
 	expect(t, 1, "link status old"+at, "does not exist")
 }
 
-func TestLinkedSchemasAreReadOnlyUntilThePromotion(t *testing.T) {
-	source := startRegistry(t)
-	expect(t, 0, "schema add money money.avsc", "with id 1")
-	startRegistry(t)
-	expect(t, 0, "link create old --dry-run --from "+source.broker, "No errors")
-	expect(t, 1, "link check old", "does not exist", "--from")
-	expect(t, 0, "link create old --from "+source.broker)
-	expect(t, 0, "link status --wait")
-	expect(t, 0, "link check old --from "+source.broker, "No errors")
-	expect(t, 0, "topic describe _schemas", "read-only until `firn link promote old`")
-	expect(t, 0, "schema add money money.avsc", "with id 1")
-	expect(t, 1, "schema add pay pay.proto", "read-only", "firn link promote old _schemas")
-	expect(t, 0, "link promote old")
-	expect(t, 0, "schema add pay pay.proto", "with id 2")
-}
-
 func TestLinkedUsersLogInWithTheirKafkaPasswords(t *testing.T) {
 	dump, source := readText(t, metadataDump), startLinkNode(t)
 	s := startSecured(t)

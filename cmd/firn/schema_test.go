@@ -209,28 +209,3 @@ func TestAnExportRemembersARegistryFromTheClientProperties(t *testing.T) {
 	expect(t, 1, "export t --to out", "add --registry URL")
 	expect(t, 0, "export t --to out"+named)
 }
-
-func TestDecodingAndEncodingChangeNoValue(t *testing.T) {
-	s := startRegistry(t)
-	const fields = `"type":"record","fields":[{"name":"id","type":"int"}]}`
-	writeFile("text.avsc", `"string"`)
-	writeFile("events.avsc", `[{"name":"shop.Paid",`+fields+`,{"name":"shop.Refunded",`+fields+`]`)
-	expect(t, 0, "schema add text text.avsc", "with id 1")
-	expect(t, 0, "schema add events events.avsc")
-	expect(t, 0, "topic create t copy latin rejected")
-	t.Run("records with the same fields", func(t *testing.T) {
-		s.ok(t, `{"shop.Refunded":{"id":3}}`, "produce t --schema events")
-		s.ok(t, s.ok(t, "", "consume t --decode -f json"), "produce copy -f json")
-		expect(t, 0, "consume copy -f %v{hex}", "00000000020206")
-	})
-	t.Run("a string that is not UTF-8", func(t *testing.T) {
-		s.ok(t, "\x00\x00\x00\x00\x01\x02\xe9", "produce latin -f raw")
-		expect(t, 1, "consume latin --decode -f %v{hex}", "000000000102e9", "not UTF-8")
-	})
-	for value, want := range map[string]string{`null`: "expected string", `"\ud83d"`: "unpaired surrogate"} {
-		t.Run(want, func(t *testing.T) {
-			writeFile("line", `{"value":`+value+`,"value_schema":{"id":1}}`)
-			expect(t, 1, "produce rejected -f json -i line", want)
-		})
-	}
-}

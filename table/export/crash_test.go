@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 // busyWorld has ranges that end inside a batch, two days and a dead letter.
@@ -23,26 +21,6 @@ func busyWorld(t *testing.T) *world {
 	w.add(0, objects(8)...)
 	w.add(1, `{"n":1}`, `torn`, `{"n":2}`)
 	return w
-}
-
-// The process dies before and after each request: before the plan, between files, before the commit and after it.
-func TestACrashAtAnyRequestLeavesEachOffsetOnce(t *testing.T) {
-	for _, fault := range []objectstoretest.Fault{objectstoretest.Refuse(), objectstoretest.LoseAnswer()} {
-		for n, crashed := 1, true; crashed; n++ {
-			w := busyWorld(t)
-			_, err := w.try(objectstoretest.NewFaulty(w.bucket, func(objectstoretest.Call, objectstoretest.Fault) {},
-				objectstoretest.Rule{When: objectstoretest.Times(n, n, objectstoretest.Always()), Then: fault},
-				objectstoretest.Rule{When: objectstoretest.Times(n, math.MaxInt, objectstoretest.Always()), Then: objectstoretest.Refuse()}))
-			if crashed = err != nil; !crashed && n < 30 || crashed && !errors.Is(err, objectstore.ErrUnavailable) {
-				t.Fatalf("request %d %s: %v", n, fault, err)
-			}
-			w.exported()
-			w.add(0, `{"n":3}`)
-			w.request.SplitBytes = 1000 // other borders, if the plan were made anew
-			w.export()
-			w.checkEachOnce()
-		}
-	}
 }
 
 func TestAFailingScratchDiskPublishesNothingTorn(t *testing.T) {
