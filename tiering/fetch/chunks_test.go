@@ -16,7 +16,8 @@ func TestManyReadersOfAChunkShareOneRequest(t *testing.T) {
 		r := newRemote(t)
 		r.bigSegment(3)
 		r.delay = 100 * time.Millisecond
-		reader := r.reader()
+		// With less memory, the chunk size depends on how many readers arrive before the first download starts.
+		reader := r.reader(func(o *Options) { o.MemoryBytes = 1024 * mib })
 		// Of readers that come at the same moment each may decode the manifest; those that come later have it.
 		if _, err := reader.options.Manifests.Get(t.Context(), tp); err != nil {
 			t.Fatal(err)
@@ -44,10 +45,6 @@ func TestManyReadersOfAChunkShareOneRequest(t *testing.T) {
 		}
 	})
 }
-
-// Data stays what it is while it is held, however much is read meanwhile.
-
-// Demand goes first: who waits for an answer does not wait for what is only read ahead.
 
 func TestAChunkThatArrivesDamagedIsAskedForOnceMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
