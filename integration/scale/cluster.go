@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strconv"
 	"strings"
@@ -92,7 +93,9 @@ func (c *Cluster) Seed(name string, partitions int, history History) kafka.Topic
 	c.Create(name+"-placement", int32(len(c.Hosts)))
 	c.Must(retry.Sleep(c.Context(), time.Second))
 	placement, _ := c.Image().Topic(name + "-placement")
-	id := kafka.NewUUID()
+	// The id decides which partitions share a checkpoint shard, so it must be the same in runs that are compared.
+	digest := sha256.Sum256([]byte(name))
+	id := kafka.TopicID(digest[:])
 	for first := 0; first < partitions; first += partitionsPerCommand {
 		topic := command.RestoredTopic{
 			ID: id, Name: name, First: int32(first), Origins: []kafka.UUID{c.Image().ClusterID},
