@@ -203,7 +203,7 @@ func testOldTimes(t *testing.T, s shell) {
 
 func testRetentionNote(t *testing.T, s shell) {
 	for flags, want := range map[string]string{
-		"":                     "once their timestamps are 7 days old; to keep them forever: firn topic alter kept-0 -c retention.ms=-1\n",
+		"":                     "once their timestamps are 7 days old; to keep them forever: firn topic alter kept-0 kept-1 -c retention.ms=-1\n",
 		" -c segment.ms=60000": "once their timestamps are 7 days old",
 		" -c retention.ms=-1":  "", " -c retention.ms=3600000": "", " -c cleanup.policy=compact": "",
 	} {
