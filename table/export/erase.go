@@ -68,6 +68,9 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 		return 0, errors.New("S3 Tables does not let firn delete a table's files: set firn.export.table= for the topic, " +
 			"and delete the rows or the table with another engine")
 	}
+	if err := e.Table.protectFiles(ctx, request.Layout.Properties); err != nil {
+		return 0, err
+	}
 	if err := x.findLost(ctx); err != nil {
 		return 0, err
 	}

@@ -267,3 +267,15 @@ func TestErasureCountsDeadLetters(t *testing.T) {
 		}
 	}
 }
+
+func TestErasureFollowsGCDisabledInTheSameRun(t *testing.T) {
+	w := newSecretWorld(t, ModeAppend)
+	before := w.keys("data/")
+	w.request.Layout.Properties = map[string]string{iceberg.PropertyGC: "false"}
+	if _, err := w.erase(w.bucket, w.order()); err == nil || !strings.Contains(err.Error(), "gc.enabled is false") {
+		t.Errorf("the erasure returned %v", err)
+	}
+	if after := w.keys("data/"); !slices.Equal(after, before) {
+		t.Errorf("the data files changed from %q to %q", before, after)
+	}
+}
