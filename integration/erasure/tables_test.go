@@ -3,6 +3,8 @@
 package erasure
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -92,4 +94,88 @@ func TestErasureReachesTheTableOfATopicThatComesBackUnderAnotherName(t *testing.
 		testbed.ExpectEqual(t, "erased rows", e.expectErased().TableRows, int64(len(e.doomed)))
 		e.AwaitRows("web.t", len(e.kept))
 	}, "firn.tier.upload.deadline.ms=10000")
+}
+
+// withTable runs a node whose topic t has 20 records in the table web.t.
+func withTable(t *testing.T, body func(*testbed.Cluster, *testbed.LogLines)) {
+	settings := []string{"firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000"}
+	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
+		logs := c.KeepLogs()
+		c.Begin(1)
+		c.CreateTopic("t", 1, map[string]string{"remote.storage.enable": "true"})
+		c.ProduceBatches("t", 0, 0, 20)
+		c.Configure(1, "t", testbed.ExportedTo("web.t")...)
+		c.AwaitRows("web.t", 20)
+		body(c, logs)
+	})
+}
+
+func eraseOneRecord(c *testbed.Cluster) {
+	c.Helper()
+	if status, body := c.HTTP(1, "POST", view.PathErase+"/t?format=offsets", "0:7\n"); status != 200 {
+		c.Fatal(status, body)
+	}
+}
+
+// awaitErasure waits until the erasure's status has some words. It fails if the erasure is done without them.
+func awaitErasure(c *testbed.Cluster, words string) {
+	c.Helper()
+	c.Within(10*time.Minute, "the erasure's status has "+words, func() bool {
+		_, body := c.Get(1, view.PathErasures)
+		return strings.Contains(body, words) || strings.Contains(body, `"state":"done"`)
+	})
+	c.ExpectResponse(1, "GET "+view.PathErasures, 200, words)
+}
+
+func TestTablesThatTheCatalogDoesNotFindHoldUpAnErasure(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		c.Exports.NotFound.Store(true)
+		eraseOneRecord(c)
+		awaitErasure(c, "the table was not found")
+		c.Exports.NotFound.Store(false)
+		awaitErasure(c, `"table":"web.t","table_rows":1`)
+		c.AwaitRows("web.t", 19)
+	})
+}
+
+func TestTablesThatAreNamedDuringAnErasureLetItFinish(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		c.Configure(1, "t", "firn.export.table=sick.fails")
+		eraseOneRecord(c)
+		awaitErasure(c, "out of order")
+		c.Configure(1, "t", "firn.export.table=web.new")
+		awaitErasure(c, `"state":"done"`)
+		c.AwaitRows("web.new", 19)
+	})
+}
+
+func TestTablesInAFormerWarehouseAreReported(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, logs *testbed.LogLines) {
+		settings := slices.Clip(c.Member(1).Settings)
+		for _, step := range []struct {
+			path  string
+			warns bool
+		}{{"/lake/", false}, {"/lake/second", true}, {"/lake/second", true}} {
+			c.Member(1).Settings = append(settings, "firn.export.warehouse="+testbed.SharedStore+step.path)
+			c.Restart(1)
+			c.Sleep(10 * time.Second)
+			if _, warnings := logs.Take(); strings.Contains(fmt.Sprint(warnings), "warehouse has changed") != step.warns {
+				c.Errorf("%+v: %q", step, warnings)
+			}
+		}
+		eraseOneRecord(c)
+		awaitErasure(c, "earlier tables named web.t")
+		c.AwaitRows("second.web.t", 19)
+	})
+}
+
+func TestTablesInAFormerWarehouseLoseErasedRows(t *testing.T) {
+	t.Skip("open defect: the metadata does not record a table's location")
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		c.Member(1).Settings = append(c.Member(1).Settings, "firn.export.warehouse="+testbed.SharedStore+"/lake/second")
+		c.Restart(1)
+		eraseOneRecord(c)
+		awaitErasure(c, `"state":"done"`)
+		c.AwaitRows("web.t", 19)
+	})
 }

@@ -22,6 +22,7 @@ import (
 type Exports struct {
 	Off         bool // the nodes are embedded
 	BucketReads atomic.Int64
+	NotFound    atomic.Bool // loading a table fails as if its catalog had responded with 404
 }
 
 func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
@@ -38,13 +39,25 @@ func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 			if strings.HasPrefix(name, "sick/") {
 				return nil, fmt.Errorf("%s is out of order", name)
 			}
-			return &catalog.Handle{Catalog: TableIn(deps.Bucket, name)}, nil
+			return &catalog.Handle{Catalog: hidingCatalog{TableIn(deps.Bucket, name), &e.NotFound}}, nil
 		},
 		OpenBucket: func(context.Context, string) (objectstore.Bucket, func() error, error) {
 			return countedGetter{deps.Bucket, &e.BucketReads}, func() error { return nil }, nil
 		},
 	})
 	return deps
+}
+
+type hidingCatalog struct {
+	iceberg.Catalog
+	hides *atomic.Bool
+}
+
+func (h hidingCatalog) Load(ctx context.Context) (*iceberg.Table, error) {
+	if h.hides.Load() {
+		return nil, iceberg.ErrNoTable
+	}
+	return h.Catalog.Load(ctx)
 }
 
 type countedGetter struct {

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -48,6 +49,10 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 			return found || r.job.Table.DecodesKeys() && list.HasAlias(key)
 		},
 	})
+	// A 404 does not prove that there are no rows: it may come from a proxy, or from a catalog that hides the table.
+	if err == nil && r.destination.Loaded() == nil {
+		return errors.New("the table was not found, so the erasure waits until the export has found or created it")
+	}
 	if err == nil {
 		_, err = tables.ErasedCall.Call(ctx, r.node, tables.Erased{Job: r.job.ID, Rows: rows})
 	}
