@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/parquet-go/parquet-go"
 	"github.com/twmb/avro/ocf"
 
@@ -68,6 +69,8 @@ func unpack(t *testing.T, data []byte) (format string, plain []byte) {
 		if tail, notOne := codec.Verify(t.Context(), file, file.Size()); notOne == nil {
 			format, data = map[bool]string{false: "segment", true: "packed segment"}[tail.IsPacked()], make([]byte, tail.DataBytes)
 			_, err = codec.Data(t.Context(), file, tail).ReadAt(data, 0)
+		} else {
+			plain = decompressFrames(t, data)
 		}
 		var records record.Iterator
 		for batch, rest, end := record.Next(data); end == nil && records.Reset(batch) == nil; batch, rest, end = record.Next(rest) {
@@ -80,6 +83,20 @@ func unpack(t *testing.T, data []byte) (format string, plain []byte) {
 		orFail(t, err)
 	}
 	return format, plain
+}
+
+// decompressFrames returns the contents of the zstd frames anywhere in a file, such as the parts of a backup object.
+func decompressFrames(t *testing.T, data []byte) (plain []byte) {
+	t.Helper()
+	magic := []byte{0x28, 0xb5, 0x2f, 0xfd}
+	for at := bytes.Index(data, magic); at >= 0; at = bytes.Index(data, magic) {
+		decoder, err := zstd.NewReader(bytes.NewReader(data[at:]), zstd.WithDecoderConcurrency(1))
+		orFail(t, err)
+		content, _ := io.ReadAll(decoder) // it fails at the first byte that belongs to no frame
+		decoder.Close()
+		plain, data = append(plain, content...), data[at+len(magic):]
+	}
+	return plain
 }
 
 func orFail(t testing.TB, err error) {

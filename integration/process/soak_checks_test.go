@@ -173,6 +173,7 @@ func (s *soak) checkBucket() {
 		}
 		return nil
 	})
+	s.expectNoBackupGarbage()
 	var verified view.Verification
 	s.await("verify the bucket", func(ctx context.Context) error {
 		return s.firn(ctx, survivor, "tier verify --http --depth data", "", &verified)
@@ -188,7 +189,8 @@ func (s *soak) checkBucket() {
 
 // checkRestore kills the cluster, searches its files for erased keys, and restores a node from the bucket.
 func (s *soak) checkRestore() {
-	t := s.t
+	t, unsealed := s.t, s.writeUnsealed()
+	s.noteDamage()
 	for _, node := range s.cluster.Nodes {
 		node.Kill()
 	}
@@ -203,11 +205,12 @@ func (s *soak) checkRestore() {
 	}
 
 	dir, registry := t.TempDir(), FreeAddress(t)
-	t.Log(Command{Path: Firn(t), Args: []string{"restore", "--data-dir", dir, "--store", s.store}}.Output(t))
+	s.restoreExactly(dir)
 	node := Serve(t, Options{Dir: dir, Login: []kgo.Opt{loginAs("app")}, Set: append(securitySettings(),
 		"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
 		"firn.object.store="+s.store, "firn.registry.listener="+registry)})
 	s.expectRecords(node) // as the user app, so with the restored ACLs
+	expectAll(t, node, unsealed)
 	s.expectGroups(kadm.NewClient(node.Client()))
 	s.expectSchemas(registry)
 }

@@ -89,6 +89,7 @@ func (s *soak) injectFaults() (samples []resourceSample) {
 			<-time.After(min(*soakInterval/6, time.Until(next)))
 		}
 		s.logf("%v", samples[len(samples)-1])
+		s.noteDamage()
 	}
 	s.logf("faults in %v: %v", time.Since(began).Round(time.Second), counts)
 	return samples
@@ -109,6 +110,8 @@ func (s *soak) inject(number int, fault soakFault) {
 	end := fault.begin(s, victim)
 	<-time.After(length)
 	end()
+	ended := time.Now()
 	s.awaitLoad()
 	s.awaitFullISRs()
+	s.awaitRestorePoint(ended)
 }

@@ -74,6 +74,9 @@ func soakResources() (all []resource) {
 			measure: func(s *soak) float64 { return s.filesIn(s.inBucket("*", "meta")...).bytes / kibibyte }},
 		resource{name: "garbage segment objects", share: 0.25, fixed: 40,
 			measure: func(s *soak) float64 { return float64(s.garbage()) }},
+		// Each erasure frees the older ones. A leak of the restore points alone adds twelve a minute.
+		resource{name: "backup objects", share: 0.25, fixed: 40,
+			measure: func(s *soak) float64 { return s.filesIn(s.inBucket("*", "backup")...).count }},
 		resource{name: "table files", share: 0.25, fixed: 60,
 			measure: func(s *soak) float64 { return s.filesIn(s.inBucket("lake")...).count }},
 	)

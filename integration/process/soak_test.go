@@ -43,6 +43,7 @@ type soak struct {
 	operations []*operation
 	stopping   chan struct{} // closed when no further operation may start
 	operating  sync.WaitGroup
+	damage     []string // see noteDamage
 
 	// Each of these belongs to one operation, and may be read once operating is done.
 	erased  []int // keys
@@ -60,18 +61,24 @@ func TestLongSoak(t *testing.T) {
 		t.FailNow()
 	}
 	defer s.expectSteady(samples) // last, because a failure would skip the checks of the records
+	defer s.expectNoDamage()
 	s.finishOperations()
 	s.finishLoad()
 	s.checkCluster()
+	s.checkScrubs()
 	s.checkBucket()
 	s.checkRestore()
 }
 
-// soakSettings shorten the timers, so that uploads, retention and garbage collection reach a steady state within about
-// two minutes. The caches are small, so that they are full early.
+const soakOffsetsPartitions = 2
+
+// soakSettings shorten the timers, so that uploads, scrubs, retention and garbage collection reach a steady state within
+// about two minutes. The caches are small, so that they are full early.
 func soakSettings() []string {
 	return append(replicaSettings(),
-		"default.replication.factor=3", "auto.create.topics.enable=false", "offsets.topic.num.partitions=2",
+		"default.replication.factor=3", "auto.create.topics.enable=false",
+		fmt.Sprint("offsets.topic.num.partitions=", soakOffsetsPartitions),
+		"firn.log.scrub.interval.ms=10000", "firn.tier.scrub.interval.ms=60000", "firn.tier.scrub.depth=data",
 		"offsets.topic.segment.bytes=1048576", "transaction.state.log.segment.bytes=1048576",
 		"log.cleaner.backoff.ms=5000", "log.retention.check.interval.ms=2000", "log.segment.delete.delay.ms=1000",
 		"remote.log.manager.task.interval.ms=1000", "firn.tier.roll.ms=5000", "log.local.retention.ms=10000",
