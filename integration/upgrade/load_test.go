@@ -164,16 +164,22 @@ func (l *load) goesOn() {
 		rounds, consumed := l.progress()
 		return rounds >= before+more && reached(consumed, before+more)
 	})
-	l.await("the group commits", func(ctx context.Context) bool {
-		offsets, _ := l.admin.FetchOffsets(ctx, loadGroup)
-		committed := map[place]int64{}
-		offsets.Each(func(o kadm.OffsetResponse) { committed[place{o.Topic, o.Partition}] = o.At })
-		return reached(committed, before+1)
-	})
+	l.awaitCommits(before + 1)
 	l.await("local segments make way for the bucket's", func(ctx context.Context) bool {
 		starts, _ := l.admin.ListLocalLogStartOffsets(ctx, tieredTopic)
 		first, _ := starts.Lookup(tieredTopic, 0)
 		return first.Offset > before
+	})
+}
+
+// awaitCommits waits until the group has committed at least an offset in every partition.
+func (l *load) awaitCommits(offset int64) {
+	l.t.Helper()
+	l.await("the group commits", func(ctx context.Context) bool {
+		offsets, _ := l.admin.FetchOffsets(ctx, loadGroup)
+		committed := map[place]int64{}
+		offsets.Each(func(o kadm.OffsetResponse) { committed[place{o.Topic, o.Partition}] = o.At })
+		return reached(committed, offset)
 	})
 }
 

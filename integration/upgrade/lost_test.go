@@ -13,13 +13,73 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cmd/firn/httpapi"
+	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestUnderLoadAReleaseIsUpgradedDowngradedLostAndRestored(t *testing.T) {
 	eachRolling(t, testUpgradeAndRestore)
 }
 
-func testUpgradeAndRestore(t *testing.T, r *rolling) {
+func testUpgradeAndRestore(_ *testing.T, r *rolling) {
+	r.upgradeTwice()
+	uploaded, _ := r.progress()
+	r.expectProgress()
+	r.expectProgress() // a checkpoint now has the group's commits of those records
+	r.end()
+	r.closeMember()
+
+	r.fleet.expectRestoreRefused()
+	r.fleet.loseAndRestore()
+	r.expectRestored(uploaded)
+}
+
+// With the backup, the restore also brings back the records that are in no remote segment, and their commits.
+func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedAndRestoredFromTheBackup(t *testing.T) {
+	r := startRolling(t, *latestBinary, command.Level9)
+	r.upgradeTwice()
+	operator := &upgraded{user: r.user, fleet: r.fleet}
+	operator.firn("", "broker config -c firn.backup.interval.ms=5s")
+	r.expectProgress()
+
+	const unsealed = 100
+	operator.firn("", "topic alter "+tieredTopic+" -c segment.ms=3600000 -c local.retention.ms=3600000")
+	before, _ := r.progress()
+	r.await("the active segments have more records", func(context.Context) bool {
+		rounds, _ := r.progress()
+		return rounds >= before+unsealed
+	})
+	r.end()
+	acknowledged, _ := r.progress()
+	r.awaitCommits(acknowledged)
+	r.closeMember()
+	r.awaitBackup()
+
+	r.fleet.expectRestoreRefused()
+	report := r.fleet.loseAndRestore()
+	for _, want := range []string{"Exact: tiered topics", strconv.Itoa(loadPartitions) + " partitions from the backup"} {
+		if !strings.Contains(report, want) {
+			t.Errorf("the report of the restore lacks %q", want)
+		}
+	}
+	r.expectRestored(acknowledged)
+	r.awaitBackup() // the setting is restored too
+}
+
+// awaitBackup waits until the backup has all records of tiered topics, and all committed offsets.
+func (r *rolling) awaitBackup() {
+	r.t.Helper()
+	r.await("a restore would lack nothing", func(ctx context.Context) bool {
+		var status view.TierStatus
+		err := httpapi.Get(ctx, r.http[0], view.PathTier, &status)
+		return err == nil && status.Risk != nil && status.Risk.Backup.Enabled && status.Risk.AgeMs == 0
+	})
+}
+
+// upgradeTwice upgrades all nodes, downgrades them, upgrades them again, and raises the feature level.
+func (r *rolling) upgradeTwice() {
 	f := r.fleet
 	for _, binary := range []string{f.today, r.older, f.today} {
 		for id := 1; id <= len(f.nodes); id++ {
@@ -28,15 +88,12 @@ func testUpgradeAndRestore(t *testing.T, r *rolling) {
 	}
 	r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
 	r.awaitLevel(newestLevel)
-	uploaded, _ := r.progress()
-	r.expectProgress()
-	r.expectProgress() // a checkpoint now has the group's commits of those records
-	r.end()
-	r.closeMember()
-	acknowledged, _ := r.progress()
+}
 
-	f.expectRestoreRefused()
-	f.loseAndRestore()
+// expectRestored checks that the restored cluster has the records and commits up to an offset, and reuses no offset.
+func (r *rolling) expectRestored(uploaded int64) {
+	t, f := r.t, r.fleet
+	acknowledged, _ := r.progress()
 	u := connect(t, f.address(1))
 	defer u.client.Close()
 	u.awaitVoters(len(f.nodes))
@@ -76,8 +133,8 @@ func (f *fleet) expectRestoreRefused() {
 	}
 }
 
-// loseAndRestore kills all nodes, deletes their directories, and restores the cluster from its bucket.
-func (f *fleet) loseAndRestore() {
+// loseAndRestore kills all nodes, deletes their directories, restores the cluster, and returns the report.
+func (f *fleet) loseAndRestore() string {
 	f.t.Helper()
 	for i, node := range f.nodes {
 		node.Kill()
@@ -92,4 +149,5 @@ func (f *fleet) loseAndRestore() {
 	f.t.Logf("%s", report)
 	must(f.t, err)
 	f.start(f.today, 1, 2, 3)
+	return string(report)
 }
