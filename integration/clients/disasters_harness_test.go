@@ -178,7 +178,7 @@ func (c *doomedCluster) awaitCheckpoint(committed time.Time) {
 	})
 }
 
-// restore follows "Restore a cluster" in docs/guides/disaster-recovery.md, after LoseDisks. It returns when no
+// restore follows "Restore from the bucket" in docs/guides/disaster-recovery.md, after LoseDisks. It returns when no
 // transaction is open.
 func (c *doomedCluster) restore() restoreReport {
 	c.t.Helper()

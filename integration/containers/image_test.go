@@ -45,6 +45,7 @@ func TestLongDockerRunServesTheHost(t *testing.T) {
 	roundTrip(t, "127.0.0.1:9092")
 	expectConsoleAndRegistry(t)
 	expect(t, "docker exec firn /firn consume t", "hello")
+	expect(t, "docker exec firn firn consume t", "hello")
 	sh(t, "docker restart firn")
 	awaitReady(t)
 	expect(t, "firn consume t", "hello")

@@ -11,6 +11,7 @@ echo 'nameserver 127.0.0.1' >"$dir/resolv.conf"
 mount --bind "$dir/resolv.conf" /etc/resolv.conf
 mount -t tmpfs none /run # hides the sockets of the machine's own daemons
 unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY "${!DOCKER_@}" "${!COMPOSE_@}" "${!AWS_@}"
+unset MINIO_IMAGE SEED_DIR {BROKER,CONSOLE,REGISTRY}{,_2,_3}_PORT {STORE,STORE_CONSOLE,PROMETHEUS,GRAFANA}_PORT
 
 mkdir -p "$dir"/{bin,client/cli-plugins}
 ln -s /usr/bin/docker "$dir/bin/docker" # Debian's client, which matches the daemon
