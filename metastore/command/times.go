@@ -4,17 +4,9 @@ import "slices"
 
 // At replaces the proposer's elapsed time in a command with the leader's, so that other nodes' clocks do not matter. A
 // deadline is shifted by the same amount.
-func At(cmd Command, elapsedMs int64) Command { //nolint:gocyclo // one case for each command
+func At(cmd Command, elapsedMs int64) Command {
 	switch c := cmd.(type) {
 	case DeleteTopic:
-		c.ElapsedMs = elapsedMs
-		return c
-	case ReserveUploads:
-		c.DeadlineMs += elapsedMs - c.ElapsedMs
-		c.ElapsedMs = elapsedMs
-		return c
-	case RenewUpload:
-		c.DeadlineMs += elapsedMs - c.ElapsedMs
 		c.ElapsedMs = elapsedMs
 		return c
 	case AdvanceStart:
@@ -33,14 +25,6 @@ func At(cmd Command, elapsedMs int64) Command { //nolint:gocyclo // one case for
 		c.Replace.ElapsedMs = elapsedMs
 		return c
 	case AdvanceErasure:
-		c.ElapsedMs = elapsedMs
-		return c
-	case PinSnapshot:
-		c.Pin.DeadlineMs += elapsedMs - c.ElapsedMs
-		c.ElapsedMs = elapsedMs
-		return c
-	case ExtendPin:
-		c.DeadlineMs += elapsedMs - c.ElapsedMs
 		c.ElapsedMs = elapsedMs
 		return c
 	case CommitLastUpload:
@@ -69,6 +53,29 @@ func At(cmd Command, elapsedMs int64) Command { //nolint:gocyclo // one case for
 		return c
 	case FollowLink:
 		return c.withElapsed(elapsedMs)
+	}
+	return shiftDeadline(cmd, elapsedMs)
+}
+
+// shiftDeadline implements At for the commands that have a deadline. It returns other commands unchanged.
+func shiftDeadline(cmd Command, elapsedMs int64) Command {
+	switch c := cmd.(type) {
+	case ReserveUploads:
+		c.DeadlineMs += elapsedMs - c.ElapsedMs
+		c.ElapsedMs = elapsedMs
+		return c
+	case RenewUpload:
+		c.DeadlineMs += elapsedMs - c.ElapsedMs
+		c.ElapsedMs = elapsedMs
+		return c
+	case PinSnapshot:
+		c.Pin.DeadlineMs += elapsedMs - c.ElapsedMs
+		c.ElapsedMs = elapsedMs
+		return c
+	case ExtendPin:
+		c.DeadlineMs += elapsedMs - c.ElapsedMs
+		c.ElapsedMs = elapsedMs
+		return c
 	}
 	return cmd
 }
