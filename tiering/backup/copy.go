@@ -178,7 +178,7 @@ func (l *ledLog) continues(highWatermark int64) bool {
 func (l *ledLog) needsSnapshot() bool {
 	highWatermark := l.log.HighWatermark()
 	return !l.continues(highWatermark) || l.End == 0 && highWatermark > 0 ||
-		l.End < max(l.log.LogStartOffset(), l.log.Cleaned(storage.LocalCopy).Offset)
+		l.End < max(l.log.LogStartOffset(), l.log.LocalLogStartOffset(), l.log.Cleaned(storage.LocalCopy).Offset)
 }
 
 // snapshots uploads the group coordinator state of the __consumer_offsets partitions that need a snapshot. It runs
@@ -267,7 +267,8 @@ func (c *copier) packs(img *image.Image, id kafka.TopicID) bool {
 func (c *copier) begin(img *image.Image, l *ledLog, last bool) (*progress, error) {
 	p := &progress{Partition: l.Partition, From: l.End, End: l.End, EndEpoch: l.EndEpoch}
 	floor := l.log.LogStartOffset()
-	if partition, found := img.PartitionByID(l.Partition); found && partition.Tier != nil {
+	// A restore does not read committed offsets from remote segments, so their backup also copies uploaded batches.
+	if partition, found := img.PartitionByID(l.Partition); found && partition.Tier != nil && l.Kind != Offsets {
 		floor = max(floor, partition.Tier.End)
 	}
 	if l.Kind == Offsets && (l.End < floor || !l.continues(l.sample.End)) {
