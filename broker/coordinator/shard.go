@@ -155,6 +155,25 @@ func (s *Shard) Staged(key []byte) bool { return s.view.staged.has(key) }
 // StagedKeys lists the keys that begin with prefix for which an open transaction has a record.
 func (s *Shard) StagedKeys(prefix []byte) [][]byte { return s.view.staged.keys(prefix) }
 
+// StagedEntries returns the records that open transactions have for a key. Like Staged, call it before Get.
+func (s *Shard) StagedEntries(key []byte) (entries []Entry, _ error) {
+	for _, producer := range s.view.staged.producers(key) {
+		stored, err := s.view.store.Get(s.view.stagedKey(producer, key))
+		if err != nil {
+			return nil, err
+		}
+		if stored == nil { // the record is not applied yet, or its transaction has just ended
+			continue
+		}
+		entry, err := parseStaged(stored)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, entry)
+	}
+	return entries, nil
+}
+
 // Append appends one batch to the journal, and returns the offset after it. The caller holds the shard's lock. If
 // producer is not nil, the records are part of its transaction, and become visible in the view when that commits.
 //

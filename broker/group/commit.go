@@ -142,7 +142,11 @@ func (t turn) appendOffsets(producer *coordinator.Producer, list []coordinator.R
 		asked.promise.Resolve(response)
 		return
 	}
+	before := t.coordinator.returned()
 	err := t.writeOffsets(t.slot, producer, list, func(err error) {
+		if err == nil && t.coordinator.returned() != before { // the sweep after an undo may have missed this commit
+			t.coordinator.sweepLater(t.shard)
+		}
 		if err != nil {
 			asked.reject(err)
 			return

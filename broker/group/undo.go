@@ -50,6 +50,14 @@ type Ends struct {
 	Offsets []int64 // by partition
 }
 
+// returned returns the result of Undo.Returned, which each undo replaces, or nil if there is no Undo.
+func (c *Coordinator) returned() *Returned {
+	if c.options.Undo == nil {
+		return nil
+	}
+	return c.options.Undo.Returned()
+}
+
 // endsOf returns a topic's end offsets at its last undo, or the zero value.
 func (c *Coordinator) endsOf(topic string) Ends {
 	if c.options.Undo == nil {
@@ -83,6 +91,7 @@ func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 	if c.options.Undo == nil || len(c.options.Undo.Returned().Ends) == 0 {
 		return nil
 	}
+	open := c.checkStagedCaps(shard) // before the scan, during which a transaction can commit
 	groups := map[string]bool{}
 	err := eachOffset(shard, records.Prefix(records.OffsetCommit),
 		func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
@@ -97,7 +106,27 @@ func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 			return nil
 		})
 	}
-	return err
+	return cmp.Or(err, open)
+}
+
+// errStagedCap means that the sweep must be repeated, to store the cap if the transaction commits.
+var errStagedCap = errors.New("an open transaction has an offset of lost records")
+
+// checkStagedCaps returns errStagedCap if an open transaction has an offset that is capped once it commits.
+func (c *Coordinator) checkStagedCaps(shard *coordinator.Shard) error {
+	for _, encoded := range shard.StagedKeys(records.Prefix(records.OffsetCommit)) {
+		key, _ := records.ParseKey(encoded) // cannot fail: the coordinator encoded the key
+		entries, err := shard.StagedEntries(encoded)
+		if err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			if value, err := parseOffset(key, entry); err != nil || c.endsOf(key.Topic).caps(key, value) {
+				return cmp.Or(err, errStagedCap)
+			}
+		}
+	}
+	return nil
 }
 
 // storeCaps rewrites a group's capped offsets. It skips those with a commit in progress, which the new record would
@@ -105,11 +134,7 @@ func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 func (r *registry) storeCaps(s *slot) error {
 	var list []coordinator.Record
 	var skipped error
-	// Read before the offsets, because a transaction can end during the scan.
-	staged := map[string]bool{}
-	for _, encoded := range r.shard.StagedKeys(records.GroupPrefix(records.OffsetCommit, s.id)) {
-		staged[string(encoded)] = true
-	}
+	staged := r.stagedOffsets(s.id)
 	err := r.eachOffset(s.id, func(key records.Key, encoded []byte, value *kmsg.OffsetCommitValue) error {
 		switch _, appended := s.appended[string(encoded)]; {
 		case !r.coordinator.endsOf(key.Topic).caps(key, value):

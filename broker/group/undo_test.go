@@ -268,3 +268,52 @@ func TestCappedOffsetsDoNotOverwriteThoseOfAnOpenTransaction(t *testing.T) {
 		})
 	}
 }
+
+func TestCappedOffsetsOfATransactionFromBeforeTheUndoReachTheBackup(t *testing.T) {
+	for end, want := range map[record.ControlType]int64{record.Commit: 280, record.Abort: 100} {
+		inBubble(t, func(h *harness) {
+			undo := h.withUndo()
+			h.mustCommit("g", a(0, 100))
+			if code := h.commitInTransaction("g", a(0, 400)); code != kafka.None {
+				t.Fatal(code)
+			}
+			undo.capAt(280)
+			h.restart()
+			time.Sleep(time.Minute)
+			h.endTransaction(end)
+			h.expect("g", a(0, 0), at(want))
+			time.Sleep(2 * maxSweepBackoff)
+			synctest.Wait()
+			h.expectReplayed(want)
+		})
+	}
+}
+
+func TestCappedOffsetsOfACommitInProgressReachTheBackup(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		undo := h.withUndo()
+		h.journal.hold()
+		h.coordinator.Commit(commitRequest("g", a(0, 400)))
+		undo.capAt(280)
+		h.coordinator.TopicsDeleted()
+		synctest.Wait()
+		h.journal.release()
+		synctest.Wait()
+		h.expect("g", a(0, 0), at(280))
+		h.expectReplayed(280)
+	})
+}
+
+func TestCappedOffsetsNeedNoFurtherSweepForALaterTransaction(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		h.withUndo().capAt(280)
+		if code := h.commitInTransaction("g", a(0, 400)); code != kafka.None {
+			t.Fatal(code)
+		}
+		h.coordinator.TopicsDeleted()
+		synctest.Wait()
+		if h.coordinator.sweeping.Load() {
+			t.Error("the sweep waits for the transaction")
+		}
+	})
+}
