@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
@@ -76,8 +79,8 @@ func (j Journal) Cleaned() int64 {
 }
 
 // Read returns whole batches below the high watermark, starting with the one that contains offset. It returns the first
-// batch even if it exceeds maxBytes, and nil if there is none.
-func (j Journal) Read(_ context.Context, offset int64, maxBytes int) ([]byte, error) {
+// batch even if it exceeds maxBytes, and nil if there is none. It waits for the bucket if the batches are only there.
+func (j Journal) Read(ctx context.Context, offset int64, maxBytes int) ([]byte, error) {
 	log, err := j.usableLog()
 	if err != nil {
 		return nil, err
@@ -85,6 +88,12 @@ func (j Journal) Read(_ context.Context, offset int64, maxBytes int) ([]byte, er
 	read, err := log.Read(storage.ReadRequest{
 		Offset: offset, MaxBytes: maxBytes, AtLeastOne: true, UpTo: log.HighWatermark(),
 	})
+	// The caller checks the batches against the leader epochs, which a restarted log must first read from the bucket.
+	if errors.Is(err, storage.ErrNotLocal) && !log.AwaitsRecall() && log.LatestEpoch() != kafka.NoLeaderEpoch {
+		return j.readRemote(ctx, storage.RemoteReadRequest{
+			Offset: offset, MaxBytes: maxBytes, AtLeastOne: true, UpTo: log.HighWatermark(),
+		})
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s from %d: %w", j.topicPartition, offset, err)
 	}
@@ -97,4 +106,29 @@ func (j Journal) Read(_ context.Context, offset int64, maxBytes int) ([]byte, er
 		return nil, fmt.Errorf("read %s from %d: %w", j.topicPartition, offset, err)
 	}
 	return data, nil
+}
+
+// remoteJournalTimeout limits how long a read from the bucket can delay a coordinator's next role.
+const remoteJournalTimeout = 30 * time.Second
+
+// readRemote reads batches of a tiered journal that the local log lacks, for example after a lost file.
+func (j Journal) readRemote(ctx context.Context, request storage.RemoteReadRequest) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, remoteJournalTimeout)
+	defer cancel()
+	found, err := j.manager.awaitCold(ctx, coldRead{partition: j.Partition, request: request})
+	if err != nil {
+		return nil, err
+	}
+	if found.Release != nil {
+		defer found.Release()
+	}
+	switch {
+	case found.Size() == 0: // an error makes the caller retry, instead of waiting for an append
+		return nil, fmt.Errorf("the bucket returned no records of %s from offset %d", j.topicPartition, request.Offset)
+	case len(found.Data) > 0:
+		return bytes.Clone(found.Data), nil
+	}
+	data := make([]byte, found.Size())
+	_, err = found.Region.ReadAt(data, 0)
+	return data, err
 }

@@ -254,7 +254,7 @@ func (l *Log) create(restored *RestoredLog) (err error) {
 	logStart := max(saved.LogStartOffset, remote.StartOffset)
 	start := max(logStart, remote.EndOffset)
 	if restored == nil && saved.FlushedOffset <= logStart && kafka.IsInternalTopic(l.topicPartition.Topic) {
-		start = logStart // coordinators read only the disk, so the replica copies the uploaded records too
+		start = logStart // copy the uploaded records too, so that coordinators can load without the bucket
 	}
 	if saved.FlushedOffset > start {
 		return &MissingError{PartitionDir: l.partitionDir().path(), Start: start, EndOffset: saved.FlushedOffset}

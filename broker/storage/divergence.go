@@ -63,7 +63,7 @@ func (l *Log) batchEpochAt(offset int64) (epoch kafka.LeaderEpoch, found bool) {
 // high watermark. It returns 0 for an internal topic, and for a follower whose log reaches remoteEnd but diverges from
 // the bucket. The arguments are as for DivergesFrom.
 func (l *Log) UploadedEnd(remoteStart, remoteEnd int64, lastEpoch kafka.LeaderEpoch) int64 {
-	if kafka.IsInternalTopic(l.topicPartition.Topic) { // the bucket is no substitute: coordinators read only the disk
+	if kafka.IsInternalTopic(l.topicPartition.Topic) { // coordinators must be able to load without the bucket
 		return 0
 	}
 	l.mu.Lock()

@@ -111,7 +111,7 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 	})
 }
 
-// Coordinators load their state only from the local log.
+// Coordinators must be able to load without the bucket.
 func TestEvictionLeavesInternalTopicsOnDisk(t *testing.T) {
 	withObjects(t, func(c objectCluster, _ []*kgo.Record) {
 		const offsets = "__consumer_offsets"

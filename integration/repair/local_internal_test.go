@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// Coordinators load their state only from the local log, even if an operator has enabled tiered storage for it.
+// Coordinators must be able to load without the bucket, even if an operator has enabled tiered storage for their topic.
 func TestLocalLogsOfATieredInternalTopicStayComplete(t *testing.T) {
 	const offsets = "__consumer_offsets"
 	for name, event := range map[string]func(c objectCluster, leader int, segment string){
@@ -44,4 +44,37 @@ func TestLocalLogsOfATieredInternalTopicStayComplete(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A lost file leaves records only in the bucket, and so did local retention up to release 0.5.
+func TestLocalLogsOfATieredInternalTopicFallBackToTheBucket(t *testing.T) {
+	const offsets, partition = "__consumer_offsets", 1 // that of group g
+	testbed.InCluster(t, 1, 3, []string{"offsets.topic.replication.factor=1"}, func(c *testbed.Cluster) {
+		c.Begin(1, 2, 3)
+		for _, topic := range []string{"t", "u", "v"} {
+			c.Create(1, topic)
+		}
+		c.CommitOffsets("g", "t", 1)
+		c.Configure(1, offsets, "remote.storage.enable=true", "firn.remote.roll.ms=1000")
+		c.Sleep(20 * time.Second)
+		c.CommitOffsets("g", "u", 2)
+		c.Sleep(20 * time.Second)
+
+		leader := c.LeaderOf(offsets, partition)
+		folder := c.FolderOf(leader, offsets, partition)
+		c.Stop(leader)
+		c.Must(c.Member(leader).Disks.Files.Remove(fmt.Sprintf("%s/%020d.log", folder, 0)))
+		c.Begin(leader)
+		next := c.Others(leader)[0]
+		c.MoveReplicas(offsets, partition, int32(next))
+		c.AwaitReplicas(offsets, partition, int32(next))
+		topic, _ := c.Inspect(next).Image().Topic(offsets)
+		replica, _ := c.Inspect(next).Replica(kafka.TopicIDPartition{ID: topic.ID, Partition: partition})
+		c.Equal("the new leader lacks uploaded records", replica.LocalStart > 0, true)
+
+		c.CommitOffsets("g", "v", 3)
+		c.ExpectOffset("g", "t", 1)
+		c.ExpectOffset("g", "u", 2)
+		c.ExpectOffset("g", "v", 3)
+	})
 }

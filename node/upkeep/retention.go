@@ -205,7 +205,7 @@ func (r *retainedLog) confirmedEnd(log *storage.Log, offset int64, retry func())
 
 // uploadedEnd returns the offset below which the local segments are known to be copies of remote ones, or 0.
 func (r *retainedLog) uploadedEnd(log *storage.Log) int64 {
-	if kafka.IsInternalTopic(log.TopicPartition().Topic) { // the bucket is no substitute: coordinators read only the disk
+	if kafka.IsInternalTopic(log.TopicPartition().Topic) { // coordinators must be able to load without the bucket
 		return 0
 	}
 	spec, known := r.all.Image().PartitionByID(r.partition.ID())
