@@ -56,6 +56,6 @@ func (u Undo) WaitMs(nowMs, oldestTimestampMs int64) int64 {
 	return min(max((nowMs-oldestTimestampMs)/10, u.MinMs), u.MaxMs)
 }
 
-// longestUndoMs is the maximum undo period, ten years. The limit ensures that adding the period to a timestamp cannot
-// overflow.
-const longestUndoMs = 10 * 365 * 24 * 3_600_000
+// longestUndoMs is the maximum undo period, ten years with their leap days. The limit ensures that adding the period to
+// a timestamp cannot overflow.
+const longestUndoMs = (10*365 + 3) * 24 * 3_600_000

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/firnlog/firn/internal/settings"
 )
 
 func TestSettingValueConvertsUnits(t *testing.T) {
@@ -21,6 +23,15 @@ func TestSettingValueConvertsUnits(t *testing.T) {
 		name, value, _ := strings.Cut(setting, "=")
 		if got, err := SettingValue(name, value); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %q, %v, want %q", setting, got, err, want)
+		}
+	}
+}
+
+func TestSettingValueOfTenYearsIsTheLongestUndoPeriod(t *testing.T) {
+	for period, valid := range map[string]bool{"10y": true, "10y1ms": false} {
+		ms, _ := SettingValue(settings.UndoMs, period)
+		if err := settings.CheckTopic(map[string]string{settings.UndoMs: ms}); (err == nil) != valid {
+			t.Errorf("%s: %v", period, err)
 		}
 	}
 }
