@@ -9,6 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// ErrNoShareGroups means that the cluster does not serve share groups.
+var ErrNoShareGroups = errors.New("share groups require feature level 7: upgrade all nodes, then run " +
+	"`firn cluster feature-level -b HOST:PORT --raise 7`")
+
 // CheckShareGroups returns an error unless the cluster serves share groups.
 func CheckShareGroups(client *Session) error {
 	request := kmsg.NewPtrApiVersionsRequest()
@@ -22,8 +26,7 @@ func CheckShareGroups(client *Session) error {
 			return nil
 		}
 	}
-	return errors.New("share groups require feature level 7: upgrade all nodes, then run " +
-		"`firn cluster feature-level -b HOST:PORT --raise 7`")
+	return ErrNoShareGroups
 }
 
 // ShareOffsets returns a share group's start offset and lag in each partition. Unknown values are -1.

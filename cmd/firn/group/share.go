@@ -15,10 +15,13 @@ import (
 const typeShare = "share"
 
 // describeShareGroup describes a share group. It returns GROUP_ID_NOT_FOUND if there is no share group of that name, or
-// if it cannot confirm that the cluster supports share groups.
+// if the cluster does not support share groups.
 func describeShareGroup(client *cli.Session, name string) (groupDescription, error) {
-	if cli.CheckShareGroups(client) != nil {
+	switch err := cli.CheckShareGroups(client); {
+	case errors.Is(err, cli.ErrNoShareGroups):
 		return groupDescription{}, kerr.GroupIDNotFound
+	case err != nil:
+		return groupDescription{}, err
 	}
 	groups, err := client.Admin.DescribeShareGroups(client.Ctx, name)
 	found, ok := groups[name]
@@ -43,8 +46,11 @@ func positionsOf(client *cli.Session, group string) (offsets kadm.OffsetResponse
 	if offsets, err = committedOffsets(client, group); err != nil || len(offsets.Sorted()) > 0 {
 		return offsets, false, err
 	}
-	if _, err := describeShareGroup(client, group); errors.Is(err, kerr.GroupIDNotFound) {
+	switch _, err := describeShareGroup(client, group); {
+	case errors.Is(err, kerr.GroupIDNotFound):
 		return offsets, false, nil
+	case err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed): // only an existing share group has topics
+		return nil, false, err
 	}
 	starts, err := cli.ShareOffsets(client, group)
 	return asCommitted(starts), true, err
