@@ -88,10 +88,16 @@ func (w *Watch) disks() (disks []health.Disk) {
 		}
 	}
 	metadata := measure(w.MetadataDir)
-	if !slices.ContainsFunc(disks, func(disk health.Disk) bool { return disk.Total == metadata.Total }) {
-		disks = append(disks, metadata) // its size differs from all log disks, so it is a separate volume
+	if !slices.ContainsFunc(disks, func(disk health.Disk) bool { return standsFor(disk, metadata) }) {
+		disks = append(disks, metadata)
 	}
 	return disks
+}
+
+// standsFor reports whether the checks of a log disk also cover the metadata directory, because that is on the same
+// volume, or on one of the same size that is no fuller. The tolerance allows for writes between the two measurements.
+func standsFor(logs, metadata health.Disk) bool {
+	return logs.Total == metadata.Total && logs.Free-metadata.Free <= logs.Total/100
 }
 
 // systemReason returns the text of an fs.PathError without the path, which may reveal a topic name. It returns "" for
