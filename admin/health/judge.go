@@ -41,7 +41,7 @@ func Judge(facts *Facts, sight Sight) view.Health {
 		Status: view.OK, Node: int32(j.Node), CheckedAt: j.Now.UnixMilli(), Brokers: len(j.Image.Brokers),
 		BrokersAnswering: len(j.Image.AliveBrokers()) - len(j.Silent),
 		Topics:           j.survey.topics, Partitions: j.survey.partitions, Findings: j.findings,
-		Risk: j.Risk.View(sight.Topic),
+		Risk: j.risk(),
 	}
 	if len(j.findings) > 0 && j.findings[0].Severity != view.Notice {
 		health.Status = j.findings[0].Severity

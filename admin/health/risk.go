@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,6 +103,18 @@ func (r *Risk) summary(seesTopic func(string) bool) string {
 		text += " `firn.object.store` is not set, so the bucket would be lost with the data directory."
 	}
 	return text
+}
+
+// risk returns the view of j.Risk, which counts every uploaded record as safe. Its summary says so if the findings show
+// that the bucket lacks some.
+func (j *judge) risk() *view.Risk {
+	shown := j.Risk.View(j.sight.Topic)
+	if shown != nil && slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
+		return f.Check == "objects_damaged" || f.Check == "bucket_wrong"
+	}) {
+		shown.Summary += " However, objects in the bucket are missing or corrupt, and a restore would lack their records."
+	}
+	return shown
 }
 
 func (j *judge) backup() {

@@ -47,3 +47,16 @@ func TestRiskNamesOnlyTopicsThatTheCallerSees(t *testing.T) {
 		}
 	}
 }
+
+func TestRiskPromisesNoCompleteRestoreFromADamagedBucket(t *testing.T) {
+	for name, report := range map[string]Report{
+		"intact": {}, "damaged": {Objects: []DamagedObjects{{Topic: "a", Count: 1}}}, "wrong": {Bucket: Bucket{Wrong: true}},
+	} {
+		facts := well()
+		facts.Reports[0], facts.Risk = report, &Risk{Setup: BackupSetup{HasStore: true}}
+		summary := Judge(facts, Sight{all, all}).Risk.Summary
+		if strings.HasSuffix(summary, "would lack no records of tiered topics.") != (name == "intact") {
+			t.Errorf("%s: %s", name, summary)
+		}
+	}
+}
