@@ -67,3 +67,36 @@ func TestTheLagOfAGroupWaitsForTheEndOffsetOfANewLeader(t *testing.T) {
 		t.Errorf("printed %q, error %q", got.out, got.err)
 	}
 }
+
+func TestTopicDescribeShowsAReassignmentToAnOfflineBroker(t *testing.T) {
+	b := &fakeBroker{}
+	b.intercept = func(response kmsg.Response) bool {
+		switch r := response.(type) {
+		case *kmsg.ApiVersionsResponse:
+			for _, key := range []kmsg.Key{kmsg.ListPartitionReassignments, kmsg.DescribeConfigs} {
+				r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16()})
+			}
+			return false
+		case *kmsg.MetadataResponse:
+			b.metadata(r)
+			p := &r.Topics[0].Partitions[0]
+			p.Replicas, p.ISR, p.OfflineReplicas = []int32{1, 0}, []int32{0}, []int32{1}
+		case *kmsg.DescribeConfigsResponse:
+			r.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "t"}}
+		case *kmsg.DescribeClusterResponse:
+			r.ErrorCode = kerr.UnsupportedVersion.Code
+		case *kmsg.ListPartitionReassignmentsResponse:
+			r.Topics = []kmsg.ListPartitionReassignmentsResponseTopic{{
+				Topic: "t", Partitions: []kmsg.ListPartitionReassignmentsResponseTopicPartition{
+					{Replicas: []int32{1, 0}, AddingReplicas: []int32{1}, RemovingReplicas: []int32{0}},
+				},
+			}}
+		default:
+			return false
+		}
+		return true
+	}
+	if got := firn(t, "", "topic", "describe", "t", "-b", b.start(t)); !strings.Contains(got.out, "+1,-0") {
+		t.Errorf("printed %q, error %q", got.out, got.err)
+	}
+}

@@ -68,7 +68,7 @@ func askReplicas(brokers *brokerStates, topics kadm.TopicDetails, leaders *leade
 		}
 	})
 	facts := replicaFacts{leaders: *leaders, ends: map[replicaKey]int64{}}
-	// No follower is online, so skip the requests, including the one for reassignments.
+	// A partition with a single replica has no follower, and is not being reassigned.
 	if !replicated && len(followed) == 0 {
 		return facts
 	}
