@@ -25,6 +25,8 @@ func TestARestoreSaysWhatIsWrong(t *testing.T) {
 		{"restore --store " + store + " --data-dir " + used, cli.ExitFailed, "contains data"},
 		{"restore --store " + store + " --cluster 00112233445566778899aabbccddeeff --data-dir " + filepath.Join(dir, "new"),
 			cli.ExitFailed, "no readable checkpoint"},
+		{"restore --dry-run --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "--store URL"},
+		{"restore --data-dir " + filepath.Join(dir, "new"), cli.ExitFailed, "--store URL"},
 		{"restore --cluster x", cli.ExitUsage, "--cluster"},
 		{"restore --take-over x", cli.ExitUsage, "--take-over"},
 		{"restore --rewind-groups soon", cli.ExitUsage, "--rewind-groups"},

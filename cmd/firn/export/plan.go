@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -109,7 +110,13 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	}
 	for _, partition := range slices.Sorted(maps.Keys(bounds)) {
 		b := bounds[partition]
-		span := s.flags.offsets.Resolve(b)
+		offsets := s.flags.offsets
+		if s.countRecords {
+			if offsets, err = offsets.CountRecords(b, s.source.ScanOffsets(s.ctx, partition)); err != nil {
+				return nil, fmt.Errorf("find the newest records of %s partition %d: %w", s.topic, partition, err)
+			}
+		}
+		span := offsets.Resolve(b)
 		if span.Note != "" {
 			s.notePartition(partition, span.Note)
 		}

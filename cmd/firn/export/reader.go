@@ -46,7 +46,7 @@ type Reader struct {
 
 // Open validates the flags, and returns a Reader for a topic. The caller must close it.
 func (f *SourceFlags) Open(topic string) (*Reader, error) {
-	s := &session{flags: f.flags, ctx: f.flags.cmd.Context()}
+	s := &session{flags: f.flags, ctx: f.flags.cmd.Context(), countRecords: true}
 	err := s.flags.check()
 	if err == nil {
 		s.flags.offsets, err = records.ParseOffsetRange(s.flags.offset, time.Now())

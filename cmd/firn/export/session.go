@@ -45,6 +45,8 @@ type session struct {
 	misfitsNoted bool // true once misfits have been reported; --every then warns only if there are new ones
 
 	telling sync.Mutex // serializes the notes written to stderr
+
+	countRecords bool // -o -N counts committed records instead of offsets
 }
 
 // begin opens the topic and the destination for a new plan. It opens the topic first, so that a wrong topic name leaves

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -46,7 +48,8 @@ func RestoreCommand() *cobra.Command {
 			"records, and the committed offsets of groups.\n\n" +
 			"With the continuous backup, tiered topics and committed offsets come back as they were at one\n" +
 			"instant, normally at most ten seconds before the loss. Otherwise the report names the partitions\n" +
-			"that differ, and the exit status is 3. Only records that no remote segment has are downloaded.\n\n" +
+			"that differ, and the exit status is 3, or 0 with --allow-damaged. Only records that no remote\n" +
+			"segment has are downloaded.\n\n" +
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
 			"cluster's objects. Make sure that the old cluster is permanently stopped. From feature level 10,\n" +
 			"the restore refuses if one of its brokers responds.\n\n" +
@@ -74,7 +77,7 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
-		"restore although segments or checkpoint shards are missing or corrupt")
+		"restore although objects are missing or corrupt, and exit with 0 even if the restore is not exact")
 	cmd.Flags().BoolVar(&flags.skip, "skip-backup", false,
 		"restore only remote segments and the last checkpoint, which is quicker and loses up to an hour")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
@@ -179,5 +182,20 @@ func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOption
 		f.node.set = append(f.node.set, "firn.object.store="+f.store)
 	}
 	cfg, err := f.node.load()
+	if err == nil {
+		err = checkDefaultStore(&cfg)
+	}
 	return cfg, options, err
+}
+
+// checkDefaultStore returns an error if no object store is configured and the data directory has no bucket either.
+func checkDefaultStore(cfg *firn.Config) error {
+	if _, configured := cfg.Settings.Lookup("firn.object.store"); configured {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, "bucket")); errors.Is(err, os.ErrNotExist) {
+		return errors.New("there is no bucket to restore from: pass the lost cluster's firn.object.store as --store URL, " +
+			"as in --store 's3://bucket/prefix'")
+	}
+	return nil
 }

@@ -52,7 +52,8 @@ func Command() *cobra.Command {
 		Short: "Copy selected records into another topic or cluster, exactly once",
 		Long: "Copy committed records with their keys, headers and timestamps into a topic of this or any other Kafka\n" +
 			"cluster. Records keep their partition and their order in it. The replay ends at the offsets that the\n" +
-			"source has when it first starts.\n\n" +
+			"source has when it first starts. -o -N starts at the last N committed records of each partition,\n" +
+			"before any filter.\n\n" +
 			"After a failure, run the same command again: it continues where it stopped, and read_committed consumers\n" +
 			"see each record once. After a success, it adds nothing. The target recognises a replay by its topics,\n" +
 			"its selection and --id, for offsets.retention.minutes (a week). Relative times keep their first meaning.\n\n" +

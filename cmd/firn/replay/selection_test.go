@@ -46,6 +46,7 @@ func TestReplayWithBrokersIsNotDoneByOneFromTheBucketAlone(t *testing.T) {
 		out, _, _ := s.run(t.Context(), alone+" --dry-run")
 		return strings.Contains(out, "10 records")
 	})
+	s.firn(alone+" --dry-run -o -3", 0, "would replay 3 records")
 	s.firn(alone, 0)
 	s.failsOrHas("replay t --to u", 11)
 }
@@ -111,4 +112,21 @@ func TestReplayCreatesATargetThatTakesTheRecordsOfItsSource(t *testing.T) {
 	s.must(s.client(kgo.ProducerBatchMaxBytes(4e6)).ProduceSync(t.Context(),
 		&kgo.Record{Topic: "t", Value: make([]byte, 2e6)}).FirstErr())
 	s.firn("replay t --to u --create", 0, "replayed 1 record ")
+}
+
+func TestReplayCountsCommittedRecordsBackFromTheEnd(t *testing.T) {
+	s := newSite(t)
+	s.firn("topic create t u v -c retention.ms=-1", 0)
+	producer := s.client(kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
+	for i, record := range atMinutes(0, 1, 2, 3, 4, 5, 6, 7) {
+		s.must(producer.BeginTransaction())
+		s.must(producer.ProduceSync(t.Context(), record).FirstErr())
+		s.must(producer.EndTransaction(t.Context(), i != 6))
+	}
+	s.await("the last marker", func() bool { return len(s.read("t")["0"]) == 7 })
+	all := s.read("t")["0"]
+	s.firn("replay t --to u -o -3", 0)
+	s.has("u", map[string][]string{"0": all[4:]})
+	s.firn("replay t --to v -o -4:-1 --since 2020-01-01T14:04Z", 0)
+	s.has("v", map[string][]string{"0": all[4:6]})
 }

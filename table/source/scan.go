@@ -1,0 +1,38 @@
+package source
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/export"
+)
+
+// ScanOffsets returns a scan of a partition's committed records, whatever their timestamps. The records have only their
+// offsets. Nothing else may read the topic during a scan.
+func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
+	return func(from, to int64, visit func([]*kgo.Record) error) error {
+		window := t.Window
+		t.Window = records.Window{}
+		defer func() { t.Window = window }()
+		var it record.Iterator
+		wanted := export.Reading{Range: export.Range{Partition: partition, From: from, To: to}}
+		return t.Read(ctx, wanted, func(batch record.Batch) error {
+			if err := it.Reset(batch); err != nil {
+				return err
+			}
+			var found []*kgo.Record
+			for it.Next() {
+				if it.Offset() >= from { // the same batch may be in two objects
+					found, from = append(found, &kgo.Record{Offset: it.Offset()}), it.Offset()+1
+				}
+			}
+			if err := it.Err(); err != nil {
+				return err
+			}
+			return visit(found)
+		})
+	}
+}
