@@ -38,7 +38,7 @@ const (
 
 // OffsetRangeHelp is the help text for the syntax that ParseOffsetRange accepts.
 const OffsetRangeHelp = `range to read: FROM or FROM:TO, with TO excluded. Each is start, end, an offset,
-+N (N after the start; as TO, N records) or -N (N before the end). After a leading @ both are times: Unix ms,
++N (N after the start; as TO, N offsets) or -N (N before the end). After a leading @ both are times: Unix ms,
 2013-01-31, RFC 3339, -2h (2 hours ago), and as TO also 2h (after FROM). FROM defaults to start, and TO to end.
 Examples: 47, -10, 5:10, :end, @-1h, @2013-01-15:24h, @:-1h`
 
