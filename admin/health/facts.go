@@ -20,6 +20,8 @@ type Facts struct {
 	Reports []Report
 	Older   []kafka.BrokerID
 	Silent  map[kafka.BrokerID]string
+	// SilentController is the error from requesting the report of an active controller that is not a broker.
+	SilentController string
 	// Rejecting are the brokers on which this node lacks the permission to request a report.
 	Rejecting []kafka.BrokerID
 	// Erasures are the running erasures.

@@ -51,6 +51,12 @@ func (j *judge) quorum() {
 				"lost, run `firn cluster recover` to continue with the rest.", ids("voter", voters)))
 		return
 	}
+	if j.SilentController != "" {
+		j.find("controller_silent", view.Warning, about([]kafka.BrokerID{leader.ID}),
+			fmt.Sprintf("Controller %d sent no report to node %d%s, so its disk and its work on the bucket are not checked.",
+				leader.ID, j.Node, because(j.SilentController)),
+			"Check the controller's log and disk. If it runs release 0.2, upgrade it.")
+	}
 	margin := "The quorum cannot tolerate the loss of another voter."
 	if spare -= len(voters)/2 + 1; spare > 0 {
 		margin = "The quorum can tolerate the loss of " + human.Count(spare, "more voter") + "."

@@ -90,11 +90,14 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	for _, answer := range answers {
 		result := survey.HealthRPC.Decode(answer)
 		_, alive := facts.Image.Alive(answer.Broker)
+		_, isBroker := facts.Image.Broker(answer.Broker)
 		switch err := result.Err; {
 		case err == nil:
 			facts.Reports = append(facts.Reports, result.Response)
 		case errors.Is(err, rpc.ErrUnsupported):
 			facts.Older = append(facts.Older, answer.Broker)
+		case !isBroker && answer.Broker == facts.Quorum.Leader:
+			facts.SilentController = err.Error()
 		case !alive || errors.Is(err, rpc.ErrFenced):
 		case errors.Is(err, context.DeadlineExceeded):
 			facts.Silent[answer.Broker] = "no response within " + rpc.DefaultTimeout.String()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/admin/call"
+	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -49,5 +50,33 @@ func TestHealthNamesOnlyTopicsThatTheCallerMayDescribe(t *testing.T) {
 		if err != nil || strings.Contains(got.Body.String(), "cold") != sees {
 			t.Errorf("%s: %v %s", user, err, got.Body)
 		}
+	}
+}
+
+// silentController has a dedicated controller that describes the quorum, but fails every RPC.
+type silentController struct{ survey.Metadata }
+
+func (silentController) Image() *image.Image {
+	return image.Empty().With(func(next *image.Image) { next.Controller = 9 })
+}
+
+func (silentController) Quorum(context.Context) (image.Quorum, error) {
+	return image.Quorum{Leader: 9, Nodes: []image.QuorumNode{{ID: 9, Votes: true, Wanted: true}}}, nil
+}
+
+func (silentController) Ask(context.Context, rpc.Kind, []byte) ([]byte, error) {
+	return nil, context.DeadlineExceeded
+}
+
+func TestHealthReportsAControllerThatSendsNoReport(t *testing.T) {
+	h := &Health{
+		Nodes:       &survey.Nodes{Self: 1, Brokers: noBrokers{}, Metadata: silentController{}},
+		Cordoned:    func(*image.Image) []kafka.BrokerID { return nil },
+		Attachments: func(context.Context, func(string) bool) []view.Attachment { return nil },
+	}
+	all := func(string) bool { return true }
+	got := health.Judge(h.gather(t.Context()), health.Sight{Topic: all, Group: all})
+	if got.Status != view.Warning || got.Findings[0].Check != "controller_silent" {
+		t.Errorf("the report is %+v", got)
 	}
 }

@@ -32,20 +32,21 @@ func (n *Nodes) Serve(kind rpc.Kind, handler rpc.Handler) {
 	n.Metadata.Serve(kind, handler)
 }
 
-// CallAll returns a result for each broker, and for a dedicated controller if it responds.
+// CallAll returns a result for each broker, and for a dedicated controller.
 func (n *Nodes) CallAll(ctx context.Context, kind rpc.Kind, request []byte) []rpc.Result[[]byte] {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	img := n.Metadata.Image()
-	controller := rpc.Result[[]byte]{Broker: img.Controller, Err: kafka.NotController}
+	controller := rpc.Result[[]byte]{Broker: img.Controller}
 	var asking sync.WaitGroup
-	if _, isBroker := img.Broker(img.Controller); !isBroker && img.Controller != n.Self &&
-		img.Controller != kafka.NoBroker {
+	_, isBroker := img.Broker(img.Controller)
+	dedicated := !isBroker && img.Controller != n.Self && img.Controller != kafka.NoBroker
+	if dedicated {
 		asking.Go(func() { controller.Response, controller.Err = n.Metadata.Ask(ctx, kind, request) })
 	}
 	answers := n.Brokers.CallAll(ctx, kind, request)
 	asking.Wait()
-	if controller.Err == nil {
+	if dedicated {
 		answers = append(answers, controller)
 	}
 	return answers

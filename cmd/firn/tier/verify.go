@@ -55,7 +55,7 @@ func verifyCommand() *cobra.Command {
 				return nil, err
 			}
 			if len(seen.Unanswered) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "firn: these brokers did not respond, so their checks are not shown: %s\n",
+				fmt.Fprintf(cmd.ErrOrStderr(), "firn: these nodes did not respond, so their checks are not shown: %s\n",
 					cli.JoinIDs(seen.Unanswered))
 			}
 			return &seen, nil
