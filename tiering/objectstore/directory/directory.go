@@ -63,7 +63,7 @@ func newDirectory(fsys vfs.FS, dir string) *Directory {
 
 func (d *Directory) open() error {
 	root := path.Join(d.dir, scratchDir)
-	if err := vfs.MkdirAllDurable(d.fs, root); err != nil {
+	if err := d.createScratch(root); err != nil {
 		return err
 	}
 	if err := d.removeLeftovers(root); err != nil {

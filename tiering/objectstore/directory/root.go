@@ -35,6 +35,32 @@ func (d *Directory) noteReplaced() error {
 	return vfs.WriteFileAtomic(d.fs, path.Join(d.dir, replacedName), []byte("The objects were declared lost.\n"))
 }
 
+// createScratch creates scratchDir at the path root if it is missing. It prepares the directory under another name,
+// because an empty one that a failure or crash has left would declare the objects lost.
+func (d *Directory) createScratch(root string) error {
+	if _, err := d.fs.Stat(root); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	draft := root + ".new"
+	err := vfs.MkdirAllDurable(d.fs, draft)
+	if err == nil {
+		var lock vfs.File
+		if lock, err = d.fs.Create(path.Join(draft, "0.lock")); err == nil {
+			err = errors.Join(lock.Close(), d.fs.SyncDir(draft))
+		}
+	}
+	if err == nil {
+		err = d.fs.Rename(draft, root)
+	}
+	if err != nil {
+		if _, missing := d.fs.Stat(root); missing != nil {
+			return err
+		}
+		_ = d.fs.RemoveAll(draft) // another process was faster, and a leftover is harmless
+	}
+	return d.fs.SyncDir(d.dir)
+}
+
 // checkRoot returns an error if the root directory is missing, or if it is empty and the bucket is writable. An empty
 // root may be the mount point of an unmounted volume, and objects written there would be hidden once it is mounted.
 func (d *Directory) checkRoot() error {

@@ -58,3 +58,26 @@ func TestADirectoryWhoseRootIsReplacedByAFileIsUnavailable(t *testing.T) {
 		t.Errorf("stat: %v; list: %v", statErr, listErr)
 	}
 }
+
+// The root is an unmounted mount point with a stray entry. A false declaration would make the node adopt it.
+func TestDirectoryDoesNotTakeAnInterruptedOpeningForADeclaredLoss(t *testing.T) {
+	for failAt, done := 1, false; !done; failAt++ {
+		mem, operations := vfs.NewMem(), 0
+		if err := vfs.MkdirAllDurable(mem, "bucket/lost+found"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := New(vfs.NewFaulty(mem, func(vfs.Op) error {
+			if operations++; operations >= failAt {
+				return errors.New("no space left")
+			}
+			return nil
+		}), "bucket")
+		done = err == nil || operations < failAt
+		for name, left := range map[string]*vfs.Mem{"kill": mem.KillClone(), "power loss": mem.CrashCloneStrict()} {
+			d, _ := reopenDirectory(left, "bucket")
+			if objectstoretest.PutText(t, d, "a", "text"); (backend{Directory: d}).Replaced() {
+				t.Errorf("a %s at operation %d declares the objects lost", name, failAt)
+			}
+		}
+	}
+}
