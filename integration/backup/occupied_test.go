@@ -38,19 +38,23 @@ func TestBackupAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 func TestCheckpointAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 	inCluster(t, 1, []string{"firn.tier.refuse.occupied.prefix=true", intervalSetting + "=0"}, func(c *testbed.Cluster) {
 		create(c, "t", 1)
-		write(c, c.Client(), "t", 0, "a")
-		c.Sleep(70 * time.Second) // the next checkpoint has the high watermark
-		c.Stop(1)
-		c.Wipe(1)
-		testbed.ExpectEqual(c.T, "objects with records", len(c.Segments())+len(objects(c, "")), 0)
-		c.Start(1)
-		process := c.Members[1].Process
-		if <-process.Started; process.Err == nil {
-			c.Fatal("the node has created an empty cluster")
+		for range 2 { // the second cluster has inherited the topic, without segments
+			client := c.Client()
+			write(c, client, "t", 0, "a")
+			client.Close()
+			c.Sleep(70 * time.Second) // the next checkpoint has the high watermark
+			c.Stop(1)
+			c.Wipe(1)
+			testbed.ExpectEqual(c.T, "objects with records", len(c.Segments())+len(objects(c, "")), 0)
+			c.Start(1)
+			process := c.Members[1].Process
+			if <-process.Started; process.Err == nil {
+				c.Fatal("the node has created an empty cluster")
+			}
+			c.Members[1].Process = nil
+			testbed.ExpectWords(c.T, process.Err.Error(), "firn restore")
+			testbed.ExpectEqual(c.T, "lost ranges", len(restore(c, firn.RestoreOptions{}).Topics[0].Partitions[0].Lost), 1)
 		}
-		c.Members[1].Process = nil
-		testbed.ExpectWords(c.T, process.Err.Error(), "firn restore")
-		testbed.ExpectEqual(c.T, "lost ranges", len(restore(c, firn.RestoreOptions{}).Topics[0].Partitions[0].Lost), 1)
 	})
 }
 

@@ -43,7 +43,7 @@ func isOccupant(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 }
 
 // checkpointShowsRecords reports whether a cluster's checkpoint has a tiered topic that the cluster created and wrote
-// to, or lists segments from a predecessor that the cluster still owns.
+// to, or shows records in a predecessor's topic that the cluster still owns.
 func checkpointShowsRecords(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (bool, error) {
 	read, err := checkpoint.Read(ctx, bucket, cluster)
 	if errors.Is(err, checkpoint.ErrNone) {
@@ -62,9 +62,9 @@ func checkpointShowsRecords(ctx context.Context, bucket objectstore.Bucket, clus
 	for i := range read.Deleted {
 		topics = append(topics, read.Deleted[i].Topic)
 	}
+	used := func(p checkpoint.Partition) bool { return p.Segments > 0 || written(p) }
 	for i := range topics {
-		inherits := slices.ContainsFunc(topics[i].Partitions, func(p checkpoint.Partition) bool { return p.Segments > 0 })
-		if !inherits || len(topics[i].Origins) == 0 {
+		if !slices.ContainsFunc(topics[i].Partitions, used) || len(topics[i].Origins) == 0 {
 			continue
 		}
 		claims, err := checkpoint.Claims(ctx, bucket, topics[i].Origins[0])
