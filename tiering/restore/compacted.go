@@ -4,54 +4,87 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"golang.org/x/sync/errgroup"
+	"iter"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
-// findCompacted reads the tails of all segments of each compacted partition whose high watermark in the checkpoint is
-// beyond the restore point. After a repair or a leader change, an older segment can be compacted further than the last.
-func (p *planner) findCompacted(ctx context.Context, point *backup.Point) error {
-	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, planning{}))
-	group.SetLimit(objectstore.MaxRequests)
-	for i := range p.plan.Topics {
-		topic := &p.plan.Topics[i]
-		if cfg, err := settings.ResolveTopic(topic.Configs, p.plan.Layers().Lookup); err != nil || !cfg.CleanupCompact {
-			continue
-		}
-		for j := range topic.Partitions {
-			tp := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}
-			if e := point.Entry(tp); e != nil && topic.Partitions[j].Watermark.Offset > e.End {
-				group.Go(func() error { return p.readCompactedEnd(ctx, topic, tp) })
-			}
-		}
-	}
-	return group.Wait()
+// suspect is a segment that may have been compacted beyond the restore point.
+type suspect struct {
+	partition    *Partition
+	tree         *manifest.Tree
+	entry        command.SegmentEntry
+	compactedEnd int64 // 0 until its tail is read
 }
 
-// readCompactedEnd raises a partition's CompactedEnd to the highest value in its readable segments.
-func (p *planner) readCompactedEnd(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition) error {
-	partition := &topic.Partitions[tp.Partition]
-	for _, item := range partition.Items {
-		entries, err := p.entries(ctx, tp, item)
-		if err != nil && !manifest.IsDamaged(err) {
-			return fmt.Errorf("partition %d of topic %s: %w", tp.Partition, topic.Name, err)
+// findCompacted raises the CompactedEnd of partitions to the highest value in their readable segments. After a repair
+// or a leader change, an older segment can be compacted further than the last.
+func (p *planner) findCompacted(ctx context.Context, point *backup.Point) error {
+	ctx = objectstore.WithFlow(ctx, planning{})
+	read := func(ctx context.Context, s suspect) (suspect, error) {
+		tail, err := s.tree.ReadTail(ctx, p.bucket, s.entry)
+		if err == nil {
+			s.compactedEnd = tail.CompactedEnd
 		}
-		for _, entry := range entries {
-			key := segment.KeyOf(topic.Origins[entry.Origin()], tp, entry).String()
-			switch tail, err := segment.ReadTail(ctx, p.bucket, key, entry.ObjectBytes, entry.TailBytes); {
-			case err == nil:
-				partition.CompactedEnd = max(partition.CompactedEnd, tail.CompactedEnd)
-			case !isDamage(err) && !errors.Is(err, objectstore.ErrArchived):
-				return fmt.Errorf("partition %d of topic %s: %w", tp.Partition, topic.Name, err)
-			}
+		return s, err
+	}
+	window := limit.Window[suspect]{Items: objectstore.MaxRequests}
+	for s, err := range limit.Ordered(ctx, window, p.suspects(ctx, point), read) {
+		if err == nil {
+			s.partition.CompactedEnd = max(s.partition.CompactedEnd, s.compactedEnd)
+		} else if !isUnreadable(err) {
+			return fmt.Errorf("look for compaction after the restore point: %w", err)
 		}
 	}
 	return nil
+}
+
+// suspects yields the segments in the checkpoint of each compacted partition whose high watermark is beyond the restore
+// point. rollForward has already read the newer ones.
+func (p *planner) suspects(ctx context.Context, point *backup.Point) iter.Seq2[suspect, error] {
+	return func(yield func(suspect, error) bool) {
+		for i := range p.plan.Topics {
+			topic := &p.plan.Topics[i]
+			if cfg, err := settings.ResolveTopic(topic.Configs, p.plan.Layers().Lookup); err != nil || !cfg.CleanupCompact {
+				continue
+			}
+			for j := range topic.Partitions {
+				partition, tp := &topic.Partitions[j], kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}
+				e := point.Entry(tp)
+				if e != nil && partition.Tiered && partition.Watermark.Offset > e.End && !p.scan(ctx, tp, partition, yield) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// scan yields a partition's segments in the checkpoint, and skips unreadable manifest objects. It returns false if
+// yield does.
+func (p *planner) scan(ctx context.Context, tp kafka.TopicIDPartition, partition *Partition,
+	yield func(suspect, error) bool,
+) bool {
+	tree, err := p.manifests.Get(ctx, tp)
+	if err != nil {
+		return yield(suspect{}, err)
+	}
+	for item, err := range tree.Scan(ctx, partition.Start, tree.End) {
+		entry, isSegment := item.(command.SegmentEntry)
+		failed := err != nil && !isUnreadable(err)
+		if (isSegment || failed) && !yield(suspect{partition: partition, tree: tree, entry: entry}, err) {
+			return false
+		}
+	}
+	return true
+}
+
+// isUnreadable reports whether err means that a segment or manifest object is missing, corrupt or archived.
+func isUnreadable(err error) bool {
+	return isDamage(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived)
 }

@@ -47,6 +47,8 @@ type cluster struct {
 	items  map[kafka.TopicIDPartition][]command.Item
 	groups []checkpoint.Group // with their offsets; settings are in the image
 	level  int16              // at which the checkpoint is written
+
+	highWatermark int64 // of the partitions that broker 1 leads; 0 if the checkpoint has none
 }
 
 func newCluster(t testing.TB) *cluster {
@@ -154,6 +156,11 @@ func (c *cluster) checkpoint() {
 		Interval: time.Hour, NewID: newID,
 		Level: func(*image.Image) int16 { return c.level }, Internal: kafka.IsInternalTopic,
 	})
+	if c.highWatermark > 0 {
+		writer.SetLogs(func(kafka.TopicIDPartition, kafka.LeaderEpoch) (int64, int64, bool) {
+			return c.highWatermark, c.highWatermark, true
+		}, func(kafka.TopicIDPartition, int64) int64 { return 0 })
+	}
 	writer.Apply(c.image, image.Delta{Index: c.image.Index, Reset: true})
 	ctx, stop := context.WithCancel(c.t.Context())
 	done := make(chan struct{})

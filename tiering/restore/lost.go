@@ -2,11 +2,9 @@ package restore
 
 import (
 	"context"
-	"errors"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/manifest"
-	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -47,7 +45,7 @@ func (p *Partition) noteLost(ranges []segment.Lost) {
 // noteDamage adds err to p.Damaged and returns nil if err means that an object is missing, corrupt or archived. It
 // returns any other error unchanged.
 func (p *Partition) noteDamage(err error) error {
-	if isDamage(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived) {
+	if isUnreadable(err) {
 		p.Damaged = append(p.Damaged, err.Error())
 		return nil
 	}
