@@ -67,6 +67,25 @@ func replaceLateController(t *testing.T, position int) {
 	})
 }
 
+func TestHealthForgetsALateBackupThatHasCaughtUp(t *testing.T) {
+	inCluster(t, 3, nil, func(c *testbed.Cluster) {
+		replicas := slices.Insert(c.Others(c.Controller()), 0, c.Controller())
+		c.CreateOn(replicas, "t", map[string]string{"remote.storage.enable": "true"})
+		c.Sleep(aPoint)
+		onAllNodes(c, refuseBackup())
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(3 * time.Minute)
+		onAllNodes(c)
+		c.Sleep(time.Minute)
+		onAllNodes(c, refuseBackup())
+		c.Stop(c.Controller())
+		c.Sleep(20 * time.Second)
+		if findings := c.Findings(c.Running()[0]); strings.Contains(findings, "backup_behind") {
+			c.Errorf("20 seconds after a complete point, health has: %s", findings)
+		}
+	})
+}
+
 func TestRestoreAfterAStopRightAfterANewTopicAndAfterASecondLoss(t *testing.T) {
 	t.Run("loaded", func(t *testing.T) { stopAndRestoreTwice(t, time.Second) })
 	t.Run("loading", func(t *testing.T) { stopAndRestoreTwice(t, 0) })

@@ -138,8 +138,10 @@ func (r *round) tellOthers(ctx context.Context, s step) {
 func (r *round) check(ctx context.Context) (unchanged bool, err error) {
 	r.mu.Lock()
 	s := step{Action: actionCheck, Committed: r.committed, Damaged: r.damaged, Late: r.sinceComplete()}
+	// A new controller must not overwrite what the others remember, until it is late itself or has caught up.
+	tells := s.Late >= quietFor || r.completed
 	r.mu.Unlock()
-	if s.Late >= quietFor {
+	if tells {
 		r.tellOthers(ctx, s)
 	}
 	results := r.call(ctx, s, checkTimeout)
