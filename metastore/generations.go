@@ -74,7 +74,8 @@ func (scan tierScan) bucketRecord(img *image.Image) (record command.BucketRecord
 }
 
 // predecessors returns the ids of the other clusters that wrote objects of this cluster's topics, such as a cluster
-// that it was restored from. It includes deleted topics, but not attached ones.
+// that it was restored from. It includes deleted topics and those that an erasure still has to collect, but not
+// attached ones.
 func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
 	var all []kafka.UUID
 	add := func(origins []kafka.UUID) {
@@ -87,6 +88,14 @@ func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
 	for topic := range img.TopicInfos() {
 		if !topic.Attached() {
 			add(topic.Origins)
+		}
+	}
+	for _, e := range img.Erasures { // a restore keeps an erasure even if its topic is gone
+		if e.Stage < image.ErasureFinishing {
+			add(e.Origins)
+			for _, namesake := range e.Namesakes {
+				add(namesake.Origins)
+			}
 		}
 	}
 	deleted, err := scan.deletedTopics()

@@ -184,6 +184,11 @@ func TestErasureBelowTheBackupsFeatureLevelLeavesNoCopyInAPredecessor(t *testing
 
 // The discarded objects have metadata log indexes that the adopting cluster has not reached yet.
 func TestErasureLeavesNoVersionOfADiscardedBackup(t *testing.T) {
+	t.Run("the backup stays off", func(t *testing.T) { eraseAfterAdoption(t, "0") })
+	t.Run("the backup is enabled again", func(t *testing.T) { eraseAfterAdoption(t, "5000") })
+}
+
+func eraseAfterAdoption(t *testing.T, intervalMs string) {
 	whileErasing(t, 1, func(e *erasing) {
 		e.SetForAll("firn.backup.interval.ms", "0")
 		e.Sleep(2 * time.Minute)
@@ -201,8 +206,40 @@ func TestErasureLeavesNoVersionOfADiscardedBackup(t *testing.T) {
 		e.Members[1].Disks = snapshot
 		e.Adopt(1, offline.AdoptOptions{Execute: true})
 		e.Begin(1)
+		e.SetForAll("firn.tier.roll.ms", "60000")
+		e.Sleep(3 * time.Minute) // after these uploads, the new backup has no object that the erasure would wait for
+		e.SetForAll("firn.backup.interval.ms", intervalMs)
 		e.Sleep(aPoint)
 		e.order()
 		e.expectNoCopy()
+	})
+}
+
+func TestErasureLeavesNoCopyInAPredecessorWithoutTieredTopics(t *testing.T) {
+	restoreNoTopic := func(e *erasing) {
+		for _, topic := range []string{"t", "other"} {
+			e.Configure(1, topic, "firn.undo.ms=0")
+			testbed.Try(e.Admin().DeleteTopic(e.Ctx(), topic)).OrFail(e.T)
+		}
+		e.Sleep(aPoint)
+		loseAllDisks(e.Cluster)
+		restore(e.Cluster, firn.RestoreOptions{})
+		testbed.ExpectWords(e.T, fmt.Sprint(e.copies()), "/backup/records/")
+	}
+	t.Run("ordered before the restore", func(t *testing.T) {
+		whileErasing(t, 1, func(e *erasing) {
+			e.order()
+			restoreNoTopic(e)
+			e.expectNoCopy()
+		})
+	})
+	t.Run("ordered for a new topic of that name", func(t *testing.T) {
+		t.Skip("open defect: a cluster knows its predecessors only through its tiered topics and erasures")
+		whileErasing(t, 1, func(e *erasing) {
+			restoreNoTopic(e)
+			create(e.Cluster, "t", 1)
+			e.order()
+			e.expectNoCopy()
+		})
 	})
 }

@@ -20,8 +20,7 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 	if !s.mayHaveObjects() {
 		return "", nil
 	}
-	// While the backup is off, treat every backup object as old: the object versions that Discard leaves in a versioned
-	// bucket may have any metadata log index. While it is on, the sweeper purges those versions.
+	// While the backup is off, treat every backup object as old, because none is needed.
 	off := s.interval.Load() == 0
 	ctx, cancel := watchdog.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
@@ -45,7 +44,9 @@ func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err
 			}
 			return "the grace period of old backup objects (firn.tier.gc.grace.ms)", nil
 		}
-		if err := location.purge(ctx, isOlder); err != nil {
+		// The object versions that Discard leaves in a versioned bucket may have any metadata log index.
+		isObsolete := func(l *listed) bool { return isOlder(l) || l.part == recordsPrefix && s.isOver(cluster, l) }
+		if err := location.purge(ctx, isObsolete); err != nil {
 			return "", err
 		}
 	}

@@ -177,7 +177,7 @@ func (s *sweeper) purge(ctx context.Context) {
 
 // isOver reports whether the round that wrote an object has ended. Until then, its multipart upload must not be
 // aborted.
-func (s *sweeper) isOver(cluster kafka.UUID, l *listed) bool {
+func (s *Service) isOver(cluster kafka.UUID, l *listed) bool {
 	c := s.controller.Load()
 	if c == nil || cluster != s.location.Cluster {
 		return true
