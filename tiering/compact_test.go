@@ -135,3 +135,15 @@ func TestARewriteThatWasOvertaken(t *testing.T) {
 		b.close()
 	})
 }
+
+func TestRewriteKeepsTheHighestCompactedEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b, _ := startQuiet(t)
+		last := b.tailAt(1)
+		must(t, b.rewrite(0, 2, nil))
+		if got := b.tailAt(1); last.CompactedEnd != 0 || got.CompactedEnd != 100 {
+			t.Errorf("the compacted end was %d, and is %d", last.CompactedEnd, got.CompactedEnd)
+		}
+		b.close()
+	})
+}

@@ -76,6 +76,7 @@ type setup struct {
 	mixed   bool                                        // only every second object is packed
 	scratch func(vfs.FS) vfs.FS                         // wraps the file system for packing; nil does not
 	bucket  func(objectstore.Bucket) objectstore.Bucket // wraps the bucket; nil does not
+	points  tiering.RestorePoints                       // nil if there is no backup
 	// step is called before and after each write to the bucket, each listing and each proposal ("put", "put done",
 	// "commit-segment", "commit-segment done"). An error takes the place of the answer and, before, of the deed.
 	step func(name string) error
@@ -179,7 +180,7 @@ func start(t testing.TB, d *disks, s setup) *broker {
 		Bucket: &steppedBucket{b.bucket, s.perform}, Metadata: &steppedMetadata{b.meta, s.perform},
 		Garbage: b.meta, Reign: b.meta.Reign, Reserved: b.meta.Reserved, Logs: b.logs, Parked: b.logs,
 		Layers: func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{Static: s.static} },
-		Config: s.config, Packer: b.packer,
+		Config: s.config, Packer: b.packer, Points: s.points,
 		Events: &tiering.Events{UploadFailed: func(_ kafka.TopicPartition, base int64, err error) {
 			b.mu.Lock()
 			defer b.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,11 +59,25 @@ func (b *broker) merge(partition merge.Partition, rounds int, step func(string) 
 	runMerger(b.t, options, partition, rounds)
 }
 
+// compactedOnce delays nothing, and reports compaction up to offset 100 for the first upload only.
+type compactedOnce struct{ reported atomic.Bool }
+
+func (*compactedOnce) MayUpload(_ kafka.TopicIDPartition, end int64) int64   { return end }
+func (*compactedOnce) MayRemove(_ kafka.TopicIDPartition, start int64) int64 { return start }
+
+func (c *compactedOnce) Compacted(kafka.TopicIDPartition, int64) int64 {
+	if c.reported.Swap(true) {
+		return 0
+	}
+	return 100
+}
+
 // startQuiet starts a broker with twelve objects of one offset each, in nodes, a leaf and the head. There are two leader
 // epochs, transactions that are aborted at offsets 5 and 11, and a clock that was ahead at offset 1.
 func startQuiet(t *testing.T) (b *broker, batches []byte) {
 	s := brief()
 	s.config.Shape = manifest.Shape{Head: 3, Leaf: 2, Node: 2}
+	s.points = &compactedOnce{}
 	b = start(t, newDisks(t), s)
 	for i := range int64(12) {
 		switch i {
@@ -127,6 +142,7 @@ func TestAMergedObjectSaysWhatItsPartsSaid(t *testing.T) {
 		b.merge(keptForEver(), 1, nil)
 		got := b.tailAt(0)
 		if len(aborted) != 2 || !slices.Equal(got.AbortedTransactions, aborted) ||
+			last.CompactedEnd != 0 || got.CompactedEnd != 100 ||
 			len(got.LeaderEpochs) != 2 || !slices.Equal(got.LeaderEpochs, last.LeaderEpochs) ||
 			!bytes.Equal(got.ProducerSnapshot, last.ProducerSnapshot) || got.LastAppendedAt != ahead.LastAppendedAt {
 			t.Errorf("the tail is %+v", got)

@@ -109,3 +109,19 @@ func TestQuorumRecoveryTakesTheBackupIfTheSurvivorLeftTheISRAfterTheCheckpoint(t
 		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b c")
 	})
 }
+
+func TestQuorumRecoveryKeepsWhatAnOutdatedSurvivorHasBeyondTheBackup(t *testing.T) {
+	besideOneVoter(t, map[string][]int{"t": {1, 4}}, func(c *testbed.Cluster) {
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(aPoint)
+		onAllNodes(c, refuseBackup())
+		write(c, c.Client(), "t", 0, "b")
+		c.Crash(machine.LoseNothing, 4)
+		c.Sleep(2 * time.Minute)
+		onAllNodes(c)
+		c.Crash(machine.LoseNothing, 1)
+		testbed.ExpectEqual(c.T, "remote ends", foundEnds(c.RecoverNode4()), "map[t:1]")
+		c.Sleep(time.Minute)
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b")
+	})
+}

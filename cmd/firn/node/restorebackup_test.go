@@ -27,6 +27,10 @@ func TestRestoreReportPromisesWholeTransactionsOnlyIfTheBackupHasThem(t *testing
 			&firn.RestoredBackup{PointAt: at, Inexact: []firn.InexactPartition{{Topic: "t", Reason: "it has no leader"}}},
 			false, true,
 		},
+		{
+			"discontinued", "enable it with `firn broker config -c firn.backup.interval.ms=5s`",
+			&firn.RestoredBackup{PointAt: at, Exact: true, Discontinued: true}, true, false,
+		},
 		{"damaged", "No restore point can be read", &firn.RestoredBackup{Damaged: []string{"key"}}, false, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -36,6 +40,7 @@ func TestRestoreReportPromisesWholeTransactionsOnlyIfTheBackupHasThem(t *testing
 				t.Fatal(err)
 			}
 			if text := out.String(); !strings.Contains(text, test.want) ||
+				strings.Contains(text, "do not enable it") != (test.backup != nil && test.backup.Discontinued) ||
 				strings.Contains(text, "every transaction in them is whole") != test.whole {
 				t.Errorf("the report is\n%s", text)
 			}
