@@ -59,7 +59,8 @@ func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedAndRestoredFromTheBackup(t
 
 	r.fleet.expectRestoreRefused()
 	report := r.fleet.loseAndRestore()
-	for _, want := range []string{"Exact: tiered topics", strconv.Itoa(loadPartitions) + " partitions from the backup"} {
+	// Both topics are tiered, which is the default if the nodes name a store.
+	for _, want := range []string{"Exact: tiered topics", strconv.Itoa(2*loadPartitions) + " partitions from the backup"} {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report of the restore lacks %q", want)
 		}
