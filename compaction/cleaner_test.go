@@ -38,6 +38,8 @@ func (l *lockedLog) Replace(firstBase, endBase int64) (Sink, error) {
 	if l.full.Load() {
 		return nil, fmt.Errorf("begin a segment: %w", storage.ErrNoSpace)
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	return l.memLog.Replace(firstBase, endBase)
 }
 

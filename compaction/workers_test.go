@@ -40,6 +40,7 @@ func TestLargeLogsDoNotHoldUpTheOffsetsTopic(t *testing.T) {
 				offsets.settings.MinDirtyRatio = 0.5
 				p.logs[kafka.GroupMetadataTopic].mu.Unlock()
 				time.Sleep(config.Backoff)
+				synctest.Wait()
 				if got := p.status(t, kafka.GroupMetadataTopic).Passes; got != wantPasses {
 					t.Errorf("standby %v: %d passes over the offsets, want %d", hasStandby, got, wantPasses)
 				}

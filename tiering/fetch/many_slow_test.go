@@ -64,6 +64,8 @@ func TestManyReadersTogetherAreAsFastAsTheStore(t *testing.T) {
 			if took > 2*least+200*time.Millisecond { // beside the beginning
 				t.Errorf("%d readers take %v, the store would take %v", readers, took, least)
 			}
+			r.mu.Lock() // read-ahead can still be running
+			defer r.mu.Unlock()
 			if r.allBytes > total*5/4 {
 				t.Errorf("%d readers download %d bytes for %d", readers, r.allBytes, total)
 			}
