@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/metastore/command"
@@ -102,6 +104,26 @@ func TestEarlyFailoverWorksWithDedicatedControllers(t *testing.T) {
 		c.Sleep(5 * time.Second)
 		c.Crash(machine.LoseAllUnsynced, 5)
 		resumesWithin(c, afterSilence, 5, 6)
+	})
+}
+
+// The new leader of topic u has never had a fetch from the lost broker, but the controller needs its report too.
+func TestEarlyFailoverSurvivesAnElectionAfterTheLoss(t *testing.T) {
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1, 2, 3}, 4, 5, 6)
+		c.Begin(1, 2, 3, 4, 5, 6)
+		c.CreateOn([]int{4, 6}, "t", nil)
+		c.CreateOn([]int{4, 5}, "u", nil)
+		c.Sleep(15 * time.Second)
+		c.MoveReplicas("u", 0, 5, 4)
+		client := c.ClientOf(6)
+		defer client.Close()
+		c.Crash(machine.LoseAllUnsynced, 4)
+		elect := kmsg.NewPtrElectLeadersRequest()
+		elect.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: "u", Partitions: []int32{0}}}
+		elected := testbed.Try(elect.RequestWith(c.Ctx(), client.SeedBrokers()[0])).OrFail(t)
+		testbed.ExpectEqual(t, "the election's error code", elected.Topics[0].Partitions[0].ErrorCode, 0)
+		resumesWithin(c, afterSilence, 4, 6)
 	})
 }
 

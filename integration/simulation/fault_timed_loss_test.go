@@ -38,7 +38,7 @@ func timedLoss(e *episode) {
 	}
 	time.Sleep(timeout)
 	after := e.newestImage()
-	if promised && len(e.conditions()) == conditions+1 && (path == deadReplacedInTime || !gainedISRs(before, after, n.brokerID())) {
+	if promised && len(e.conditions()) == conditions+1 {
 		for _, p := range placedIn(before) {
 			now, exists := after.PartitionByID(p.id)
 			if !exists || p.Leader != n.brokerID() || !hasSuccessor(before, p.Partition) {
@@ -88,13 +88,5 @@ func hasReporter(img *image.Image, lost kafka.BrokerID) bool {
 	return slices.ContainsFunc(placedIn(img), func(p placed) bool {
 		return p.Leader == lost &&
 			slices.ContainsFunc(p.ISR, func(id kafka.BrokerID) bool { return id != lost && id != img.Controller })
-	})
-}
-
-// gainedISRs reports whether a broker is in sync with a leader that may never have heard from it, and cannot miss it.
-func gainedISRs(before, after *image.Image, lost kafka.BrokerID) bool {
-	return slices.ContainsFunc(placedIn(after), func(p placed) bool {
-		was, existed := before.PartitionByID(p.id)
-		return slices.Contains(p.ISR, lost) && (!existed || was.Leader != p.Leader && was.Leader != lost)
 	})
 }

@@ -26,6 +26,9 @@ type contacts struct {
 	*Monitor
 	followers map[kafka.BrokerID]follower
 	rejecting int // the number of partitions that reject acks=all
+	// inSync caches inSyncReplicas for the image whose index is scanned.
+	inSync  []kafka.BrokerID
+	scanned uint64
 }
 
 type follower struct {
@@ -83,30 +86,41 @@ func (c *contacts) countFetches(img *image.Image) (followed bool) {
 // silentAfter is how long a fetch or its response must be overdue before the peer is reported as silent.
 const silentAfter = time.Second
 
-// stoppedFollowers returns the in-sync followers whose next fetch is overdue, or nil unless ReportSilence is set. It
-// skips brokers that have been silent for longer than the session timeout: the controller needs no report by then, and
-// a broker that follows no partition here would otherwise cause a scan at every check.
+// stoppedFollowers returns the in-sync followers whose next fetch is overdue, or nil unless ReportSilence is set. That
+// includes followers that have never fetched, since this broker may have become their leader after they were lost.
 func (c *contacts) stoppedFollowers(img *image.Image) (stopped []kafka.BrokerID) {
 	if !c.options.ReportSilence {
 		return nil
 	}
-	var led map[kafka.TopicIDPartition]kafka.LeaderEpoch
 	for _, broker := range img.Brokers {
-		silent := c.followers[broker.ID].silent
-		if broker.ID == c.options.NodeID || silent < c.options.FetchWait+silentAfter || silent > c.options.SessionTimeout {
-			continue
-		}
-		if led == nil {
-			led = c.options.Replicas.Led()
-		}
-		for id := range led {
-			if p, found := img.PartitionByID(id); found && slices.Contains(p.ISR, broker.ID) {
-				stopped = append(stopped, broker.ID)
-				break
-			}
+		overdue := c.followers[broker.ID].silent >= c.options.FetchWait+silentAfter
+		if overdue && broker.ID != c.options.NodeID && !broker.Fenced && slices.Contains(c.inSyncReplicas(img), broker.ID) {
+			stopped = append(stopped, broker.ID)
 		}
 	}
 	return stopped
+}
+
+// inSyncReplicas returns the brokers in the ISRs of the partitions that this broker leads. It scans each image once,
+// because a broker that follows no partition here is overdue at every check.
+func (c *contacts) inSyncReplicas(img *image.Image) []kafka.BrokerID {
+	if c.scanned == img.Index {
+		return c.inSync
+	}
+	c.scanned, c.inSync = img.Index, nil
+	for topic := range img.Topics() {
+		for _, p := range topic.Partitions {
+			if p.Leader != c.options.NodeID {
+				continue
+			}
+			for _, id := range p.ISR {
+				if !slices.Contains(c.inSync, id) {
+					c.inSync = append(c.inSync, id)
+				}
+			}
+		}
+	}
+	return c.inSync
 }
 
 // silentPeers returns the leaders and followers to report as silent.
