@@ -56,7 +56,8 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 			report.Bytes, err = report.Bytes+log.Size(), log.Damage()
 		}
 		if err != nil && (log != nil || errors.Is(err, kafka.KafkaStorageError)) {
-			offline.add(health.Trouble{Name: partition.TopicPartition().Topic, Reason: damageReason(log, err)})
+			tp := partition.TopicPartition()
+			offline.add(health.Trouble{Name: tp.Topic, Reason: damageReason(tp, log, err)})
 		}
 	}
 	for tp, reason := range w.Cleaner.SetAside() {

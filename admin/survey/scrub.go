@@ -2,9 +2,11 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 )
 
@@ -57,9 +59,15 @@ func ServeScrub(server rpc.Server, scrubber *storage.Scrubber) {
 	})
 }
 
-// damageReason describes why a log is damaged or offline: the offset range of its corrupt segments, or else the
-// operating system's error.
-func damageReason(log *storage.Log, err error) string {
+// damageReason describes why a log is damaged or offline: its corrupt or missing offsets, or else the operating
+// system's error.
+func damageReason(tp kafka.TopicPartition, log *storage.Log, err error) string {
+	if missing, ok := errors.AsType[*storage.MissingError](err); ok {
+		return offsetRange(tp, missing.Start, missing.EndOffset) + " are missing"
+	}
+	if corrupt, ok := errors.AsType[*storage.CorruptError](err); ok && corrupt.EndOffset > corrupt.Start {
+		return offsetRange(tp, corrupt.Start, corrupt.EndOffset) + " are unreadable"
+	}
 	if log == nil || log.Err() != nil {
 		return systemReason(err)
 	}
@@ -67,10 +75,13 @@ func damageReason(log *storage.Log, err error) string {
 	if len(damaged) == 0 {
 		return systemReason(err)
 	}
-	where := fmt.Sprintf("offsets %d to %d of %s", damaged[0].BaseOffset, damaged[len(damaged)-1].EndOffset-1,
-		log.TopicPartition())
+	where := offsetRange(tp, damaged[0].BaseOffset, damaged[len(damaged)-1].EndOffset)
 	if len(damaged) > 1 {
 		return fmt.Sprintf("%d segments within %s", len(damaged), where)
 	}
 	return "the segment with " + where
+}
+
+func offsetRange(tp kafka.TopicPartition, start, end int64) string {
+	return fmt.Sprintf("offsets %d to %d of %s", start, end-1, tp)
 }

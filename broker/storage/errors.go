@@ -22,6 +22,9 @@ type CorruptError struct {
 	File     string
 	Position int64
 	Err      error
+	// Start and EndOffset are the segment's flushed offsets from Position on. They are set only if recovery has found the
+	// corruption.
+	Start, EndOffset int64
 }
 
 // Error prints file, position and reason.

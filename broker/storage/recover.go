@@ -259,7 +259,7 @@ func (r *recovery) checkEnd() error {
 // scanSegment reads a segment's batches, verifies their checksums, and rebuilds its indexes. If it finds a bad batch at
 // or above the flushed offset, it truncates the file there and returns the location as bad. A bad batch below that
 // offset is an error.
-func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *CorruptError, err error) {
+func (r *recovery) scanSegment(s *segment, size int64, following []segmentFile) (bad *CorruptError, err error) {
 	file, err := r.log.openBlocking(s)
 	if err != nil {
 		return nil, err
@@ -283,9 +283,13 @@ func (r *recovery) scanSegment(s *segment, size int64, isLast bool) (bad *Corrup
 	case err == io.EOF:
 	case errors.As(err, &bad):
 		if r.end < r.saved.FlushedOffset {
+			bad.Start, bad.EndOffset = r.end, r.saved.FlushedOffset
+			if len(following) > 0 {
+				bad.EndOffset = min(bad.EndOffset, following[0].baseOffset)
+			}
 			return nil, bad
 		}
-		r.log.dir().markTruncated(isLast && errors.Is(bad, record.ErrShort))
+		r.log.dir().markTruncated(len(following) == 0 && errors.Is(bad, record.ErrShort))
 		if err := file.Truncate(bad.Position); err != nil {
 			return nil, fmt.Errorf("truncate %s: %w", file.Name(), err)
 		}

@@ -31,7 +31,7 @@ func (r *recovery) openSegment(file segmentFile, following []segmentFile) (bad *
 		return nil, nil
 	}
 	r.opened = append(r.opened, s)
-	return r.scanSegment(s, file.size, isLast)
+	return r.scanSegment(s, file.size, following)
 }
 
 // trust returns a segment's saved state, and reports whether it can be used without a scan.

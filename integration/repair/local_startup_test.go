@@ -42,3 +42,22 @@ func TestLocalCorruptionAboveTheBucketLeavesTheUploadedRecordsReadableAfterARest
 		})
 	}
 }
+
+func TestLocalDamageThatKeepsALogOfflineIsReportedWithItsOffsets(t *testing.T) {
+	for size, want := range map[int64]string{
+		0:  "offsets 0 to 17 of t-0 are missing",
+		10: "offsets 0 to 17 of t-0 are unreadable",
+	} {
+		t.Run(want, func(t *testing.T) {
+			withLocalLogs(t, []int{1}, false, 1, func(c *onDisks) {
+				c.Stop(1)
+				file := testbed.Try(c.Members[1].Disks.Files.OpenReadWrite(c.segment(1, 0))).OrFail(c.T)
+				c.Must(file.Truncate(size))
+				c.Must(file.Close())
+				c.Begin(1)
+				c.Sleep(30 * time.Second)
+				testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", want)
+			})
+		})
+	}
+}
