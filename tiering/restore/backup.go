@@ -275,6 +275,8 @@ func (b *Backup) applyEntry(topic *Topic, e *backup.Entry, listedEpoch kafka.Lea
 		return "records were removed after the restore point"
 	case p.CompactedEnd > e.End:
 		return "it was compacted after the restore point"
+	case p.compactionUnknown:
+		return "an archived or damaged object may hide a compaction after the restore point"
 	}
 	return ""
 }

@@ -21,26 +21,33 @@ type suspect struct {
 	tree         *manifest.Tree
 	entry        command.SegmentEntry
 	compactedEnd int64 // 0 until its tail is read
+	unreadable   bool  // the segment, or the manifest object that lists it, cannot be read
 }
 
 // findCompacted raises the CompactedEnd of partitions to the highest value in their readable segments. After a repair
-// or a leader change, an older segment can be compacted further than the last.
+// or a leader change, an older segment can be compacted further than the last. Partitions with an unreadable object are
+// marked, because that may hide a compaction.
 func (p *planner) findCompacted(ctx context.Context, point *backup.Point) error {
 	ctx = objectstore.WithFlow(ctx, planning{})
 	read := func(ctx context.Context, s suspect) (suspect, error) {
+		if s.unreadable {
+			return s, nil
+		}
 		tail, err := s.tree.ReadTail(ctx, p.bucket, s.entry)
 		if err == nil {
 			s.compactedEnd = tail.CompactedEnd
+		} else if isUnreadable(err) {
+			s.unreadable, err = true, nil
 		}
 		return s, err
 	}
 	window := limit.Window[suspect]{Items: objectstore.MaxRequests}
 	for s, err := range limit.Ordered(ctx, window, p.suspects(ctx, point), read) {
-		if err == nil {
-			s.partition.CompactedEnd = max(s.partition.CompactedEnd, s.compactedEnd)
-		} else if !isUnreadable(err) {
+		if err != nil {
 			return fmt.Errorf("look for compaction after the restore point: %w", err)
 		}
+		s.partition.CompactedEnd = max(s.partition.CompactedEnd, s.compactedEnd)
+		s.partition.compactionUnknown = s.partition.compactionUnknown || s.unreadable
 	}
 	return nil
 }
@@ -65,19 +72,27 @@ func (p *planner) suspects(ctx context.Context, point *backup.Point) iter.Seq2[s
 	}
 }
 
-// scan yields a partition's segments in the checkpoint, and skips unreadable manifest objects. It returns false if
-// yield does.
+// scan yields a partition's segments in the checkpoint, and one suspect for each unreadable manifest object. It returns
+// false if yield does.
 func (p *planner) scan(ctx context.Context, tp kafka.TopicIDPartition, partition *Partition,
 	yield func(suspect, error) bool,
 ) bool {
-	tree, err := p.manifests.Get(ctx, tp)
-	if err != nil {
+	yieldError := func(err error) bool {
+		if isUnreadable(err) {
+			return yield(suspect{partition: partition, unreadable: true}, nil)
+		}
 		return yield(suspect{}, err)
 	}
+	tree, err := p.manifests.Get(ctx, tp)
+	if err != nil {
+		return yieldError(err)
+	}
 	for item, err := range tree.Scan(ctx, partition.Start, tree.End) {
+		if err != nil && !yieldError(err) {
+			return false
+		}
 		entry, isSegment := item.(command.SegmentEntry)
-		failed := err != nil && !isUnreadable(err)
-		if (isSegment || failed) && !yield(suspect{partition: partition, tree: tree, entry: entry}, err) {
+		if isSegment && err == nil && !yield(suspect{partition: partition, tree: tree, entry: entry}, nil) {
 			return false
 		}
 	}

@@ -17,14 +17,15 @@ import (
 )
 
 // compactedBeyondPoint returns a cluster with 640 segments, of which one in the middle was compacted beyond the restore
-// point. It also returns the key of the first manifest leaf.
-func compactedBeyondPoint(t *testing.T) (c *cluster, firstLeaf string) {
+// point. It also returns the key of the first manifest leaf, and the keys of that segment and of its leaf.
+func compactedBeyondPoint(t *testing.T) (c *cluster, firstLeaf string, compacted []string) {
 	const end = 640
 	c = newCluster(t)
 	c.level, c.highWatermark = feature.Backup, end+1
 	topic := c.topic("t", 1, true)
 	topic.Configs["cleanup.policy"], topic.Partitions[0].Leader = "compact", 1
 	c.image = c.image.WithTopic(topic)
+	tp := kafka.TopicIDPartition{ID: topic.ID}
 	var entries, leaves []command.Item
 	for base := range int64(end) {
 		entry, _ := c.upload(topic, 0, base, base+1, func(tail *segment.Tail) {
@@ -32,6 +33,9 @@ func compactedBeyondPoint(t *testing.T) (c *cluster, firstLeaf string) {
 				tail.CompactedEnd = end + 1
 			}
 		})
+		if base == end/2 {
+			compacted = append(compacted, segment.KeyOf(old, tp, entry).String())
+		}
 		if entries = append(entries, entry); len(entries) == 60 {
 			entries, leaves = nil, append(leaves, c.seal(topic, 0, entries...))
 		}
@@ -39,26 +43,31 @@ func compactedBeyondPoint(t *testing.T) (c *cluster, firstLeaf string) {
 	c.commit(topic, 0, c.seal(topic, 0, leaves...))
 	c.commit(topic, 0, entries...)
 	c.checkpoint()
-	tp := kafka.TopicIDPartition{ID: topic.ID}
 	point := &backup.Point{Entries: []backup.Entry{{Partition: tp, LeaderEpoch: 2, From: end, End: end, Stable: end}}}
 	must(t, backup.Location{Bucket: c.bucket, Cluster: old}.WriteRestored(t.Context(), backup.Restored{Point: point}))
-	return c, segment.KeyOfItem(old, tp, leaves[0]).String()
+	compacted = append(compacted, segment.KeyOfItem(old, tp, leaves[end/2/60]).String())
+	return c, segment.KeyOfItem(old, tp, leaves[0]).String(), compacted
 }
 
 func expectCompacted(t *testing.T, bucket objectstore.Bucket) {
+	t.Helper()
+	expectInexact(t, bucket, "it was compacted after the restore point")
+}
+
+func expectInexact(t *testing.T, bucket objectstore.Bucket, reason string) {
 	t.Helper()
 	plan, err := restore.MakePlan(t.Context(), restore.Options{
 		Bucket: bucket, Cluster: old, Backup: func() (restore.Replay, error) { return nil, errors.ErrUnsupported },
 	})
 	must(t, err)
-	if got := plan.Backup.Inexact; len(got) != 1 || got[0].Reason != "it was compacted after the restore point" {
+	if got := plan.Backup.Inexact; len(got) != 1 || got[0].Reason != reason {
 		t.Errorf("inexact partitions: %+v", got)
 	}
 }
 
 func TestCompactionIsFoundWithParallelRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := compactedBeyondPoint(t)
+		c, _, _ := compactedBeyondPoint(t)
 		began := time.Now()
 		expectCompacted(t, objectstoretest.NewFaulty(c.bucket, nil,
 			objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Delay(roundTrip)}))
@@ -69,8 +78,16 @@ func TestCompactionIsFoundWithParallelRequests(t *testing.T) {
 }
 
 func TestCompactionIsFoundAfterAnUnreadableManifestPart(t *testing.T) {
-	c, leaf := compactedBeyondPoint(t)
+	c, leaf, _ := compactedBeyondPoint(t)
 	t.Run("archived", func(t *testing.T) { expectCompacted(t, withArchived{c.bucket, leaf}) })
 	must(t, c.bucket.Delete(t.Context(), leaf))
 	t.Run("missing", func(t *testing.T) { expectCompacted(t, c.bucket) })
+}
+
+func TestCompactionInAnArchivedObjectMakesTheRestoreInexact(t *testing.T) {
+	c, _, compacted := compactedBeyondPoint(t)
+	for _, key := range compacted {
+		expectInexact(t, withArchived{c.bucket, key},
+			"an archived or damaged object may hide a compaction after the restore point")
+	}
 }

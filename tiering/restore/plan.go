@@ -127,6 +127,8 @@ type Partition struct {
 	ReplacedMargin int64
 	// CompactedEnd is the highest segment.Tail.CompactedEnd of the segments whose tails the planner has read.
 	CompactedEnd int64
+	// compactionUnknown is true if an object that may have a higher CompactedEnd is unreadable.
+	compactionUnknown bool
 
 	ancestor *checkpoint.Partition // state in an earlier cluster's checkpoint, or nil; see LastReport
 	// safeCeiling is the ceiling chosen by SetCeilings. It lies a safety margin above highestKnown, the highest offset
