@@ -10,6 +10,9 @@ import (
 	"github.com/firnlog/firn/table/export"
 )
 
+// scanRecords limits the records that a scan collects from several batches for one visit, to about 2 MB of memory.
+const scanRecords = 10_000
+
 // ScanOffsets returns a scan of a partition's committed records, whatever their timestamps. The records have only their
 // offsets. Nothing else may read the topic during a scan.
 func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
@@ -18,12 +21,13 @@ func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
 		t.Window = records.Window{}
 		defer func() { t.Window = window }()
 		var it record.Iterator
+		var found []*kgo.Record
+		size := 0
 		wanted := export.Reading{Range: export.Range{Partition: partition, From: from, To: to}}
-		return t.Read(ctx, wanted, func(batch record.Batch) error {
+		err := t.Read(ctx, wanted, func(batch record.Batch) error {
 			if err := it.Reset(batch); err != nil {
 				return err
 			}
-			var found []*kgo.Record
 			for it.Next() {
 				if it.Offset() >= from { // the same batch may be in two objects
 					found, from = append(found, &kgo.Record{Offset: it.Offset()}), it.Offset()+1
@@ -32,7 +36,17 @@ func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
 			if err := it.Err(); err != nil {
 				return err
 			}
-			return visit(found)
+			// The caller counts each visit as a fetch, and narrows its search after a few.
+			if size += len(batch); size < requestBytes && len(found) < scanRecords {
+				return nil
+			}
+			full := found
+			found, size = nil, 0
+			return visit(full)
 		})
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		return visit(found)
 	}
 }
