@@ -111,12 +111,13 @@ func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
 	})
 	for _, want := range []string{
 		"## Kafka at its defaults",
-		"| Large | **995 MB/s** | 500 MB/s |  |\n",
+		"| Large | **995 MB/s** | 500 MB/s |\n",
 		"| CPU | **0.5 s** | 2 s |",
 		"| Broken | not measured |",
 		"## Kafka with `flush.messages=1`",
-		"| Rate (Kafka with `flush.messages=1`) | 1 MB/s | **2 MB/s** | brief, Kafka's warm-up did not converge |\n",
-		"| Tail (Kafka with `flush.messages=1`) | 9 ms | **3 ms** |",
+		"| Rate (Kafka with `flush.messages=1`) (`EFFORT=brief`) (Kafka's warm-up did not converge) |",
+		" 1 MB/s | **2 MB/s** |\n",
+		"| Tail (Kafka with `flush.messages=1`) (`EFFORT=brief`) (Kafka's warm-up did not converge) | 9 ms | **3 ms** |",
 		"| Machine | Slide rule, ",
 		"Linux 6.2,",
 	} {
@@ -167,7 +168,7 @@ func TestSummaryShowsColdReplayOnceItIsMeasured(t *testing.T) {
 		t.Errorf("without a result:\n%s", text)
 	}
 	file.Results["cold"] = Result{Blocks: []Block{{Subject: []Values{{Elapsed: 4}}, Base: []Values{{Elapsed: 3}}}}}
-	const want = "| firn | Plain requests | Caveats |\n|---|---|---|---|\n| Replay | 4 s | **3 s** |"
+	const want = "| firn | Plain requests |\n|---|---|---|\n| Replay | 4 s | **3 s** |"
 	if text := file.Summary(rows, lines); !strings.Contains(text, want) {
 		t.Errorf("with a result:\n%s", text)
 	}

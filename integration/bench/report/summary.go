@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Headline is one line of the summary: one metric of a row that compares firn with Kafka, or of DistantSection.
@@ -39,11 +38,11 @@ request, and no limit on their sum. firn has its default settings and cold cache
 requests for the same objects, 32 at a time, which do not decode or verify anything.`
 
 	reproduce = "To repeat a row and regenerate this page, run `make bench-kafka ROWS=NAME` with its name in the\n" +
-		"full results. Add `EFFORT=brief` for the rows marked brief, which have fewer runs and a shorter\n" +
-		"warm-up for Kafka.\n" +
+		"full results. In the throughput and latency rows, Kafka is first warmed up until its JIT compilers\n" +
+		"are nearly idle and its rate has stopped rising.\n" +
 		"Both brokers have `log.segment.delete.delay.ms=500`, and Kafka checks retention more often than\n" +
 		"by default. The machine is virtual and its timings vary, so compare figures only within a row.\n" +
-		"Where the warm-up did not converge, it reached its time limit, and Kafka may be faster than shown.\n" +
+		"The ratios also differ between machines.\n" +
 		"The `kill -9` rows have one run each (`BLOCKS=1`)."
 )
 
@@ -87,7 +86,7 @@ func (f *File) Summary(rows []Row, headlines []Headline) string {
 
 func (p *page) headlines(intro, base string, lines []string) {
 	p.line("\n%s\n", intro)
-	p.line("| Workload | firn | %s | Caveats |\n|---|---|---|---|", base)
+	p.line("| Workload | firn | %s |\n|---|---|---|", base)
 	for _, line := range lines {
 		p.line("%s", line)
 	}
@@ -97,7 +96,7 @@ func (h Headline) line(result Result, remark string) string {
 	firn, hasFirn := result.Subject(h.Metric)
 	kafka, hasKafka := result.Base(h.Metric)
 	if !hasFirn || !hasKafka {
-		return fmt.Sprintf("| %s%s | not measured | | |", h.Title, remark)
+		return fmt.Sprintf("| %s%s | not measured | |", h.Title, remark)
 	}
 	ours, theirs := number(firn.Median)+" "+h.Unit, number(kafka.Median)+" "+h.Unit
 	higherIsBetter := h.Metric == Rate || h.Metric == Transactions
@@ -108,12 +107,11 @@ func (h Headline) line(result Result, remark string) string {
 	default:
 		theirs = "**" + theirs + "**"
 	}
-	var caveats []string
 	if result.Effort != "" {
-		caveats = append(caveats, result.Effort)
+		remark += " (`EFFORT=" + result.Effort + "`)"
 	}
 	if result.Unsteady {
-		caveats = append(caveats, "Kafka's warm-up did not converge")
+		remark += " (Kafka's warm-up did not converge)"
 	}
-	return fmt.Sprintf("| %s%s | %s | %s | %s |", h.Title, remark, ours, theirs, strings.Join(caveats, ", "))
+	return fmt.Sprintf("| %s%s | %s | %s |", h.Title, remark, ours, theirs)
 }
