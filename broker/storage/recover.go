@@ -275,7 +275,7 @@ func (r *recovery) scanSegment(s *segment, size int64, following []segmentFile) 
 	doubtful := size // data from this position on may be only in the page cache
 	for err == nil {
 		position := s.state.Size
-		if err = r.scanBatch(s, scan); err == nil && r.end > r.saved.FlushedOffset {
+		if err = r.scanBatch(s, scan, following); err == nil && r.end > r.saved.FlushedOffset {
 			doubtful = min(doubtful, position)
 		}
 	}
@@ -326,7 +326,7 @@ func (s *segment) writeAgain(file vfs.File) error {
 
 // scanBatch validates the next batch and adds it to the segment's indexes. It returns io.EOF at the end of the segment,
 // and a *CorruptError for a bad batch.
-func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
+func (r *recovery) scanBatch(s *segment, scan *batchScan, following []segmentFile) error {
 	header, position, err := scan.next()
 	if err != nil {
 		return err
@@ -342,6 +342,9 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan) error {
 	}
 	note := newNote(header)
 	if err := scan.verify(header, position); err != nil {
+		return err
+	}
+	if err := r.checkJump(s, scan, scannedHeader{position, note.baseOffset, nextOffset, epoch}, following); err != nil {
 		return err
 	}
 	if epoch > r.lastEpoch {

@@ -61,3 +61,46 @@ func TestLocalDamageThatKeepsALogOfflineIsReportedWithItsOffsets(t *testing.T) {
 		})
 	}
 }
+
+// A batch's checksum does not cover its base offset.
+func TestLocalCorruptionOfAFlushedBaseOffsetIsReportedAfterAKill(t *testing.T) {
+	for name, lowBytes := range map[string][]byte{
+		"below the flushed offset":  {0, 55},
+		"beyond the flushed offset": {1, 54},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLocalLogs(t, []int{1}, false, 1, func(c *onDisks) {
+				c.Sleep(70 * time.Second) // the flushed offset is saved
+				file := testbed.Try(c.Members[1].Disks.Files.OpenReadWrite(c.segment(1, 54))).OrFail(c.T)
+				size := testbed.Try(file.Size()).OrFail(c.T)
+				testbed.Try(file.WriteAt(lowBytes, 6)).OrFail(c.T)
+				c.Must(file.Close())
+				c.Crash(machine.LoseNothing, 1)
+				c.Begin(1)
+				c.Sleep(30 * time.Second)
+				if left := testbed.Try(c.Members[1].Disks.Files.Stat(c.segment(1, 54))).OrFail(c.T).Size(); left != size {
+					c.Errorf("recovery kept %d of %d flushed bytes", left, size)
+				}
+				testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", "offsets 54 to 59 of t-0")
+			})
+		})
+	}
+}
+
+// The corrupt base offset must not make the shortest log seem the most complete.
+func TestLocalCorruptionOfAFlushedBaseOffsetLosesNothingThatOtherReplicasHave(t *testing.T) {
+	withLocalLogs(t, []int{1, 2, 3}, false, 2, func(c *onDisks) {
+		c.Sleep(70 * time.Second) // the flushed offset is saved
+		file := testbed.Try(c.Members[2].Disks.Files.OpenReadWrite(c.segment(2, 54))).OrFail(c.T)
+		testbed.Try(file.WriteAt([]byte{1}, 6)).OrFail(c.T)
+		c.Must(file.Close())
+		c.Crash(machine.LoseNothing, 1, 2, 3)
+		c.Begin(1, 2, 3)
+		c.Sleep(2 * time.Minute)
+		p := c.TopicT().Partitions[0]
+		if response := c.FetchAt(int(p.Leader), "", 55); response.HighWatermark != 60 {
+			c.Errorf("leader %d with the ISR %v serves %d bytes from offset 55 to the high watermark %d, and health finds%s",
+				p.Leader, p.ISR, len(response.RecordBatches), response.HighWatermark, c.Findings(4))
+		}
+	})
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"fmt"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
+)
+
+// A batch's checksum covers neither its base offset nor its leader epoch, and both may jump forward in an intact log.
+// If recovery accepted a corrupt value, it would reject the intact batches that follow, and the truncated log would
+// seem the most complete one in an election. It therefore compares each jump with the saved state and the next batch.
+
+// scannedHeader is what recovery keeps of a batch's header while it reads on.
+type scannedHeader struct {
+	position, baseOffset, nextOffset int64
+	epoch                            kafka.LeaderEpoch
+}
+
+// checkJump returns a *CorruptError if the batch that scan has just verified skips offsets or starts a leader epoch,
+// and something contradicts that. following are the segments after s.
+func (r *recovery) checkJump(s *segment, scan *batchScan, h scannedHeader, following []segmentFile) error {
+	if h.baseOffset == r.end && h.epoch == r.lastEpoch {
+		return nil
+	}
+	// Compaction may have removed the batch that ended at the flushed offset, but only from a sealed segment.
+	active := len(following) == 0 && !r.states[s.baseOffset].Sealed
+	if r.contradictsSaved(h, active) {
+		return scan.corrupt(h.position, fmt.Errorf(
+			"offset %d in leader epoch %d does not match the flushed offset %d in leader epoch %d",
+			h.baseOffset, h.epoch, r.saved.FlushedOffset, r.saved.FlushedEpoch))
+	}
+	next := scannedHeader{baseOffset: h.nextOffset, epoch: h.epoch}
+	if scan.end-scan.position >= record.HeaderSize {
+		data, err := scan.window(scan.position, record.HeaderSize)
+		if err != nil {
+			return err
+		}
+		if _, err := record.SizeOf(data); err == nil {
+			next.baseOffset, next.epoch = record.Batch(data).BaseOffset(), record.Batch(data).LeaderEpoch()
+		}
+	} else if scan.position == scan.end && len(following) > 0 {
+		next.baseOffset = following[0].baseOffset
+	}
+	if r.contradictsNext(h, next) {
+		return scan.corrupt(h.position, fmt.Errorf("offset %d in leader epoch %d does not match the next batch",
+			h.baseOffset, h.epoch))
+	}
+	return nil
+}
+
+// contradictsSaved reports whether a flushed batch has a leader epoch above that of the last flushed record, or skips
+// offsets of the active segment and then ends beyond the flushed offset.
+func (r *recovery) contradictsSaved(h scannedHeader, active bool) bool {
+	flushed := r.saved.FlushedOffset
+	switch {
+	case r.displaced != inPlace || flushed <= max(r.end, r.saved.LocalStart, r.saved.LogStartOffset):
+		return false
+	case h.nextOffset > flushed:
+		return active && h.baseOffset > r.end
+	}
+	return r.saved.FlushedEpoch != kafka.NoLeaderEpoch && h.epoch > r.saved.FlushedEpoch
+}
+
+// contradictsNext reports whether the next batch continues the log as if h had not jumped. It requires an exact offset,
+// because the next header is not verified yet, and may be torn.
+func (r *recovery) contradictsNext(h, next scannedHeader) bool {
+	skipped := h.baseOffset - r.end
+	return skipped > 0 && next.baseOffset == h.nextOffset-skipped ||
+		next.baseOffset == h.nextOffset && r.lastEpoch <= next.epoch && next.epoch < h.epoch
+}

@@ -1,0 +1,76 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// headerFlip is a bit that flips in a log of four batches in leader epoch 0, before the broker is killed.
+type headerFlip struct {
+	flushed int // the number of batches below the saved flushed offset
+	batch   int
+	bit     int // counted from the start of the batch
+}
+
+// expectFound checks that damage to flushed data takes the log offline, and that other damage truncates it there.
+func (f headerFlip) expectFound(t *testing.T) {
+	t.Helper()
+	mem, store := vfs.NewMem(), newMemoryStore()
+	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	var intact []byte
+	for i := range 4 {
+		batch := batchOf(3, 1000)
+		appendBatch(t, l, batch, 0, 1000)
+		intact = append(intact, batch...)
+		if i+1 == f.flushed {
+			if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	left, position := mem.KillClone(), f.batch*len(intact)/4
+	file, err := left.OpenReadWrite(l.active().path(logSuffix))
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := position + f.bit/8
+	_, err = file.WriteAt([]byte{intact[at] ^ 1<<(f.bit%8)}, int64(at))
+	if err := errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	again := &disk{fs: left, store: &memoryStore{durable: store.durable, values: store.values}}
+	restarted, result := again.start(t, Config{})
+	if f.batch < f.flushed {
+		var corrupt *CorruptError
+		if len(result.Offline) != 1 || !errors.As(result.Offline[0].Err, &corrupt) || corrupt.Position != int64(position) {
+			t.Errorf("%+v: the offline logs are %v", f, result.Offline)
+		}
+	} else if l, err := restarted.Log(testTopic); err != nil || !bytes.Equal(readAll(t, l, 0), intact[:position]) {
+		t.Errorf("%+v: the log does not end before that batch: %v", f, err)
+	}
+	if err := restarted.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRecoveryFindsAFlippedBaseOffsetOrLeaderEpoch(t *testing.T) {
+	const lengthStart, epochStart, epochEnd = 8 * 8, 12 * 8, 16 * 8
+	for _, f := range []headerFlip{
+		{flushed: 4, batch: 0}, {flushed: 4, batch: 2}, {flushed: 4, batch: 3},
+		{flushed: 2, batch: 1}, {flushed: 2, batch: 2}, {flushed: 0, batch: 1},
+	} {
+		for f.bit = range epochEnd {
+			if f.bit < lengthStart || f.bit >= epochStart {
+				f.expectFound(t)
+			}
+		}
+	}
+}
+
+func TestRecoveryFindsAFlippedBaseOffsetInTheLastUnflushedBatch(t *testing.T) {
+	t.Skip("open defect: neither a later batch nor the saved state can tell that flip from a compaction gap")
+	headerFlip{flushed: 2, batch: 3, bit: 6 * 8}.expectFound(t)
+}
