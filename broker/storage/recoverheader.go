@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -36,7 +37,7 @@ func (r *recovery) checkJump(s *segment, scan *batchScan, h scannedHeader, follo
 		if err != nil {
 			return err
 		}
-		if _, err := record.SizeOf(data); err == nil {
+		if _, err := record.SizeOf(data); err == nil && !mayBeTorn(data, scan.position) {
 			next.baseOffset, next.epoch = record.Batch(data).BaseOffset(), record.Batch(data).LeaderEpoch()
 		}
 	} else if scan.position == scan.end && len(following) > 0 {
@@ -47,6 +48,14 @@ func (r *recovery) checkJump(s *segment, scan *batchScan, h scannedHeader, follo
 			h.baseOffset, h.epoch))
 	}
 	return nil
+}
+
+// mayBeTorn reports whether a power loss may have zeroed the start of a header's base offset, by losing the disk sector
+// in which the header begins.
+func mayBeTorn(header []byte, position int64) bool {
+	const sectorSize, offsetSize = 512, 8
+	inSector := sectorSize - position%sectorSize
+	return inSector < offsetSize && slices.Max(header[:inSector]) == 0
 }
 
 // contradictsSaved reports whether a flushed batch has a leader epoch above that of the last flushed record, or skips
@@ -63,7 +72,7 @@ func (r *recovery) contradictsSaved(h scannedHeader, active bool) bool {
 }
 
 // contradictsNext reports whether the next batch continues the log as if h had not jumped. It requires an exact offset,
-// because the next header is not verified yet, and may be torn.
+// because the next header is not verified yet.
 func (r *recovery) contradictsNext(h, next scannedHeader) bool {
 	skipped := h.baseOffset - r.end
 	return skipped > 0 && next.baseOffset == h.nextOffset-skipped ||

@@ -3,8 +3,10 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -73,4 +75,28 @@ func TestRecoveryFindsAFlippedBaseOffsetOrLeaderEpoch(t *testing.T) {
 func TestRecoveryFindsAFlippedBaseOffsetInTheLastUnflushedBatch(t *testing.T) {
 	t.Skip("open defect: neither a later batch nor the saved state can tell that flip from a compaction gap")
 	headerFlip{flushed: 2, batch: 3, bit: 6 * 8}.expectFound(t)
+}
+
+// The torn base offset 0x101 reads as 1, as if the batch before it had not skipped 256 offsets.
+func TestRecoveryKeepsABatchAfterAGapIfTheNextHeaderIsTorn(t *testing.T) {
+	const lost = 7 // bytes of the next header in the first sector
+	var kept []byte
+	for size := 0; len(kept) < 512-lost; size++ {
+		b := record.NewBuilder(record.PlainProducer())
+		b.Append(1000, nil, make([]byte, size))
+		kept = sent(b.Build(), 0x100, 0)
+	}
+	torn := sent(batchOf(1, 1000), 0x101, 0)
+	clear(torn[:lost])
+	mem, store := vfs.NewMem(), newMemoryStore()
+	_, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	again := &disk{fs: mem.KillClone(), store: &memoryStore{durable: store.durable, values: store.values}}
+	if err := vfs.WriteFileAtomic(again.fs, l.active().path(logSuffix), slices.Concat(kept, torn)); err != nil {
+		t.Fatal(err)
+	}
+	m, l := again.open(t, Config{})
+	defer closeManager(t, m)
+	if l.EndOffset() != 0x101 {
+		t.Errorf("the log ends at %d", l.EndOffset())
+	}
 }

@@ -104,7 +104,10 @@ func (m *Manager) moveIn(l *Log, wanted *NewLog) error {
 			return err
 		}
 	}
-	return l.env.setHome(l.keys, l.dir().id)
+	if err := l.env.setHome(l.keys, l.dir().id); err != nil || data == nil {
+		return err
+	}
+	return l.env.syncStore() // after a power loss, the old log's state would make the new log seem damaged
 }
 
 // resetSavedState resets the saved state of a log that was in another log directory. A log that is not tiered continues

@@ -26,3 +26,17 @@ func TestAnOfflineLogThatIsGivenUpDoesNotBlockErasures(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestRecreatedLogDurablyDropsTheStateOfAnotherDirectory(t *testing.T) {
+	v := newMover(t, Config{})
+	defer closeManager(t, v.Manager)
+	l := v.newLog(v.log.dir(), kafka.TopicPartition{Topic: testTopic.Topic, Partition: 1}, testID, Config{})
+	if err := v.env.setHome(l.keys, v.new); err != nil {
+		t.Fatal(err)
+	}
+	synced := false
+	v.env.syncStore = func() error { synced = true; return nil }
+	if err := v.moveIn(l, &NewLog{Copied: true}); err != nil || !synced {
+		t.Errorf("synced: %t, error: %v", synced, err)
+	}
+}
