@@ -344,7 +344,7 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan, following []segmentFil
 	if err := scan.verify(header, position); err != nil {
 		return err
 	}
-	if err := r.checkJump(s, scan, scannedHeader{position, note.baseOffset, nextOffset, epoch}, following); err != nil {
+	if err := r.checkJump(s, scan, note, position, following); err != nil {
 		return err
 	}
 	if epoch > r.lastEpoch {

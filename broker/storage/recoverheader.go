@@ -12,26 +12,20 @@ import (
 // If recovery accepted a corrupt value, it would reject the intact batches that follow, and the truncated log would
 // seem the most complete one in an election. It therefore compares each jump with the saved state and the next batch.
 
-// scannedHeader is what recovery keeps of a batch's header while it reads on.
-type scannedHeader struct {
-	position, baseOffset, nextOffset int64
-	epoch                            kafka.LeaderEpoch
-}
-
 // checkJump returns a *CorruptError if the batch that scan has just verified skips offsets or starts a leader epoch,
 // and something contradicts that. following are the segments after s.
-func (r *recovery) checkJump(s *segment, scan *batchScan, h scannedHeader, following []segmentFile) error {
+func (r *recovery) checkJump(s *segment, scan *batchScan, h noted, position int64, following []segmentFile) error {
 	if h.baseOffset == r.end && h.epoch == r.lastEpoch {
 		return nil
 	}
 	// Compaction may have removed the batch that ended at the flushed offset, but only from a sealed segment.
 	active := len(following) == 0 && !r.states[s.baseOffset].Sealed
 	if r.contradictsSaved(h, active) {
-		return scan.corrupt(h.position, fmt.Errorf(
+		return scan.corrupt(position, fmt.Errorf(
 			"offset %d in leader epoch %d does not match the flushed offset %d in leader epoch %d",
 			h.baseOffset, h.epoch, r.saved.FlushedOffset, r.saved.FlushedEpoch))
 	}
-	next := scannedHeader{baseOffset: h.nextOffset, epoch: h.epoch}
+	next := noted{baseOffset: h.lastOffset + 1, epoch: h.epoch}
 	if scan.end-scan.position >= record.HeaderSize {
 		data, err := scan.window(scan.position, record.HeaderSize)
 		if err != nil {
@@ -44,7 +38,7 @@ func (r *recovery) checkJump(s *segment, scan *batchScan, h scannedHeader, follo
 		next.baseOffset = following[0].baseOffset
 	}
 	if r.contradictsNext(h, next) {
-		return scan.corrupt(h.position, fmt.Errorf("offset %d in leader epoch %d does not match the next batch",
+		return scan.corrupt(position, fmt.Errorf("offset %d in leader epoch %d does not match the next batch",
 			h.baseOffset, h.epoch))
 	}
 	return nil
@@ -60,12 +54,12 @@ func mayBeTorn(header []byte, position int64) bool {
 
 // contradictsSaved reports whether a flushed batch has a leader epoch above that of the last flushed record, or skips
 // offsets of the active segment and then ends beyond the flushed offset.
-func (r *recovery) contradictsSaved(h scannedHeader, active bool) bool {
+func (r *recovery) contradictsSaved(h noted, active bool) bool {
 	flushed := r.saved.FlushedOffset
 	switch {
 	case r.displaced != inPlace || flushed <= max(r.end, r.saved.LocalStart, r.saved.LogStartOffset):
 		return false
-	case h.nextOffset > flushed:
+	case h.lastOffset >= flushed:
 		return active && h.baseOffset > r.end
 	}
 	return r.saved.FlushedEpoch != kafka.NoLeaderEpoch && h.epoch > r.saved.FlushedEpoch
@@ -73,8 +67,8 @@ func (r *recovery) contradictsSaved(h scannedHeader, active bool) bool {
 
 // contradictsNext reports whether the next batch continues the log as if h had not jumped. It requires an exact offset,
 // because the next header is not verified yet.
-func (r *recovery) contradictsNext(h, next scannedHeader) bool {
-	skipped := h.baseOffset - r.end
-	return skipped > 0 && next.baseOffset == h.nextOffset-skipped ||
-		next.baseOffset == h.nextOffset && r.lastEpoch <= next.epoch && next.epoch < h.epoch
+func (r *recovery) contradictsNext(h, next noted) bool {
+	skipped, end := h.baseOffset-r.end, h.lastOffset+1
+	return skipped > 0 && next.baseOffset == end-skipped ||
+		next.baseOffset == end && r.lastEpoch <= next.epoch && next.epoch < h.epoch
 }
