@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/firnlog/firn/admin/health"
 )
@@ -15,7 +14,7 @@ func (w *Watch) corrupt(ctx context.Context) []health.Trouble {
 	for _, loss := range w.Tier.Losses(ctx) {
 		where := loss.Partition.String()
 		if len(loss.Ranges) > 0 {
-			where = fmt.Sprintf("offsets %d to %d of %s", loss.Ranges[0].BaseOffset, loss.Ranges[0].EndOffset-1, where)
+			where = offsetRange(loss.Partition, loss.Ranges[0].BaseOffset, loss.Ranges[0].EndOffset)
 		}
 		lost.add(health.Trouble{Name: loss.Partition.Topic, Reason: where})
 	}
