@@ -25,13 +25,16 @@ func (r *recovery) checkJump(s *segment, scan *batchScan, h noted, position int6
 			"offset %d in leader epoch %d does not match the flushed offset %d in leader epoch %d",
 			h.baseOffset, h.epoch, r.saved.FlushedOffset, r.saved.FlushedEpoch))
 	}
+	if r.lastEpoch == kafka.NoLeaderEpoch && r.contradictsTrusted(h) {
+		return scan.corrupt(position, fmt.Errorf("leader epoch %d is below that of the previous segment", h.epoch))
+	}
 	next := noted{baseOffset: h.lastOffset + 1, epoch: h.epoch}
 	if scan.end-scan.position >= record.HeaderSize {
 		data, err := scan.window(scan.position, record.HeaderSize)
 		if err != nil {
 			return err
 		}
-		if _, err := record.SizeOf(data); err == nil && !mayBeTorn(data, scan.position) {
+		if _, err := record.SizeOf(data); err == nil && !mayBeTorn(data, scan.position, next.baseOffset) {
 			next.baseOffset, next.epoch = record.Batch(data).BaseOffset(), record.Batch(data).LeaderEpoch()
 		}
 	} else if scan.position == scan.end && len(following) > 0 {
@@ -45,11 +48,21 @@ func (r *recovery) checkJump(s *segment, scan *batchScan, h noted, position int6
 }
 
 // mayBeTorn reports whether a power loss may have zeroed the start of a header's base offset, by losing the disk sector
-// in which the header begins.
-func mayBeTorn(header []byte, position int64) bool {
+// in which the header begins. Zeros that the expected offset also has are no sign of that.
+func mayBeTorn(header []byte, position, expected int64) bool {
 	const sectorSize, offsetSize = 512, 8
 	inSector := sectorSize - position%sectorSize
-	return inSector < offsetSize && slices.Max(header[:inSector]) == 0
+	return inSector < offsetSize && slices.Max(header[:inSector]) == 0 && expected>>(8*(offsetSize-inSector)) != 0
+}
+
+// contradictsTrusted reports whether the first scanned batch has a lower leader epoch than the trusted segments before
+// it. The epoch file has no checksum, so it counts only if it agrees with the saved state.
+func (r *recovery) contradictsTrusted(h noted) bool {
+	if r.displaced != inPlace || r.scanned == 0 || h.epoch >= r.saved.FlushedEpoch {
+		return false
+	}
+	history, err := readEpochFile(r.log.env.fs, r.log.partitionDir())
+	return err == nil && history.At(r.saved.FlushedOffset-1) == r.saved.FlushedEpoch && h.epoch < history.At(r.end-1)
 }
 
 // contradictsSaved reports whether a flushed batch has a leader epoch above that of the last flushed record, or skips
@@ -69,6 +82,9 @@ func (r *recovery) contradictsSaved(h noted, active bool) bool {
 // because the next header is not verified yet.
 func (r *recovery) contradictsNext(h, next noted) bool {
 	skipped, end := h.baseOffset-r.end, h.lastOffset+1
+	if end == r.saved.FlushedOffset && skipped == 0 && h.epoch == r.saved.FlushedEpoch {
+		return false // the saved state confirms h
+	}
 	return skipped > 0 && next.baseOffset == end-skipped ||
 		next.baseOffset == end && r.lastEpoch <= next.epoch && next.epoch < h.epoch
 }

@@ -7,14 +7,28 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
-// headerFlip is a bit that flips in a log of four batches in leader epoch 0, before the broker is killed.
+// headerFlip is a bit that flips in an active segment of four batches, before the broker is killed.
 type headerFlip struct {
 	flushed int // the number of batches below the saved flushed offset
 	batch   int
 	bit     int // counted from the start of the batch
+	epoch   kafka.LeaderEpoch
+	size    int  // if set, each batch has one record and this size
+	rolled  bool // whether a sealed segment comes first
+}
+
+// paddedBatch returns the smallest batch of one record that has at least the given size.
+func paddedBatch(size int) (batch record.Batch) {
+	for n := 0; len(batch) < size; n++ {
+		b := record.NewBuilder(record.PlainProducer())
+		b.Append(1000, nil, make([]byte, n))
+		batch = b.Build()
+	}
+	return batch
 }
 
 // expectFound checks that damage to flushed data takes the log offline, and that other damage truncates it there.
@@ -22,10 +36,19 @@ func (f headerFlip) expectFound(t *testing.T) {
 	t.Helper()
 	mem, store := vfs.NewMem(), newMemoryStore()
 	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	if f.rolled {
+		appendBatch(t, l, batchOf(3, 1000), f.epoch, 1000)
+		if err := l.Roll(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	var intact []byte
 	for i := range 4 {
 		batch := batchOf(3, 1000)
-		appendBatch(t, l, batch, 0, 1000)
+		if f.size > 0 {
+			batch = paddedBatch(f.size)
+		}
+		appendBatch(t, l, batch, f.epoch, 1000)
 		intact = append(intact, batch...)
 		if i+1 == f.flushed {
 			if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
@@ -63,6 +86,10 @@ func TestRecoveryFindsAFlippedBaseOffsetOrLeaderEpoch(t *testing.T) {
 	for _, f := range []headerFlip{
 		{flushed: 4, batch: 0}, {flushed: 4, batch: 2}, {flushed: 4, batch: 3},
 		{flushed: 2, batch: 1}, {flushed: 2, batch: 2}, {flushed: 0, batch: 1},
+		// The second header crosses a disk sector.
+		{flushed: 0, batch: 0, size: 509}, {flushed: 3, batch: 0, size: 509}, {flushed: 3, batch: 0, size: 506},
+		// Some flips lower the epoch.
+		{flushed: 4, batch: 0, epoch: 5, rolled: true}, {flushed: 1, batch: 1, epoch: 5},
 	} {
 		for f.bit = range epochEnd {
 			if f.bit < lengthStart || f.bit >= epochStart {
@@ -80,12 +107,7 @@ func TestRecoveryFindsAFlippedBaseOffsetInTheLastUnflushedBatch(t *testing.T) {
 // The torn base offset 0x101 reads as 1, as if the batch before it had not skipped 256 offsets.
 func TestRecoveryKeepsABatchAfterAGapIfTheNextHeaderIsTorn(t *testing.T) {
 	const lost = 7 // bytes of the next header in the first sector
-	var kept []byte
-	for size := 0; len(kept) < 512-lost; size++ {
-		b := record.NewBuilder(record.PlainProducer())
-		b.Append(1000, nil, make([]byte, size))
-		kept = sent(b.Build(), 0x100, 0)
-	}
+	kept := sent(paddedBatch(512-lost), 0x100, 0)
 	torn := sent(batchOf(1, 1000), 0x101, 0)
 	clear(torn[:lost])
 	mem, store := vfs.NewMem(), newMemoryStore()
