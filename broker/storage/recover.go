@@ -44,6 +44,7 @@ type recovery struct {
 	unindexedFrom int64
 	lastEpoch     kafka.LeaderEpoch
 	epochs        epochs.History // the leader epochs found in the scanned segments
+	lastBatches   []int64        // for each of those epochs, the base offset of its last batch
 	cut           *RecoveryCut
 }
 
@@ -238,7 +239,7 @@ func (r *recovery) giveUp() {
 		r.log.dropSegment(s)
 		r.log.removeFiles(s.baseOffset)
 	}
-	r.opened, r.scanned, r.epochs = nil, 0, nil
+	r.opened, r.scanned, r.epochs, r.lastBatches = nil, 0, nil, nil
 }
 
 // checkEnd returns a *MissingError if flushed records are missing at the end of the log. If the bucket holds all
@@ -350,6 +351,9 @@ func (r *recovery) scanBatch(s *segment, scan *batchScan, following []segmentFil
 	if epoch > r.lastEpoch {
 		r.epochs = append(r.epochs, epochs.Start{Epoch: epoch, StartOffset: note.baseOffset})
 		r.lastEpoch = epoch
+	}
+	if n := len(r.epochs); n > 0 {
+		r.lastBatches = append(r.lastBatches[:n-1], note.baseOffset)
 	}
 	s.note(note)
 	r.end = nextOffset

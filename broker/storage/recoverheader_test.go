@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 
@@ -106,8 +107,18 @@ func TestRecoveryFindsAFlippedBaseOffsetInTheLastUnflushedBatch(t *testing.T) {
 
 // The torn base offset 0x101 reads as 1, as if the batch before it had not skipped 256 offsets.
 func TestRecoveryKeepsABatchAfterAGapIfTheNextHeaderIsTorn(t *testing.T) {
+	expectKeptBeforeTornHeader(t, 0x100)
+}
+
+func TestRecoveryKeepsABatchBetweenTwoGapsIfTheNextHeaderIsTorn(t *testing.T) {
+	t.Skip("open defect: a flipped bit in the first batch of a log without gaps leaves the same bytes")
+	expectKeptBeforeTornHeader(t, 0x10)
+}
+
+func expectKeptBeforeTornHeader(t *testing.T, offset int64) {
+	t.Helper()
 	const lost = 7 // bytes of the next header in the first sector
-	kept := sent(paddedBatch(512-lost), 0x100, 0)
+	kept := sent(paddedBatch(512-lost), offset, 0)
 	torn := sent(batchOf(1, 1000), 0x101, 0)
 	clear(torn[:lost])
 	mem, store := vfs.NewMem(), newMemoryStore()
@@ -118,7 +129,37 @@ func TestRecoveryKeepsABatchAfterAGapIfTheNextHeaderIsTorn(t *testing.T) {
 	}
 	m, l := again.open(t, Config{})
 	defer closeManager(t, m)
-	if l.EndOffset() != 0x101 {
+	if l.EndOffset() != offset+1 {
 		t.Errorf("the log ends at %d", l.EndOffset())
+	}
+}
+
+// If the first recovery kept the epoch, the second would take the intact batches for corrupt.
+func TestRecoveryDropsASavedEpochThatStartsAmongTheBatchesOfAnother(t *testing.T) {
+	mem, store := vfs.NewMem(), newMemoryStore()
+	_, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
+	l.Lead(5)
+	announced := l.announceGap(AppendOptions{LeaderEpoch: 5, AppendedAt: 1000})
+	l.Follow(6)
+
+	flushing := l.flushing
+	flushing <- struct{}{} // the kill comes before the next flush
+	defer func() { <-flushing }()
+	_, first := l.appendFetched(6, sent(batchOf(3, 1000), 3, 3))
+	rolled := l.Roll()
+	_, second := l.appendFetched(6, sent(batchOf(3, 1000), 6, 3))
+	if err := errors.Join(announced, first, rolled, second); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		mem, store = mem.KillClone(), &memoryStore{durable: maps.Clone(store.durable), values: maps.Clone(store.values)}
+		m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+		if l.EndOffset() != 9 || l.LatestEpoch() != 3 {
+			t.Errorf("the log ends at %d with the epochs %v", l.EndOffset(), l.Epochs())
+		}
+		if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

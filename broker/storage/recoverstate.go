@@ -166,8 +166,13 @@ func (r *recovery) loadEpochs(start int64) error {
 	if len(l.epochs.entries) > 0 && l.epochs.prepend(r.epochs, l.epochsBegin()) {
 		l.epochsStale = epochsAllStale
 	}
-	for _, found := range r.epochs {
-		if l.epochs.correct(found) {
+	for i, found := range r.epochs {
+		changed := l.epochs.correct(found)
+		// No epoch can start between two batches of another one.
+		if l.epochs.entries.At(r.lastBatches[i]) != found.Epoch {
+			changed = l.epochs.cutEnd(found.StartOffset + 1)
+		}
+		if changed {
 			l.epochsStale = min(l.epochsStale, found.StartOffset)
 		}
 	}
