@@ -58,11 +58,20 @@ func (a *actor) runTrial(name string, tiered bool, run func(*trial)) {
 	})
 	a.must("create topic "+name, err)
 	t := &trial{actor: a, p: created.partitions[0], tiered: tiered, offset: a.random.Int64N(sealed)}
-	for range records {
-		a.within(progressTimeout, "a write to "+name+" succeeds", func() error { return client.produce(a, t.p, true) })
-	}
-	a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
-	time.Sleep(2 * time.Second) // for the flush
+	// The controller may move the new partition, and a new replica does not copy the records that are in the bucket.
+	a.within(wholeTimeout, "all replicas of "+name+" have the record", func() error {
+		for range records {
+			a.within(progressTimeout, "a write to "+name+" succeeds", func() error { return client.produce(a, t.p, true) })
+		}
+		a.within(retryTimeout, "all sealed segments are in the bucket", a.uploadsDone)
+		time.Sleep(2 * time.Second) // for the flush
+		now := t.sampleOf(t.p)
+		if a.has("rebalance") && slices.ContainsFunc(now.replicas, func(r seenReplica) bool { return !t.isLocal(r) }) {
+			t.offset += records
+			return fmt.Errorf("%v has the logs %v", now.placed, now.replicas)
+		}
+		return nil
+	})
 	run(t)
 	ctx, cancel := request()
 	defer cancel()
