@@ -292,7 +292,7 @@ func (c logCopy) below(end int64) logCopy {
 // the source.
 func (g *movingGroup) move(a *actor, m *migration) {
 	asked := time.Now()
-	got, want := g.fetch(a), g.offset
+	got, want := g.fetchCurrent(a), g.offset
 	m.model.mu.Lock()
 	paused := m.pausedAt.After(asked.Add(-a.session)) && g == &m.early // a paused link serves its last copy
 	m.model.mu.Unlock()

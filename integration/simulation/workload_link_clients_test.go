@@ -188,6 +188,21 @@ func (g *movingGroup) fetch(a *actor, options ...kgo.Opt) (offset int64) {
 	return offset
 }
 
+// fetchCurrent asks again if a replaced coordinator may have returned an outdated offset, as the guarantees allow.
+func (g *movingGroup) fetchCurrent(a *actor) (offset int64) {
+	for range 20 {
+		asked := time.Now()
+		if offset = g.fetch(a); offset >= g.offset {
+			break
+		}
+		if a.sampleReplicas(); !a.hadStaleLeader(offsetsTopic, asked) {
+			break
+		}
+		a.tracef("%s gets offset %d while a replaced coordinator is active", g.name, offset)
+	}
+	return offset
+}
+
 // fetchOnce names the partition, as a consumer does.
 func (g *movingGroup) fetchOnce(ctx context.Context, client kmsg.Requestor) (int64, error) {
 	asked := kmsg.OffsetFetchRequest{

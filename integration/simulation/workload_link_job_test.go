@@ -67,7 +67,7 @@ func (j *statefulJob) tryStart(a *actor, m *migration) {
 
 // move checks the job's offset after the promotion.
 func (j *statefulJob) move(a *actor, m *migration) {
-	offset, cut := j.fetch(a), int64(0)
+	offset, cut := j.fetchCurrent(a), int64(0)
 	if info, found := m.image().TopicInfo(linkedChangelog); found {
 		cut = info.Link.Cuts[0].Offset
 	}
