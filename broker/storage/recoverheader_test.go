@@ -163,3 +163,24 @@ func TestRecoveryDropsASavedEpochThatStartsAmongTheBatchesOfAnother(t *testing.T
 		}
 	}
 }
+
+func TestRecoveryKeepsAFlushedEpochWhoseFirstBatchIsCorrupt(t *testing.T) {
+	mem, store := vfs.NewMem(), newMemoryStore()
+	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	appendBatch(t, l, batchOf(3, 1000), 2, 1000)
+	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
+	l.epochsStale = epochsAllStale // as after DeleteRecords
+	if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
+		t.Fatal(err)
+	}
+	again := &disk{fs: mem.KillClone(), store: &memoryStore{durable: store.durable, values: store.values}}
+	flipped := slices.Concat(sent(batchOf(3, 1000), 0, 2), sent(batchOf(3, 1000), 3, 2))
+	if err := vfs.WriteFileAtomic(again.fs, l.active().path(logSuffix), flipped); err != nil {
+		t.Fatal(err)
+	}
+	m, l = again.open(t, Config{})
+	defer closeManager(t, m)
+	if l.Epochs().At(3) != 3 {
+		t.Errorf("the epochs are %v", l.Epochs())
+	}
+}

@@ -168,8 +168,9 @@ func (r *recovery) loadEpochs(start int64) error {
 	}
 	for i, found := range r.epochs {
 		changed := l.epochs.correct(found)
-		// No epoch can start between two batches of another one.
-		if l.epochs.entries.At(r.lastBatches[i]) != found.Epoch {
+		// No epoch can start between two batches of another one. A flush would have removed such an entry, so below the
+		// flushed offset it is the batch that is wrong, and the entry stays for the segment's check.
+		if last := r.lastBatches[i]; last >= r.saved.FlushedOffset && l.epochs.entries.At(last) != found.Epoch {
 			changed = l.epochs.cutEnd(found.StartOffset + 1)
 		}
 		if changed {
