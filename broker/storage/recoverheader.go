@@ -56,13 +56,26 @@ func mayBeTorn(header []byte, position, expected int64) bool {
 }
 
 // contradictsTrusted reports whether the first scanned batch has a lower leader epoch than the trusted segments before
-// it. The epoch file has no checksum, so it counts only if it agrees with the saved state.
+// it. The saved epochs may be corrupt or stale, so they only decide whether the last of those segments is read.
 func (r *recovery) contradictsTrusted(h noted) bool {
 	if r.displaced != inPlace || r.scanned == 0 || h.epoch >= r.saved.FlushedEpoch {
 		return false
 	}
 	history, err := readEpochFile(r.log.env.fs, r.log.partitionDir())
-	return err == nil && history.At(r.saved.FlushedOffset-1) == r.saved.FlushedEpoch && h.epoch < history.At(r.end-1)
+	if err != nil || h.epoch >= history.At(r.end-1) {
+		return false
+	}
+	for _, s := range slices.Backward(r.opened[:r.scanned]) {
+		if s.state.Size == 0 {
+			continue
+		}
+		higher := false
+		err := s.reach().walk(s.baseOffset, func(_ *batchScan, header record.Batch, _ *record.EndMarker) {
+			higher = header.LeaderEpoch() > h.epoch
+		})
+		return higher || err != nil
+	}
+	return false
 }
 
 // contradictsSaved reports whether a flushed batch has a leader epoch above that of the last flushed record, or skips

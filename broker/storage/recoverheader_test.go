@@ -136,6 +136,12 @@ func expectKeptBeforeTornHeader(t *testing.T, offset int64) {
 
 // If the first recovery kept the epoch, the second would take the intact batches for corrupt.
 func TestRecoveryDropsASavedEpochThatStartsAmongTheBatchesOfAnother(t *testing.T) {
+	t.Run("in a sealed segment", func(t *testing.T) { expectUnusedEpochDropped(t, (*Log).Roll) })
+	t.Run("in the active segment", func(t *testing.T) { expectUnusedEpochDropped(t, func(*Log) error { return nil }) })
+}
+
+func expectUnusedEpochDropped(t *testing.T, roll func(*Log) error) {
+	t.Helper()
 	mem, store := vfs.NewMem(), newMemoryStore()
 	_, l := (&disk{fs: mem, store: store}).open(t, Config{})
 	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
@@ -147,7 +153,7 @@ func TestRecoveryDropsASavedEpochThatStartsAmongTheBatchesOfAnother(t *testing.T
 	flushing <- struct{}{} // the kill comes before the next flush
 	defer func() { <-flushing }()
 	_, first := l.appendFetched(6, sent(batchOf(3, 1000), 3, 3))
-	rolled := l.Roll()
+	rolled := roll(l)
 	_, second := l.appendFetched(6, sent(batchOf(3, 1000), 6, 3))
 	if err := errors.Join(announced, first, rolled, second); err != nil {
 		t.Fatal(err)
@@ -182,5 +188,35 @@ func TestRecoveryKeepsAFlushedEpochWhoseFirstBatchIsCorrupt(t *testing.T) {
 	defer closeManager(t, m)
 	if l.Epochs().At(3) != 3 {
 		t.Errorf("the epochs are %v", l.Epochs())
+	}
+}
+
+// The recovery of 0.5 kept an announced epoch without records, and saved it as the flushed epoch.
+func TestRecoveryOpensALogWithAnUnusedEpochThatAnEarlierReleaseKept(t *testing.T) {
+	mem, store := vfs.NewMem(), newMemoryStore()
+	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
+	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
+	if err := l.Roll(); err != nil {
+		t.Fatal(err)
+	}
+	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
+	l.mu.Lock()
+	l.epochs.assign(5, 3) // as loadEpochs of 15841790 leaves it
+	l.epochsStale = epochsAllStale
+	l.mu.Unlock()
+	if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
+		t.Fatal(err)
+	}
+	again := &disk{
+		fs: mem.KillClone(), store: &memoryStore{durable: maps.Clone(store.durable), values: maps.Clone(store.values)},
+	}
+	restarted, result := again.start(t, Config{})
+	defer closeManager(t, restarted)
+	if len(result.Offline) != 0 {
+		t.Fatalf("an intact log is offline: %v", result.Offline)
+	}
+	if l, err := restarted.Log(testTopic); err != nil || l.EndOffset() != 9 {
+		t.Errorf("the log is not whole: %v", err)
 	}
 }

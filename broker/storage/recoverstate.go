@@ -167,14 +167,14 @@ func (r *recovery) loadEpochs(start int64) error {
 		l.epochsStale = epochsAllStale
 	}
 	for i, found := range r.epochs {
-		changed := l.epochs.correct(found)
+		if l.epochs.correct(found) {
+			l.epochsStale = min(l.epochsStale, found.StartOffset)
+		}
 		// No epoch can start between two batches of another one. A flush would have removed such an entry, so below the
 		// flushed offset it is the batch that is wrong, and the entry stays for the segment's check.
 		if last := r.lastBatches[i]; last >= r.saved.FlushedOffset && l.epochs.entries.At(last) != found.Epoch {
-			changed = l.epochs.cutEnd(found.StartOffset + 1)
-		}
-		if changed {
-			l.epochsStale = min(l.epochsStale, found.StartOffset)
+			l.epochs.cutEnd(found.StartOffset + 1)
+			l.epochsStale = epochsAllStale
 		}
 	}
 	r.findEarlierEpochs(start)
