@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"sync"
 	"testing"
@@ -47,7 +48,7 @@ func TestOrder(t *testing.T) {
 			defer lock.Unlock()
 			fmt.Fprintln(sum, values...)
 		}
-		note(secret, time.Since(initialized))
+		note(secret, time.Since(initialized), placedTimers())
 		for worker := range 300 { // more than the run queue of a processor holds
 			workers.Go(func() {
 				for round := range 10 {
@@ -109,6 +110,22 @@ func timers() int {
 	case <-first:
 		return 1
 	case <-time.After(time.Second):
+		return 2
+	}
+}
+
+// placedTimers is like timers, but the older channel has the higher address only in the run with GOGC=20. The allocator
+// rarely places them like that by itself.
+func placedTimers() int {
+	descending := os.Getenv("GOGC") == "20"
+	older, newer := time.After(time.Second), time.After(time.Second)
+	for (reflect.ValueOf(older).Pointer() > reflect.ValueOf(newer).Pointer()) != descending {
+		older, newer = newer, time.After(time.Second)
+	}
+	select {
+	case <-older:
+		return 1
+	case <-newer:
 		return 2
 	}
 }
