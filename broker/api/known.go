@@ -24,12 +24,14 @@ func decodeNamed[T kmsg.Request](h *Handlers, req *wire.Request, into T) (T, err
 	return request, err
 }
 
-// catchUp brings this broker's metadata up to date. If that fails, the request uses the possibly stale image.
-func (h *Handlers) catchUp(conn *wire.Conn) {
+// catchUp brings this broker's metadata up to date. If it returns false, the image may be stale.
+func (h *Handlers) catchUp(conn *wire.Conn) bool {
 	conn.BeforeWait()
-	if err := h.options.Metadata.CatchUp(conn.Context); err != nil {
+	err := h.options.Metadata.CatchUp(conn.Context)
+	if err != nil {
 		h.options.Logger.Debug("serving request from metadata that may be stale", "err", err)
 	}
+	return err == nil
 }
 
 // named checks whether this broker's metadata contains the topics and partitions that a request names.

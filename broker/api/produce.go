@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -25,6 +26,11 @@ const (
 // error.
 var errRejectedWithoutAcks = errors.New("a produce request with acks=0 was rejected")
 
+// errLeaderUnconfirmed replaces a sequence error that may come from an outdated log.
+var errLeaderUnconfirmed = fmt.Errorf(
+	"the batch is out of sequence, and the controller has not confirmed that this broker is still the leader: %w",
+	kafka.NotLeaderOrFollower)
+
 // produceCall is the state of one Produce request.
 type produceCall struct {
 	handlers      *Handlers
@@ -35,6 +41,7 @@ type produceCall struct {
 	response      wire.ProduceResponse
 	failed        bool
 	caughtUp      bool // the request has already waited for fresh metadata
+	stale         bool // that wait has failed
 	// rejection, if not nil, is the error for every partition of the request. verified holds the results of transaction
 	// verification, in request order.
 	rejection error
@@ -171,6 +178,9 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 		Version: c.version, AwaitCommit: acks == acksAll, Guard: verified.guard,
 	})
 	if err != nil {
+		if errors.Is(err, kafka.OutOfOrderSequenceNumber) && !c.confirmLeader(p) {
+			err = errLeaderUnconfirmed
+		}
 		c.fail(result, p, c.unverified(entry, err))
 		withholdLogStart(result, entries.Records())
 		return p
@@ -192,11 +202,28 @@ func (c *produceCall) appendPartition(topics *wire.ProduceTopics, entries *wire.
 func (c *produceCall) find(topics *wire.ProduceTopics, partition int32) (*replica.Partition, error) {
 	p, err := c.writable(topics, partition)
 	if isAbsent(err) && !c.caughtUp {
-		c.caughtUp = true
-		c.handlers.catchUp(c.conn)
+		c.catchUp()
 		return c.writable(topics, partition)
 	}
 	return p, err
+}
+
+// catchUp waits for fresh metadata, at most once per request, and reports whether it has arrived.
+func (c *produceCall) catchUp() bool {
+	if !c.caughtUp {
+		c.caughtUp, c.stale = true, !c.handlers.catchUp(c.conn)
+	}
+	return !c.stale
+}
+
+// confirmLeader reports whether this broker certainly still led p when the request arrived. Only then may it return a
+// sequence error. A successor may have the missing batches, and this one too. After the error, the producer would send
+// it again in a new epoch, which no broker recognizes as a duplicate.
+func (c *produceCall) confirmLeader(p *replica.Partition) bool {
+	epoch := p.LeaderEpoch()
+	spec, found := c.handlers.options.Metadata.Image().PartitionByID(p.ID())
+	alone := found && len(spec.Replicas) == 1 && spec.Leader == c.handlers.options.BrokerID
+	return (alone || c.catchUp()) && p.CheckLeader(epoch) == nil
 }
 
 // writable looks up a partition and checks that the caller may write to it.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/firnlog/firn/broker/record"
@@ -98,11 +97,6 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	breakage.Stall() // lets tests widen the window in which the leadership can end before the append
 	appended, err := p.append(log, state, batch, summary, request,
 		storage.AppendOptions{AppendedAt: now, Guard: request.Guard})
-	// A successor may have the missing batches, and this one too. After a sequence error, the producer would send it
-	// again in a new epoch, which no broker recognizes as a duplicate.
-	if errors.Is(err, kafka.OutOfOrderSequenceNumber) && state.recentlyIsolated() {
-		err = ErrIsolated
-	}
 	return appended, summary, err
 }
 

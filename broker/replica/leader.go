@@ -3,7 +3,6 @@ package replica
 import (
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn/broker/replica/insync"
@@ -16,8 +15,6 @@ import (
 // followers is the leader's state for a partition's other replicas, within one leader epoch.
 type followers struct {
 	partition *Partition
-	// isolatedAt is when Manager.Isolate last found the leader isolated, in Unix nanoseconds.
-	isolatedAt atomic.Int64
 
 	// mu guards the fields below. The log's own lock is taken under it, so that a high watermark computed by the ledger
 	// never reaches the log after the leadership is over.

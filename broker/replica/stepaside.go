@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
@@ -66,9 +65,6 @@ func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPar
 		if was := p.isolated.Swap(isolated); isolated && !was {
 			m.WakeSoon()
 		}
-		if followers := p.state.Load().followers; isolated && followers != nil {
-			followers.isolatedAt.Store(time.Now().UnixNano())
-		}
 		if isolated { // the controller elects the first replica that is in sync
 			successors[p.id] = spec.Replicas[slices.IndexFunc(spec.Replicas, func(id kafka.BrokerID) bool {
 				return id != own && slices.Contains(spec.ISR, id)
@@ -82,12 +78,6 @@ func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPar
 // isolated leader. The consumer must not get an out-of-range error, which would reset its position.
 func (p *Partition) mayBeOvertaken(log *storage.Log, offset int64, epoch kafka.LeaderEpoch) bool {
 	return p.isolated.Load() && (offset > log.EndOffset() || epoch > p.state.Load().epoch)
-}
-
-// recentlyIsolated reports whether the leader may have a successor although its isolation has ended. Contact with other
-// nodes returns before the metadata that the broker has missed.
-func (s *leadership) recentlyIsolated() bool {
-	return s.followers != nil && time.Since(time.Unix(0, s.followers.isolatedAt.Load())) < retryWindow
 }
 
 // WakeSoon rechecks all delayed operations and offline logs in the background. Its caller may hold a log's locks.

@@ -3,7 +3,6 @@ package replica
 import (
 	"testing"
 
-	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -44,39 +43,4 @@ func TestAnIsolatedLeaderDoesNotResetAConsumerThatIsAhead(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestIsolationSuspendsSequenceErrorsForAMinute(t *testing.T) {
-	m := onDisk(t, Options{BrokerID: 1})
-	lead := func(epoch kafka.LeaderEpoch) *Partition {
-		led := replicated(epoch, 1, 2)
-		spec, _ := led.PartitionByID(kafka.TopicIDPartition{ID: kafka.TopicID{1}})
-		spec.ISR = spec.Replicas
-		return m.follow(t, led)
-	}
-	p := lead(0)
-	expect := func(when string, sequence int32, want kafka.Errno) {
-		t.Helper()
-		options := record.PlainProducer()
-		options.ProducerID, options.ProducerEpoch, options.BaseSequence = 5, 0, sequence
-		batch := record.NewBuilder(options)
-		batch.Append(1000, nil, []byte("x"))
-		if _, err := p.Append(batch.Build(), AppendRequest{Version: 9, AwaitCommit: true}); kafka.CodeOf(err) != want {
-			t.Errorf("%s, sequence %d returns %v, not %v", when, sequence, err, want)
-		}
-	}
-	isolateBriefly := func() {
-		m.Isolate(func(kafka.BrokerID) bool { return true })
-		m.Isolate(func(kafka.BrokerID) bool { return false })
-	}
-	expect("at first", 0, kafka.None)
-	expect("at first", 9, kafka.OutOfOrderSequenceNumber)
-	isolateBriefly()
-	expect("after the isolation", 9, kafka.NotLeaderOrFollower)
-	expect("after the isolation", 1, kafka.None)
-	p.state.Load().followers.isolatedAt.Add(-int64(retryWindow))
-	expect("a minute later", 9, kafka.OutOfOrderSequenceNumber)
-	isolateBriefly()
-	lead(2)
-	expect("in a new leader epoch", 9, kafka.OutOfOrderSequenceNumber)
 }
