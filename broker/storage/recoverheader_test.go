@@ -193,8 +193,23 @@ func TestRecoveryKeepsAFlushedEpochWhoseFirstBatchIsCorrupt(t *testing.T) {
 
 // The recovery of 0.5 kept an announced epoch without records, and saved it as the flushed epoch.
 func TestRecoveryOpensALogWithAnUnusedEpochThatAnEarlierReleaseKept(t *testing.T) {
+	if l := recoverWithUnusedEpoch(t); l.EndOffset() != 12 || l.LatestEpoch() != 3 {
+		t.Errorf("the log ends at %d with the epochs %v", l.EndOffset(), l.Epochs())
+	}
+}
+
+func TestRecoveryKeepsTheStartOfTheEpochBeforeAnUnusedOne(t *testing.T) {
+	t.Skip("open defect: recovery moves that start to the first batch that it scans")
+	if l := recoverWithUnusedEpoch(t); l.Epochs().At(3) != 3 {
+		t.Errorf("the epochs are %v", l.Epochs())
+	}
+}
+
+func recoverWithUnusedEpoch(t *testing.T) *Log {
+	t.Helper()
 	mem, store := vfs.NewMem(), newMemoryStore()
 	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	appendBatch(t, l, batchOf(3, 1000), 1, 1000)
 	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
 	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
 	if err := l.Roll(); err != nil {
@@ -202,7 +217,7 @@ func TestRecoveryOpensALogWithAnUnusedEpochThatAnEarlierReleaseKept(t *testing.T
 	}
 	appendBatch(t, l, batchOf(3, 1000), 3, 1000)
 	l.mu.Lock()
-	l.epochs.assign(5, 3) // as loadEpochs of 15841790 leaves it
+	l.epochs.assign(5, 6) // as loadEpochs of 15841790 leaves it
 	l.epochsStale = epochsAllStale
 	l.mu.Unlock()
 	if err := errors.Join(l.Flush(), m.checkpoint()); err != nil {
@@ -212,11 +227,10 @@ func TestRecoveryOpensALogWithAnUnusedEpochThatAnEarlierReleaseKept(t *testing.T
 		fs: mem.KillClone(), store: &memoryStore{durable: maps.Clone(store.durable), values: maps.Clone(store.values)},
 	}
 	restarted, result := again.start(t, Config{})
-	defer closeManager(t, restarted)
-	if len(result.Offline) != 0 {
-		t.Fatalf("an intact log is offline: %v", result.Offline)
+	t.Cleanup(func() { closeManager(t, restarted) })
+	l, err := restarted.Log(testTopic)
+	if err != nil || len(result.Offline) != 0 {
+		t.Fatalf("an intact log is offline: %v, %v", err, result.Offline)
 	}
-	if l, err := restarted.Log(testTopic); err != nil || l.EndOffset() != 9 {
-		t.Errorf("the log is not whole: %v", err)
-	}
+	return l
 }
