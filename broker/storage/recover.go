@@ -83,7 +83,11 @@ func (l *Log) open(clean bool, displaced displacement, saved *savedLog) error {
 		r.abandon()
 		return err
 	}
-	if err := r.putInService(); err != nil {
+	err = r.putInService()
+	if err == nil && r.states[r.last().baseOffset].Sealed {
+		err = l.saveReopened(r.last())
+	}
+	if err != nil {
 		r.abandon()
 		return err
 	}

@@ -199,7 +199,30 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 			return err
 		}
 	}
+	if err := l.saveReopened(t.last); err != nil {
+		return err
+	}
 	return l.flush()
+}
+
+// saveReopened replaces the saved state of a segment that has become the active one again. If its sealed state stayed,
+// recovery would trust that state for other records as soon as the flushed offset had passed the former end.
+func (l *Log) saveReopened(s *segment) error {
+	l.mu.Lock()
+	state := s.saved()
+	l.mu.Unlock()
+	state.Sealed = false // if it has already rolled again, only a flush may say so
+	key := l.keys.at(segmentKind, s.baseOffset)
+	err := l.env.store.Delete(l.keys.at(checkKind, s.baseOffset))
+	if state.Size == 0 {
+		err = errors.Join(err, l.env.store.Delete(key))
+	} else {
+		err = errors.Join(err, l.env.store.Set(key, state.append(nil)))
+	}
+	if err != nil {
+		return fmt.Errorf("save a segment of %s: %w", l.topicPartition, err)
+	}
+	return nil
 }
 
 func (l *Log) endCut() {
