@@ -56,6 +56,9 @@ func (e *leaderEpochs) correct(found epochs.Start) bool {
 	kept := sort.Search(len(e.entries), func(i int) bool {
 		return e.entries[i].StartOffset >= found.StartOffset || e.entries[i].Epoch >= found.Epoch
 	})
+	if kept < len(e.entries) && e.entries[kept].Epoch == found.Epoch { // the batch need not be the first of its epoch
+		found.StartOffset = min(found.StartOffset, e.entries[kept].StartOffset)
+	}
 	e.entries = append(slices.Clone(e.entries[:kept]), found)
 	return true
 }

@@ -199,7 +199,6 @@ func TestRecoveryOpensALogWithAnUnusedEpochThatAnEarlierReleaseKept(t *testing.T
 }
 
 func TestRecoveryKeepsTheStartOfTheEpochBeforeAnUnusedOne(t *testing.T) {
-	t.Skip("open defect: recovery moves that start to the first batch that it scans")
 	if l := recoverWithUnusedEpoch(t); l.Epochs().At(3) != 3 {
 		t.Errorf("the epochs are %v", l.Epochs())
 	}
