@@ -151,6 +151,7 @@ func (p *Partition) followerAhead(f *FetchPartition) (FetchResult, bool) {
 		return FetchResult{}, false
 	}
 	result := bounds(log)
+	result.LogStartOffset = log.LogStartOffset() // followers replicate hidden records too
 	result.Diverging = &diverging
 	return result, true
 }
