@@ -82,7 +82,10 @@ func (a *actor) restorePointIn(bucket objectstore.Bucket, cluster kafka.UUID) *r
 	defer a.model.mu.Unlock()
 	r.before = time.UnixMilli(point.At).Add(-a.model.ahead)
 	for _, h := range a.model.histories {
-		l := &knownLog{name: h.name, facts: slices.Clone(h.facts), removable: h.removable, replaceable: map[int64]bool{}}
+		l := &knownLog{name: h.name, removable: h.removable, replaceable: map[int64]bool{}}
+		for _, f := range h.facts { // copies, because a record that is lost now may return and be read again
+			l.facts = append(l.facts, new(*f))
+		}
 		l.covered = len(images) > 0 &&
 			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, h.id) })
 		for _, earlier := range h.removals { // an undo lowers it

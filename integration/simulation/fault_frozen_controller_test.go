@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -40,7 +41,8 @@ func frozenController(e *episode) {
 	e.reach(controllerWoken, 1)
 }
 
-// expectNoFailover compares two consecutive images. Only a reassignment or a preferred election may change a leader.
+// expectNoFailover compares two consecutive images. Only a reassignment, a preferred election or the disabling of
+// tiered storage may change a leader.
 func (e *episode) expectNoFailover(woken *node, before, after *image.Image) {
 	for _, was := range before.Brokers {
 		if was.ID == woken.brokerID() || was.Fenced || was.Unhealthy() {
@@ -53,9 +55,17 @@ func (e *episode) expectNoFailover(woken *node, before, after *image.Image) {
 		for _, p := range placedIn(before) {
 			now, exists := after.PartitionByID(p.id)
 			if exists && p.Leader == was.ID && now.Leader != was.ID && !p.Moving() && slices.Equal(p.Replicas, now.Replicas) &&
-				now.Leader != now.Replicas[0] && slices.Contains(now.ISR, was.ID) {
+				now.Leader != now.Replicas[0] && slices.Contains(now.ISR, was.ID) && !mayHandOver(before, p) {
 				e.failf("%v gets leader %d at index %d, after %v has woken up", p, now.Leader, after.Index, woken)
 			}
 		}
 	}
+}
+
+// mayHandOver reports whether a partition's tiered storage is being disabled while all replicas are in sync. A leader
+// that lacks old records then passes the leadership to a replica that has them.
+func mayHandOver(img *image.Image, p placed) bool {
+	topic, found := img.TopicByID(p.id.ID)
+	return found && !settings.IsTiered(topic.Configs) && p.Tier != nil && p.Tier.Segments > 0 &&
+		len(p.ISR) == len(p.Replicas)
 }
