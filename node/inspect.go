@@ -152,6 +152,11 @@ func (r Replica) AwaitsEpochs() bool { return r.log.AwaitsEpochs() || r.log.Awai
 // Producers returns the producer state, ordered by producer id.
 func (r Replica) Producers() []storage.ProducerInfo { return r.log.Producers() }
 
+// LastRecordsOfProducers returns the last write of each known producer, by producer id.
+func (r Replica) LastRecordsOfProducers() map[int64]storage.LastRecord {
+	return r.log.LastRecordsOfProducers()
+}
+
 // Segments returns the local segments, oldest first.
 func (r Replica) Segments() []storage.SegmentInfo { return r.log.Segments() }
 

@@ -106,7 +106,7 @@ func (a *actor) compareCopies(p sampled) error {
 			return fmt.Errorf("%v serves only %v", r, whole)
 		}
 		err = errors.Join(expectEpochs(r, a.withKnownEpochs(p.placed, r, whole)),
-			expectAborted(whole, local, r.LastStable, nil), a.expectProducers(r, whole))
+			expectAborted(whole, local, r.LastStable, nil), a.expectProducers(p.id, r, whole))
 		if err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func expectAborted(served, indexed logCopy, below int64, replaced func(batch rec
 }
 
 // expectProducers compares a replica's producer state with the last batch of each producer that cannot have expired.
-func (a *actor) expectProducers(r seenReplica, served logCopy) error {
+func (a *actor) expectProducers(partition kafka.TopicIDPartition, r seenReplica, served logCopy) error {
 	config, err := r.on.config()
 	if err != nil {
 		return err
@@ -255,7 +255,7 @@ func (a *actor) expectProducers(r seenReplica, served logCopy) error {
 			last[batch.ProducerID()] = batch
 		}
 	}
-	producers := r.Producers()
+	producers, written := r.Producers(), r.LastRecordsOfProducers()
 	for _, id := range slices.Sorted(maps.Keys(last)) {
 		batch := last[id]
 		age := time.Since(time.UnixMilli(batch.MaxTimestamp())) + 2*a.clockSkew()
@@ -267,12 +267,29 @@ func (a *actor) expectProducers(r seenReplica, served logCopy) error {
 			continue
 		}
 		p, data := producers[at], !batch.IsControl()
+		newer := p.Epoch > batch.ProducerEpoch() ||
+			p.Epoch == batch.ProducerEpoch() && data && p.LastSequence > batch.LastSequence()
+		if offset := written[id].LastDataOffset; newer && p.TxnStartOffset < 0 && offset > batch.LastOffset() &&
+			a.compactedBeforeLoss(partition, offset) {
+			continue
+		}
 		if p.Epoch != batch.ProducerEpoch() || data && batch.BaseSequence() >= 0 && p.LastSequence != batch.LastSequence() ||
 			(p.TxnStartOffset >= 0) != (data && batch.IsTransactional()) {
 			return fmt.Errorf("%v has the producer state %+v after %v", r, p, batch)
 		}
 	}
 	return nil
+}
+
+// compactedBeforeLoss reports whether compaction may have removed the batch at an offset because its producer had a
+// later batch or marker, which was then lost. The producer state of the uploaded records still has the removed batch.
+func (s *simulation) compactedBeforeLoss(id kafka.TopicIDPartition, offset int64) bool {
+	if !s.observer.wasCompacted(id.ID) {
+		return false
+	}
+	s.model.mu.Lock()
+	defer s.model.mu.Unlock()
+	return s.model.historyByID[id].anyLoss(func(l *loss) bool { return l.fromBucket && offset < l.from })
 }
 
 // lostBetween reports whether a partition was allowed to keep one offset, and to lose a later one.
