@@ -28,6 +28,7 @@ func slowLink(e *episode) {
 	link := objectstoretest.NewLink(oneOf[int64](e.random, 500, 2000, 20_000))
 	defer e.afflict(bucketSlow, nil, nil)()
 	defer e.breakBucket(n, objectstoretest.Rule{When: when, Then: objectstoretest.Over(link)})()
+	defer link.Repair()
 	time.Sleep(upTo(e.random, 30*time.Second))
 	e.last(nil)
 }
