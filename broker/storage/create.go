@@ -63,7 +63,29 @@ func (m *Manager) CreateAll(wanted []NewLog) []CreatedLog {
 	}
 	_ = group.Wait() // the errors are in created
 	m.syncParents(created)
+	if err := m.saveStarts(created); err != nil {
+		m.env.logger.Warn("failed to save the start offsets of new logs; the next checkpoint retries it", "err", err)
+	}
 	return created
+}
+
+// saveStarts durably saves the offsets of the logs, with one sync for all. Recovery needs them to notice that a new log
+// has lost its first segment.
+func (m *Manager) saveStarts(created []CreatedLog) error {
+	saved := false
+	for _, one := range created {
+		if one.Err != nil {
+			continue
+		}
+		if err := one.Log.saveCheckpoint(); err != nil {
+			return err
+		}
+		saved = true
+	}
+	if !saved {
+		return nil
+	}
+	return m.env.syncStore()
 }
 
 // syncParents makes new partition directories durable with one sync per log directory, instead of one in the first

@@ -192,17 +192,19 @@ func (r *recovery) openSegments(files []segmentFile) error {
 
 func (r *recovery) last() *segment { return r.opened[len(r.opened)-1] }
 
-// checkStart returns a *MissingError if the oldest flushed segments are missing, and were neither deleted nor
-// uploaded.
+// checkStart returns a *MissingError if the oldest segments are missing, and were neither deleted nor uploaded. A log
+// saves its start before it deletes a segment, so after a crash this also applies above the saved flushed offset.
 func (r *recovery) checkStart(files []segmentFile) error {
 	if len(files) == 0 {
 		r.end = max(r.saved.LocalStart, r.saved.LogStartOffset)
 		return nil
 	}
-	first, flushed := files[0].baseOffset, r.saved.FlushedOffset
-	wanted := max(r.saved.LocalStart, r.saved.LogStartOffset)
-	if first > wanted && flushed > wanted && r.log.remoteEnd() < min(first, flushed) {
-		return &MissingError{PartitionDir: r.log.partitionDir().path(), Start: wanted, EndOffset: min(first, flushed)}
+	wanted, found := max(r.saved.LocalStart, r.saved.LogStartOffset), files[0].baseOffset
+	if r.clean || r.saved == (savedState{}) { // the log ended at the flushed offset, or nothing is known about it
+		found = min(found, r.saved.FlushedOffset)
+	}
+	if found > max(wanted, r.log.remoteEnd()) {
+		return &MissingError{PartitionDir: r.log.partitionDir().path(), Start: wanted, EndOffset: found}
 	}
 	return nil
 }

@@ -236,11 +236,22 @@ func (l *Log) endCut() {
 
 // prepareFile ensures that the new active segment can be opened, while the truncation can still fail cleanly.
 func (l *Log) prepareFile(t *truncation) error {
-	if t.fresh {
-		return l.env.mayOpen()
+	if !t.fresh {
+		_, err := l.openBlocking(t.last) // not shared yet, so mu is not needed
+		return err
 	}
-	_, err := l.openBlocking(t.last) // not shared yet, so mu is not needed
-	return err
+	if err := l.env.mayOpen(); err != nil || t.endOffset >= l.localStart.Load() {
+		return err
+	}
+	// The file must exist before a lower start is saved, or recovery would report it as missing.
+	file, err := l.env.fs.Create(segmentPath(l.partitionDir().path(), t.endOffset, logSuffix))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.Close(), l.env.fs.SyncDir(l.partitionDir().path())); err != nil {
+		return l.failSync(err)
+	}
+	return nil
 }
 
 // removeTransactionIndex removes the transaction index of a segment that is being reindexed. A stale file could
