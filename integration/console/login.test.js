@@ -15,6 +15,11 @@ const secured = () =>
 
 const logIn = (page, Name, Password) => fill(page, { Name, Password }, "Log in");
 
+async function logOut(page) {
+  await button(page, "Log out").click();
+  await button(page, "Log in").waitFor();
+}
+
 journey(
   "a login leads to the address that was asked for, and lasts until its end",
   secured,
@@ -29,12 +34,14 @@ journey(
     await sees(page, "User:admin");
     assert.deepEqual(await page.evaluate(() => [document.cookie, Object.keys(localStorage)]), ["", ["firn.zone"]]);
 
+    // Any request without the cookie replaces the navigation with the login form. The list of users is not polled, so
+    // once it has loaded, the click causes the next request.
+    await shows(page, "Users", "Name", ["admin super user"]);
     await page.context().clearCookies();
     await link(page, "Groups").click();
     await logIn(page, "admin", "admin-secret");
     await sees(page, "There are no groups");
-    await button(page, "Log out").click();
-    await button(page, "Log in").waitFor();
+    await logOut(page);
     await page.reload();
     await button(page, "Log in").waitFor();
   },
@@ -74,7 +81,7 @@ journey(
     await button(page, "Set a quota").click();
     await fill(dialog(page), { User: "alice", Limit: "1048576" }, "Save");
     await shows(page, "Quotas", "Limit per broker", ["1 MiB/s"]);
-    await button(page, "Log out").click();
+    await logOut(page);
 
     await page.goto("#/");
     await logIn(page, "alice", "alice-secret");
@@ -92,7 +99,7 @@ journey(
       assert.equal(await dialog(page).count(), 0);
     }
     await examineThemes(page, "refused");
-    await button(page, "Log out").click();
+    await logOut(page);
 
     await page.goto("#/access/denials");
     await logIn(page, "admin", "admin-secret");

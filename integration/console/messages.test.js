@@ -97,8 +97,12 @@ journey(
     await page.getByRole("alert").waitFor();
     await fill(page, { Key: "-[37]$", Value: '"order":1\\d,' }, "Search");
     await offsets(page, [13, 17]);
+    // The confirmation disappears after two seconds, so the page records it.
+    await button(page, "Copy as command").evaluate((it) =>
+      new MutationObserver(() => (window.said ??= it.dataset.said)).observe(it, { attributeFilter: ["data-said"] }),
+    );
     await button(page, "Copy as command").click();
-    await page.locator("[data-said=Copied]").waitFor();
+    assert.equal(await (await page.waitForFunction(() => window.said)).jsonValue(), "Copied");
     assert.match(await page.evaluate(() => navigator.clipboard.readText()), /^firn consume .*orders.*--filter-key/);
     assert.equal((await downloaded(page, "Download all")).toString().trim().split("\n").length, 2);
 
