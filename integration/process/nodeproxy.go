@@ -4,14 +4,13 @@ package process
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -168,8 +167,11 @@ func (p *nodeProxy) passes(from, to int) bool {
 // dialler finds the node that has the other end of a connection among its descriptors: on loopback all come from the
 // same address.
 func (p *nodeProxy) dialler(conn net.Conn) (node int, found bool) {
-	socket, found := otherEnd(conn)
-	if !found {
+	socket, err := otherEnd(conn)
+	if err != nil {
+		if !errors.Is(err, os.ErrNotExist) { // the caller may have reset the connection
+			p.t.Errorf("find the other end of a connection: %v", err)
+		}
 		return 0, false
 	}
 	p.mu.Lock()
@@ -184,24 +186,4 @@ func (p *nodeProxy) dialler(conn net.Conn) (node int, found bool) {
 		}
 	}
 	return 0, false
-}
-
-// otherEnd is what /proc calls the socket at the other end of a connection on loopback.
-func otherEnd(conn net.Conn) (socket string, found bool) {
-	table, err := os.ReadFile("/proc/net/tcp")
-	if err != nil {
-		return "", false
-	}
-	port := func(address net.Addr) string {
-		return fmt.Sprintf(":%04X", netip.MustParseAddrPort(address.String()).Port())
-	}
-	theirs, ours := port(conn.RemoteAddr()), port(conn.LocalAddr())
-	const local, remote, inode = 1, 2, 9 // columns
-	for line := range strings.Lines(string(table)) {
-		fields := strings.Fields(line)
-		if strings.HasSuffix(fields[local], theirs) && strings.HasSuffix(fields[remote], ours) {
-			return "socket:[" + fields[inode] + "]", true
-		}
-	}
-	return "", false
 }
