@@ -62,15 +62,20 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	m.env.logger.Warn("discarding corrupt log to re-replicate it from another replica", "partition", tp.String(),
 		"err", damage)
 	m.env.metrics.repairs.WithLabelValues("replaced").Inc()
-	committed := m.committedOf(l, offline) // read it now, because remove deletes the saved state
-	return m.remove(tp, func(dir string, from *partitionDir, id kafka.TopicID, _ time.Duration) error {
+	committed := m.committedOf(l, offline)
+	return m.remove(tp, func(dir string, from *partitionDir, id kafka.TopicID, _ time.Duration) (err error) {
 		switch {
 		case m.isGone(from.path()):
-			return nil
 		case lastCopy:
-			return m.renameToLost(dir, from.path(), tp)
+			err = m.renameToLost(dir, from.path(), tp)
+		default:
+			err = m.keepDamaged(dir, from, tp, id, committed)
 		}
-		return m.keepDamaged(dir, from, tp, id, committed)
+		if err != nil {
+			return err
+		}
+		// The saved state goes last. Without it, recovery would take the corrupt log for a complete one.
+		return m.forgetDurably(keysOf(id, tp.Partition))
 	})
 }
 

@@ -20,6 +20,9 @@ func (m *Manager) Delete(tp kafka.TopicPartition) error {
 	_, wasOffline := m.offline[tp]
 	m.mu.Unlock()
 	return m.remove(tp, func(dir string, from *partitionDir, id kafka.TopicID, delay time.Duration) (err error) {
+		if err := m.forgetDurably(keysOf(id, tp.Partition)); err != nil {
+			return fmt.Errorf("delete log %s: %w", tp, err)
+		}
 		m.Repaired(tp, id)
 		if !m.isGone(from.path()) {
 			err = m.moveToDeleted(dir, from, tp, delay)
@@ -44,12 +47,11 @@ func (m *Manager) putAsideCopies(tp kafka.TopicPartition, id kafka.TopicID) {
 	}
 }
 
-// disposal renames or deletes the partition directory of a closed log whose saved state has been deleted. dir is the
+// disposal renames or deletes the partition directory of a closed log, and deletes its saved state. dir is the
 // log directory. The partition directory, from, may be missing.
 type disposal func(dir string, from *partitionDir, id kafka.TopicID, delay time.Duration) error
 
-// remove takes a log out of service. Unless the log is parked (kept for upload), it deletes the log's saved state and
-// then calls dispose on its directory. A crash between the two steps leaves a directory without saved state.
+// remove takes a log out of service. Unless the log is parked (kept for upload), it then calls dispose.
 func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	m.mu.Lock()
 	l, isOpen := m.logs[tp]
@@ -71,9 +73,6 @@ func (m *Manager) remove(tp kafka.TopicPartition, dispose disposal) error {
 	}
 	if isParked, err := m.parkOffline(offline); isParked {
 		return err
-	}
-	if err := m.forgetDurably(keysOf(offline.TopicID, tp.Partition)); err != nil {
-		return fmt.Errorf("delete log %s: %w", tp, err)
 	}
 	return dispose(offline.Dir, newPartitionDir(offline.Dir, tp.String()), offline.TopicID, 0)
 }
@@ -120,9 +119,6 @@ func (m *Manager) deleteLog(l *Log, dispose disposal) error {
 	l.flushing <- struct{}{} // block flushes, which would find their files renamed
 	delay := l.leave()
 	defer func() { <-l.flushing }()
-	if err := m.forgetDurably(l.keys); err != nil {
-		return fmt.Errorf("delete log %s: %w", l.topicPartition, err)
-	}
 	return dispose(l.dir().path, l.partitionDir(), l.id, delay)
 }
 
@@ -160,7 +156,7 @@ func (m *Manager) removeLater(dir string, delay time.Duration) {
 	retry.Wake(m.changed)
 }
 
-// forgetDurably deletes the state of a log whose directory is about to be removed. If the state survived a power loss
+// forgetDurably deletes the state of a log whose directory is being removed. If the state survived a power loss
 // without the directory, the partition's next log would appear to have lost flushed records.
 func (m *Manager) forgetDurably(keys logKeys) error {
 	if err := deleteKeys(m.env.store, keys); err != nil {

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
 
@@ -93,5 +96,85 @@ func TestRecoveryFinishesATruncationBelowTheLogStartOffset(t *testing.T) {
 			t.Errorf("after crash %d, the log has the offsets %v, want %v", i, got, want)
 		}
 		closeManager(t, again)
+	}
+}
+
+func TestRecoveryRemovesTheFileOfAFailedTruncation(t *testing.T) {
+	mem, store := vfs.NewMem(), newMemoryStore()
+	m, l := (&disk{store: store, fs: vfs.NewFaulty(mem, func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Name, "050.log") {
+			return vfs.Afterwards(syscall.EIO)
+		}
+		return nil
+	})}).open(t, Config{})
+	for _, start := range []int64{100, 50, 49} {
+		if err := l.startAnew(start, func() error { return nil }); (err == nil) != (start == 100) {
+			t.Errorf("starting at %d returns %v", start, err)
+		}
+	}
+	_ = m.Close() // the log is offline
+	m, l = killed(mem, store).open(t, Config{})
+	defer closeManager(t, m)
+	if got := l.Segments(); len(got) != 1 || got[0].BaseOffset != 100 {
+		t.Errorf("the segments are %+v", got)
+	}
+}
+
+func TestRecoveryFindsTheDamageAgainAfterAnInterruptedReplacement(t *testing.T) {
+	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
+	d := withoutFirstSegment(t, 0)
+	mem := d.fs.(*vfs.Mem)
+	var crashes []*disk
+	d.fs = vfs.NewFaulty(mem, func(vfs.Op) error {
+		crashes = append(crashes, killed(mem, d.store))
+		return nil
+	})
+	m, _ := d.start(t, Config{})
+	defer closeManager(t, m)
+	if err := m.CreateAll(replace)[0].Err; err != nil {
+		t.Fatal(err)
+	}
+	for i, left := range crashes {
+		again, _ := left.start(t, Config{})
+		if created := again.CreateAll(replace)[0]; created.Err != nil {
+			t.Errorf("after a crash at step %d: %v", i, created.Err)
+		} else if end := created.Log.EndOffset(); end != 0 {
+			t.Errorf("after a crash at step %d, the corrupt log is online and ends at %d", i, end)
+		}
+		closeManager(t, again)
+	}
+}
+
+func TestRecoveryLetsAKilledRestoreBeRepeatedWithOtherOffsets(t *testing.T) {
+	d := newDisk()
+	for _, remote := range []RemoteRange{{StartOffset: 40, EndOffset: 100}, {EndOffset: 80}} {
+		m, _ := d.start(t, Config{})
+		created := m.CreateAll([]NewLog{{
+			TopicPartition: kafka.TopicPartition{Topic: "not-in-the-metadata"}, TopicID: testID,
+			Restored: &RestoredLog{Remote: remote},
+		}})[0]
+		if created.Err != nil || created.Log.LogStartOffset() != remote.StartOffset {
+			t.Errorf("the log of %+v has another start, or the error %v", remote, created.Err)
+		}
+		d = killed(d.fs.(*vfs.Mem), d.store)
+		closeManager(t, m)
+	}
+}
+
+func TestRecoveryFindsAMissingLastSegmentAboveTheSavedFlushedOffset(t *testing.T) {
+	t.Skip("open defect: a power loss before the segment's first flush leaves the same files and saved state")
+	mem, store := vfs.NewMem(), newMemoryStore()
+	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
+	defer closeManager(t, m)
+	appendBatch(t, l, batchOf(3, 1000), 0, 1000)
+	flushed := l.Flush()
+	left := killed(mem, store)
+	if err := errors.Join(flushed, left.fs.Remove(l.active().path(logSuffix))); err != nil {
+		t.Fatal(err)
+	}
+	again, result := left.start(t, Config{})
+	defer closeManager(t, again)
+	if len(result.Offline) == 0 && !result.Truncated {
+		t.Error("the loss is not reported")
 	}
 }

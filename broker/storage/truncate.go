@@ -246,7 +246,7 @@ func (l *Log) prepareFile(t *truncation) error {
 	// The file must exist before a lower start is saved, or recovery would report it as missing.
 	file, err := l.env.fs.Create(segmentPath(l.partitionDir().path(), t.endOffset, logSuffix))
 	if err != nil {
-		return err
+		return l.fail(err) // the file may exist, and only recovery removes it
 	}
 	if err := errors.Join(file.Close(), l.env.fs.SyncDir(l.partitionDir().path())); err != nil {
 		return l.failSync(err)
