@@ -64,6 +64,8 @@ type pendingReply struct {
 	bytes  int64
 	heavy  int64 // the part of bytes that belongs to catch-up reads, counted in Server.heavyResponseBytes
 	queued int64 // the amount acquired from connection.queuedBytes
+
+	produce bool // it replies to a Produce request
 }
 
 // times records when a request reached each stage, relative to the opening of its connection.
@@ -269,7 +271,7 @@ func (c *connection) handle(frame frame) error {
 		c.frames.release(frame)
 		return err
 	}
-	pending := pendingReply{api: c.server.metrics.byAPI[req.Key]}
+	pending := pendingReply{api: c.server.metrics.byAPI[req.Key], produce: req.Key == wire.KeyProduce}
 	pending.times = times{waited: frame.waited, received: req.ReceivedAt.Sub(c.sender.opened), started: c.clock()}
 	pending.Reply, err = c.run(req)
 	c.hurry, c.afterProduce = pending.Hurry, req.Key == wire.KeyProduce

@@ -65,6 +65,9 @@ func TestAnswersThatAreNotTakenStayWithinTheMemory(t *testing.T) {
 		producer.send(produceFrame(100 << 10))
 		began = time.Now()
 		producer.expect(1)
+		synctest.Wait()
+		producer.send(requestOf(wire.KeyProduce, 9, 2)) // the writer builds this response, as with acks=all
+		producer.expect(2)
 		if waited := time.Since(began); waited > 0 {
 			t.Errorf("who sends records waits for %v for memory that answers hold", waited)
 		}

@@ -177,7 +177,7 @@ func (c *connection) put(batch []pendingReply) error {
 
 // complete builds the response of a ready reply. It fails if the connection ended before the reply was ready. Once
 // Finish is called, Cancel is not. It waits for response memory unless the connection already holds some, because
-// that memory is only released by sending.
+// that memory is only released by sending. As in awaitRoom, a Produce response never waits.
 func (c *connection) complete(reply *pendingReply) (err error) {
 	if !reply.ready() {
 		return context.Cause(c.info.Context)
@@ -188,7 +188,7 @@ func (c *connection) complete(reply *pendingReply) (err error) {
 		case <-c.holds: // discard a stale signal
 		default:
 		}
-		if c.held.Load() > 0 {
+		if reply.produce || c.held.Load() > 0 {
 			c.server.responseMemory.Adjust(responseReservation)
 		} else if err := c.server.responseMemory.Take(c.info.Context, responseReservation, c.holds); err != nil {
 			return err
