@@ -33,13 +33,7 @@ func (t *transition) alterACLs(cmd command.AlterACLs) error {
 	if err := checkAccessChanges(cmd.Add, len(cmd.Remove)); err != nil {
 		return err
 	}
-	next := t.image
-	for _, acl := range cmd.Remove {
-		next = next.WithoutACL(acl)
-	}
-	for _, acl := range cmd.Add {
-		next = next.WithACL(acl)
-	}
+	next := t.image.WithACLChanges(cmd.Remove, cmd.Add)
 	if next == t.image {
 		return nil
 	}

@@ -126,21 +126,31 @@ func (i *Image) eachCandidate(kind access.ResourceType, filter access.Filter, vi
 }
 
 // WithACL returns an image with acl added, or i itself if acl already exists. acl must be valid.
-func (i *Image) WithACL(acl access.ACL) *Image {
-	list, at, found := i.acls.find(acl)
-	if found {
-		return i
-	}
-	return i.withList(acl, slices.Concat(list[:at], []access.ACL{acl}, list[at:]), 1)
-}
+func (i *Image) WithACL(acl access.ACL) *Image { return i.WithACLChanges(nil, []access.ACL{acl}) }
 
-// WithoutACL returns an image with acl removed, or i itself if acl does not exist.
-func (i *Image) WithoutACL(acl access.ACL) *Image {
-	list, at, found := i.acls.find(acl)
-	if !found {
+// WithACLChanges removes and then adds ACLs in one copy of the image. It returns i itself if there is nothing to do.
+func (i *Image) WithACLChanges(remove, add []access.ACL) *Image {
+	var index aclIndex
+	if i.acls != nil {
+		index = *i.acls
+	}
+	changed := false
+	for _, acl := range remove {
+		if list, at, found := index.find(acl); found {
+			index.setList(acl, slices.Concat(list[:at], list[at+1:]), -1)
+			changed = true
+		}
+	}
+	for _, acl := range add {
+		if list, at, found := index.find(acl); !found {
+			index.setList(acl, slices.Concat(list[:at], []access.ACL{acl}, list[at:]), 1)
+			changed = true
+		}
+	}
+	if !changed {
 		return i
 	}
-	return i.withList(acl, slices.Concat(list[:at], list[at+1:]), -1)
+	return i.With(func(next *Image) { next.acls = &index })
 }
 
 // find returns the sorted list of ACLs with the same principal and resource pattern as acl, the index at which acl is
@@ -158,16 +168,12 @@ func (x *aclIndex) find(acl access.ACL) (list []access.ACL, at int, found bool) 
 
 func patternKey(acl access.ACL) string { return string(rune(acl.Pattern)) + acl.Resource.Name }
 
-// withList returns an image in which list replaces the ACLs with the same principal and resource pattern as acl. growth
-// is the change in the number of ACLs. Empty entries are removed, because Rules without an ACL would deny all access to
-// their resource.
-func (i *Image) withList(acl access.ACL, list []access.ACL, growth int) *Image {
-	var index aclIndex
-	if i.acls != nil {
-		index = *i.acls
-	}
-	index.count += growth
-	trees := &index.byType[acl.Resource.Type]
+// setList replaces the ACLs with the same principal and resource pattern as acl, in an index that is not shared yet.
+// growth is the change in the number of ACLs. Empty entries are removed, because Rules without an ACL would deny all
+// access to their resource.
+func (x *aclIndex) setList(acl access.ACL, list []access.ACL, growth int) {
+	x.count += growth
+	trees := &x.byType[acl.Resource.Type]
 	name, keep := acl.Resource.Name, len(list) > 0
 	if acl.Pattern == access.Prefixed {
 		lists := trees.prefixed.get(name).lists
@@ -180,5 +186,4 @@ func (i *Image) withList(acl access.ACL, list []access.ACL, growth int) *Image {
 	}
 	patterns := trees.principals.get(acl.Principal).put(patternKey(acl), list, keep)
 	trees.principals = trees.principals.put(acl.Principal, patterns, patterns != nil)
-	return i.With(func(next *Image) { next.acls = &index })
 }

@@ -46,7 +46,7 @@ func TestTheIndexOfACLsAgreesWithASet(t *testing.T) {
 	}
 	for step := range 2000 {
 		acl, before, adds := someACL(random), img, step%1000 < 200 || random.IntN(20) == 0
-		if img = before.WithoutACL(acl); adds {
+		if img = before.WithACLChanges([]access.ACL{acl}, nil); adds {
 			img = before.WithACL(acl)
 		}
 		expect("the image before", before.ACLs(), nil)
@@ -93,7 +93,7 @@ func TestAChangeAmongManyACLsCopiesLittle(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	for n := range changes / 2 {
-		img = img.WithACL(numbered(many + n)).WithoutACL(numbered(many/2 + n))
+		img = img.WithACL(numbered(many+n)).WithACLChanges([]access.ACL{numbered(many/2 + n)}, nil)
 	}
 	runtime.ReadMemStats(&after)
 	each := (after.TotalAlloc - before.TotalAlloc) / changes

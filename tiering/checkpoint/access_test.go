@@ -50,7 +50,7 @@ func TestAChangeOfRightsWritesItsShardAlsoAfterAFailure(t *testing.T) {
 			t.Errorf("%d shards are written, and %d ACLs read", written, len(w.read().Access.ACLs))
 		}
 		w.fail(func(call objectstoretest.Call) bool { return strings.HasSuffix(call.Key, rootSuffix) })
-		w.editACLs(1, (*image.Image).WithoutACL)
+		w.editACLs(1, withoutACL)
 		w.fail(func(objectstoretest.Call) bool { return false })
 		if w.pass(w.interval); len(w.read().Access.ACLs) != 200 {
 			t.Errorf("%d ACLs are read", len(w.read().Access.ACLs))
@@ -78,10 +78,14 @@ func TestNoCheckpointWithoutRightsStaysBehindThoseWithThem(t *testing.T) {
 		w.editACLs(1, (*image.Image).WithACL)
 		expect("[4 4]")
 		w.pass(3 * w.interval)
-		w.editACLs(1, (*image.Image).WithoutACL)
+		w.editACLs(1, withoutACL)
 		expect("[4 4 2]")
 		if read := w.read(); !read.Access.Empty() || len(read.Topics) != 1 {
 			t.Errorf("%+v", read)
 		}
 	})
+}
+
+func withoutACL(img *image.Image, acl access.ACL) *image.Image {
+	return img.WithACLChanges([]access.ACL{acl}, nil)
 }

@@ -27,7 +27,7 @@ func TestUrgentChangesAreInACheckpointAtOnce(t *testing.T) {
 	}{
 		"a hold":          {configure(settings.Hold), 1},
 		"another setting": {configure("preallocate"), 0},
-		"a removed ACL":   {func(f *fleet) { f.editACL(1, (*image.Image).WithoutACL) }, 1},
+		"a removed ACL":   {func(f *fleet) { f.editACL(1, withoutACL) }, 1},
 		"a new denial":    {func(f *fleet) { f.editACL(2, (*image.Image).WithACL) }, 1},
 		"a deleted user": {func(f *fleet) {
 			f.change(users, func(img *image.Image) *image.Image { return img.WithoutCredential(alice.ID()) })
