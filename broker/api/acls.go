@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -147,11 +148,18 @@ func matchACLs(img *image.Image, filters []kmsg.DeleteACLsRequestFilter) (
 		if result.ErrorCode, result.ErrorMessage = fail(filter.Validate()); result.ErrorCode != 0 {
 			continue
 		}
-		for rule := range img.FindACLs(filter) {
+		before := listed
+		for range img.FindACLs(filter) {
 			if listed++; listed > command.MaxAccessChanges {
 				return nil, nil, fmt.Errorf("the filters match more than %d ACLs, so none was deleted: use narrower filters: %w",
 					command.MaxAccessChanges, kafka.InvalidRequest)
 			}
+		}
+		if listed == before {
+			continue
+		}
+		matched, result.MatchingACLs = slices.Grow(matched, listed-before), slices.Grow(result.MatchingACLs, listed-before)
+		for rule := range img.FindACLs(filter) {
 			if !seen[rule] {
 				seen[rule], matched = true, append(matched, rule)
 			}
