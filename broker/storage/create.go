@@ -63,19 +63,18 @@ func (m *Manager) CreateAll(wanted []NewLog) []CreatedLog {
 	}
 	_ = group.Wait() // the errors are in created
 	m.syncParents(created)
-	if err := m.saveStarts(wanted, created); err != nil {
+	if err := m.saveStarts(created); err != nil {
 		m.env.logger.Warn("failed to save the start offsets of new logs; the next checkpoint retries it", "err", err)
 	}
 	return created
 }
 
 // saveStarts durably saves the offsets of the logs, with one sync for all. Recovery needs them to notice that a new log
-// has lost its first segment. Restored logs are left out, because an interrupted restore may be repeated with other
-// offsets.
-func (m *Manager) saveStarts(wanted []NewLog, created []CreatedLog) error {
+// has lost its first segment.
+func (m *Manager) saveStarts(created []CreatedLog) error {
 	saved := false
-	for i, one := range created {
-		if one.Err != nil || wanted[i].Restored != nil {
+	for _, one := range created {
+		if one.Err != nil {
 			continue
 		}
 		if err := one.Log.saveCheckpoint(); err != nil {
@@ -266,6 +265,11 @@ func (m *Manager) emptiestDirectory() (*directory, error) {
 
 // create creates the partition directory, partition.metadata and the first segment of a new log.
 func (l *Log) create(restored *RestoredLog) (err error) {
+	if restored != nil { // an interrupted restore may have saved other offsets
+		if err := deleteKeys(l.env.store, l.keys, homeKind, targetKind, moveKind); err != nil {
+			return err
+		}
+	}
 	saved, err := l.loadSavedState()
 	if err != nil {
 		return err

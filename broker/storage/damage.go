@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -66,12 +67,16 @@ func (m *Manager) dropDamaged(tp kafka.TopicPartition, lastCopy bool) error {
 	return m.remove(tp, func(dir string, from *partitionDir, id kafka.TopicID, _ time.Duration) (err error) {
 		switch {
 		case m.isGone(from.path()):
+			err = m.env.fs.SyncDir(dir) // an earlier attempt may have renamed it
 		case lastCopy:
 			err = m.renameToLost(dir, from.path(), tp)
 		default:
 			err = m.keepDamaged(dir, from, tp, id, committed)
 		}
 		if err != nil {
+			// Stay offline, or the next attempt would create a log among the old files.
+			m.putOffline(m.directoryAt(dir), tp, id,
+				cmp.Or(offline.Err, storageError("replace log", &CorruptError{File: from.path(), Err: damage})))
 			return err
 		}
 		// The saved state goes last. Without it, recovery would take the corrupt log for a complete one.

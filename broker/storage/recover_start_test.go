@@ -178,3 +178,18 @@ func TestRecoveryFindsAMissingLastSegmentAboveTheSavedFlushedOffset(t *testing.T
 		t.Error("the loss is not reported")
 	}
 }
+
+func TestRecoveryScansTheActiveSegmentIfAFileWasAddedAfterIt(t *testing.T) {
+	d := newDisk()
+	m, l := d.open(t, Config{})
+	appendBatch(t, l, batchOf(3, 1000), 0, 1000)
+	closeManager(t, m)
+	if err := vfs.WriteFileAtomic(d.fs, segmentPath(l.partitionDir().path(), 3, logSuffix), nil); err != nil {
+		t.Fatal(err)
+	}
+	m, l = d.open(t, Config{})
+	defer closeManager(t, m)
+	if l.LogStartOffset() != 0 || l.EndOffset() != 3 {
+		t.Errorf("the log has the offsets [%d, %d)", l.LogStartOffset(), l.EndOffset())
+	}
+}

@@ -41,7 +41,7 @@ func (r *recovery) trust(file segmentFile, isLast bool) (segmentState, bool) {
 	}
 	state, known := r.states[file.baseOffset]
 	flushed := state.Sealed && state.EndOffset <= r.saved.FlushedOffset && !isLast
-	return state, known && state.Size == file.size && (r.clean || flushed)
+	return state, known && state.Size == file.size && (r.clean && (isLast || state.Sealed) || flushed)
 }
 
 // withMissing inserts an empty placeholder for each uploaded segment whose file is missing in the middle of the log.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"runtime/debug"
 	"slices"
 
@@ -175,14 +176,14 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 	}
 	l.lowerOffsets(t)
 	if err := l.saveCheckpoint(); err != nil {
-		return err
+		return l.fail(err)
 	}
 	err = l.forgetProducersAbove(t.endOffset)
 	if err == nil {
 		err = l.lowerCleaned(t.endOffset)
 	}
 	if err := errors.Join(err, l.env.syncStore()); err != nil {
-		return fmt.Errorf("truncate %s: %w", l.topicPartition, err)
+		return l.fail(err)
 	}
 	dropped, err := l.swapTail(t)
 	if err != nil {
@@ -244,8 +245,12 @@ func (l *Log) prepareFile(t *truncation) error {
 		return err
 	}
 	// The file must exist before a lower start is saved, or recovery would report it as missing.
-	file, err := l.env.fs.Create(segmentPath(l.partitionDir().path(), t.endOffset, logSuffix))
+	name := segmentPath(l.partitionDir().path(), t.endOffset, logSuffix)
+	file, err := l.env.fs.Create(name)
 	if err != nil {
+		if _, stat := l.env.fs.Stat(name); errors.Is(stat, fs.ErrNotExist) {
+			return err
+		}
 		return l.fail(err) // the file may exist, and only recovery removes it
 	}
 	if err := errors.Join(file.Close(), l.env.fs.SyncDir(l.partitionDir().path())); err != nil {

@@ -1,0 +1,98 @@
+package storage
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
+)
+
+// failingOnce makes the next operation of a kind on a path with the suffix fail, once armed is set.
+func failingOnce(d *disk, kind vfs.Kind, suffix string, err error) (armed *atomic.Bool) {
+	armed = new(atomic.Bool)
+	d.fs = vfs.NewFaulty(d.fs, func(op vfs.Op) error {
+		if op.Kind == kind && strings.HasSuffix(op.Name, suffix) && armed.Swap(false) {
+			return err
+		}
+		return nil
+	})
+	return armed
+}
+
+func TestInterruptedReplacementKeepsTheLogOfflineUntilItIsRepeated(t *testing.T) {
+	d := withoutFirstSegment(t, 0)
+	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
+	m, _ := d.start(t, Config{})
+	defer closeManager(t, m)
+	armed.Store(true)
+	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true, LastCopy: true}}
+	if m.CreateAll(replace)[0].Err == nil {
+		t.Fatal("the rename did not fail")
+	}
+	if l, err := m.Create(testTopic, testID, Config{}, kafka.UUID{}); err == nil {
+		t.Errorf("a corrupt log that must not be replaced is online and ends at %d", l.EndOffset())
+	}
+	if err := m.CreateAll(replace)[0].Err; err != nil || len(m.Lost()) != 1 {
+		t.Errorf("the second attempt returns %v and keeps %v", err, m.Lost())
+	}
+}
+
+func TestInterruptedReplacementSyncsTheRenameBeforeItDeletesTheState(t *testing.T) {
+	d := withoutFirstSegment(t, 0)
+	mem := d.fs.(*vfs.Mem).KillClone()
+	d.fs = mem
+	armed := failingOnce(d, vfs.OpSyncDir, "data/log", syscall.ENOSPC)
+	var crashes []*disk
+	m, _ := d.start(t, Config{}, func(o *ManagerOptions) {
+		o.SyncStore = func() error {
+			err := d.store.sync()
+			crashes = append(crashes, killed(mem.CrashCloneStrict(), d.store))
+			return err
+		}
+	})
+	defer closeManager(t, m)
+	armed.Store(true)
+	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
+	if first, second := m.CreateAll(replace)[0].Err, m.CreateAll(replace)[0].Err; first == nil || second != nil {
+		t.Fatalf("the attempts return %v and %v", first, second)
+	}
+	for _, left := range crashes {
+		again, _ := left.start(t, Config{})
+		if l, err := again.Log(testTopic); err == nil && l.EndOffset() > 0 {
+			t.Errorf("the corrupt log is online with [%d, %d)", l.LogStartOffset(), l.EndOffset())
+		}
+		closeManager(t, again)
+	}
+}
+
+func TestInterruptedTruncationIsRepeatedAfterAFullDisk(t *testing.T) {
+	d := newDisk()
+	failingOnce(d, vfs.OpCreate, "050.log", syscall.ENOSPC).Store(true)
+	m, l := d.open(t, Config{})
+	defer closeManager(t, m)
+	for i, start := range []int64{100, 50, 50} {
+		if err := l.startAnew(start, func() error { return nil }); (err != nil) != (i == 1) {
+			t.Errorf("step %d returns %v", i, err)
+		}
+	}
+}
+
+func TestInterruptedTruncationWithLoweredOffsetsTakesTheLogOffline(t *testing.T) {
+	d := newDisk()
+	var failure error
+	m, l := d.open(t, Config{}, func(o *ManagerOptions) {
+		o.SyncStore = func() error { return errors.Join(failure, d.store.sync()) }
+	})
+	defer func() { _ = m.Close() }() // the log is offline
+	if err := l.startAnew(100, func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	failure = syscall.ENOSPC
+	if err := l.startAnew(50, func() error { return nil }); err == nil || l.Err() == nil {
+		t.Errorf("the truncation returns %v, and the log's error is %v", err, l.Err())
+	}
+}
