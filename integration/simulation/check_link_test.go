@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -246,6 +247,8 @@ func (m *migration) inherit(p, original *partition, cut int64) {
 		original.tearAt(cut)
 	}
 	original.forgetFrom(cut)
+	// The copy has nothing from the cut on, so it cannot conflict with records that the source has replaced there.
+	maps.DeleteFunc(original.former, func(offset int64, _ []*fact) bool { return offset >= cut })
 	p.ledger, p.removable = original.ledger, min(original.removable, cut)
 	if !original.compacted.IsZero() {
 		p.compacted, p.tombstones = time.Now(), original.tombstones
