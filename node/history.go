@@ -55,7 +55,9 @@ type history struct {
 
 // openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages
 // exist.
-func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps Dependencies) (*history, error) {
+func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *membership, deps Dependencies) (
+	*history, error,
+) {
 	h := &history{points: backup.NewGate(b.Meta.Image, b.Layers)}
 	unguarded, err := h.openOwnBucket(ctx, parts, b, deps)
 	if err != nil {
@@ -83,7 +85,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, deps
 		Checkpointed: h.checkpoints.Await, Points: h.points, DiskShort: cannotWait(b), Claim: h.guard, Disowned: h.disowned,
 		Reign: b.Meta.Reign, Reserved: b.Meta.Reserved, Damaged: b.State.Space(state.SpaceVerify),
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
-		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)),
+		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)), Registered: m.member.RegisteredIn,
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,

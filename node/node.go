@@ -161,7 +161,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if n.base, err = base.Open(ctx, n.parts, options); err != nil {
 		return err
 	}
-	if n.history, err = openHistory(ctx, n.parts, n.base, deps); err != nil {
+	if n.history, err = openHistory(ctx, n.parts, n.base, membership, deps); err != nil {
 		return err
 	}
 	n.partitions = newPartitions(n.parts, n.base, n.history, membership, deps)

@@ -21,7 +21,8 @@ type assignment struct {
 
 // assign updates m.wanted to match img. The caller must hold mu.
 func (m *Manager) assign(img *image.Image, delta image.Delta) {
-	if delta.Reset {
+	if registered := m.options.Registered(img); delta.Reset || registered != m.registered {
+		m.registered = registered
 		for id := range m.wanted {
 			m.unassign(id)
 		}
@@ -76,8 +77,10 @@ func (m *Manager) assignAll(img *image.Image) {
 	}
 }
 
+// leads reports whether this broker acts as a partition's leader. Until a restarted broker has registered, the metadata
+// may still name it as the leader, although its log has lost records that another replica has. The caller must hold mu.
 func (m *Manager) leads(partition *image.Partition) bool {
-	return partition.Leader == m.options.BrokerID
+	return partition.Leader == m.options.BrokerID && (m.registered || len(partition.Replicas) == 1)
 }
 
 func (m *Manager) assignTopic(img *image.Image, topic *image.Topic) {

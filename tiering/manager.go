@@ -40,6 +40,8 @@ type Manager struct {
 	sweepNow chan struct{}
 
 	mu sync.RWMutex // guards the fields below
+	// registered is true if the last applied image contains the registration of this process.
+	registered bool
 	// wanted lists the tasks that should be running. Run starts and stops tasks to match.
 	wanted map[kafka.TopicIDPartition]assignment
 	// touched holds the partitions whose entry in wanted was added, removed or changed since Run last checked.

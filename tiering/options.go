@@ -87,8 +87,10 @@ type Options struct {
 	// Shared reports whether the other nodes of the cluster see the same bucket. If they do not, nothing is uploaded. If
 	// it is nil, the bucket counts as shared.
 	Shared func(*image.Image) bool
-	Config Config
-	Events *Events // may be nil
+	// Registered reports whether an image contains the registration of this process. If it is nil, all images do.
+	Registered func(*image.Image) bool
+	Config     Config
+	Events     *Events // may be nil
 	// NewUploadID generates a random id, and Random jitters retries. Both default to the system's random source.
 	NewUploadID func() kafka.UUID
 	Random      *mathrand.Rand
@@ -131,6 +133,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Config.Shape == (manifest.Shape{}) {
 		o.Config.Shape = manifest.DefaultShape()
+	}
+	if o.Registered == nil {
+		o.Registered = func(*image.Image) bool { return true }
 	}
 	if o.NewUploadID == nil {
 		o.NewUploadID = kafka.NewUUID

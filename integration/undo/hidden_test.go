@@ -252,3 +252,17 @@ func TestHiddenObjectsAreNotMerged(t *testing.T) {
 		}
 	})
 }
+
+// The metadata names a restarted broker as the leader until it has registered again.
+func TestDeletedRecordsStayHiddenIfTheirLeaderLosesThemInAPowerLoss(t *testing.T) {
+	testbed.WithHistory(t, nil, func(c *testbed.Cluster, sent []*kgo.Record) {
+		sent = append(sent, c.ProduceBatches("t", 0, 300, 100)...)
+		testbed.Must(t, c.DeleteBelow(400))
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Begin(1)
+		c.Sleep(10 * time.Second)
+		testbed.ExpectEqual(t, "log start offset", c.OffsetAt("t", 0, testbed.Earliest), 400)
+		testbed.Try(c.UndoRecords()).OrFail(t)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+	})
+}
