@@ -89,6 +89,8 @@ func (m *fakeMetadata) Checkpoints() ([]command.CheckpointID, error) {
 	return slices.Clone(m.recorded), nil
 }
 
+func (m *fakeMetadata) WaitReady(context.Context) error { return nil }
+
 func (m *fakeMetadata) Ask(_ context.Context, kind byte, question []byte) ([]byte, error) {
 	m.mu.Lock()
 	ask := m.ask

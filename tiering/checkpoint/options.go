@@ -30,6 +30,8 @@ type Quorum interface {
 	Reign() (term uint64, err error)
 	// Checkpoints lists the most recent durable checkpoints, oldest first. It works on any node.
 	Checkpoints() ([]command.CheckpointID, error)
+	// WaitReady blocks until this node has applied all commands that the controller acknowledged before the call.
+	WaitReady(ctx context.Context) error
 	// Ask sends a request to the controller, where Writer.HandleRequest handles it.
 	Ask(ctx context.Context, kind byte, question []byte) ([]byte, error)
 }

@@ -145,6 +145,11 @@ func (w *Writer) Verify(ctx context.Context) (map[string]error, error) {
 	if err != nil || len(damage) == 0 {
 		return nil, err
 	}
+	// If this node was paused or isolated, the controller may have replaced and deleted the checkpoint without its
+	// knowledge.
+	if err := w.options.Quorum.WaitReady(ctx); err != nil {
+		return nil, err
+	}
 	if recorded, err = w.options.Quorum.Checkpoints(); err != nil {
 		return nil, err
 	}

@@ -1,10 +1,13 @@
 package checkpoint
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -58,6 +61,41 @@ func TestRepairAtStartupDoesNotHoldUpCheckpoints(t *testing.T) {
 			w.fail(nil)
 			w.pass(wait)
 			w.expectCommitted("")
+		}
+	})
+}
+
+// laggingQuorum is the metadata of a node that was paused. It lists old checkpoints until it catches up.
+type laggingQuorum struct {
+	Quorum
+	listed, current []command.CheckpointID
+}
+
+func (q *laggingQuorum) Checkpoints() ([]command.CheckpointID, error) { return q.listed, nil }
+
+func (q *laggingQuorum) WaitReady(context.Context) error {
+	q.listed = q.current
+	return nil
+}
+
+func TestVerifyReportsOnlyDamageOfACheckpointThatIsStillRecorded(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *world) {
+		w.createTopic(1, "t", 1)
+		w.begin()
+		old := w.read().Root
+		w.createTopic(2, "u", 1)
+		w.pass(2 * w.interval)
+		w.end()
+		must(t, w.bucket.Delete(t.Context(), old.Key()))
+		listed := []command.CheckpointID{old.id()}
+
+		w.writer.options.Quorum = &laggingQuorum{w.meta, listed, []command.CheckpointID{w.read().Root.id()}}
+		if damage, err := w.writer.Verify(t.Context()); len(damage) > 0 || !errors.Is(err, errRemoved) {
+			t.Errorf("for a checkpoint that the controller has removed: %v, %v", damage, err)
+		}
+		w.writer.options.Quorum = &laggingQuorum{w.meta, listed, listed}
+		if damage, err := w.writer.Verify(t.Context()); damage[old.Key()] == nil || err != nil {
+			t.Errorf("for a checkpoint that is still recorded: %v, %v", damage, err)
 		}
 	})
 }

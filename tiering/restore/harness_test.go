@@ -76,6 +76,8 @@ func (c *cluster) Reign() (uint64, error) { return 1, nil }
 
 func (c *cluster) Checkpoints() ([]command.CheckpointID, error) { return nil, nil }
 
+func (c *cluster) WaitReady(context.Context) error { return nil }
+
 func (c *cluster) Ask(context.Context, byte, []byte) ([]byte, error) { return nil, kafka.NotController }
 
 // topic adds a topic. Its partitions are tiered from offset 0 on, or not at all.
