@@ -210,7 +210,11 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, l.options.Deadline)
 	defer cancel()
-	return entry, l.options.Bucket.Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
+	return entry, l.writer().Put(ctx, l.key(entry), prepared.Object, prepared.Size(), prepared.Options)
+}
+
+func (l *Log) writer() lease.Writer {
+	return lease.Writer{Bucket: l.options.Bucket, Logger: l.options.Logger}
 }
 
 // knownMinimum returns the new segment's smallest timestamp if it can be derived from the old segments' entries.

@@ -198,7 +198,7 @@ func (p *plan) seal(ctx context.Context, items []command.Item) (command.Referenc
 	if l.sealed != nil {
 		l.sealed[ids[0]] = items
 	}
-	return reference, l.options.Bucket.Put(ctx, l.key(reference), bytes.NewReader(data), int64(len(data)),
+	return reference, l.writer().Put(ctx, l.key(reference), bytes.NewReader(data), int64(len(data)),
 		objectstore.PutOptions{CRC32C: reference.Checksum, HasCRC32C: true})
 }
 

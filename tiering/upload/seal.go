@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -137,7 +138,7 @@ func (u *Uploader) putSealed(ctx context.Context, key string, data []byte, check
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { // exits when Put returns; ctx cancels the Put
-		done <- u.options.Bucket.Put(ctx, key, bytes.NewReader(data), int64(len(data)),
+		done <- u.writer().Put(ctx, key, bytes.NewReader(data), int64(len(data)),
 			objectstore.PutOptions{CRC32C: checksum, HasCRC32C: true})
 	}()
 	select {
@@ -145,7 +146,7 @@ func (u *Uploader) putSealed(ctx context.Context, key string, data []byte, check
 		return err
 	case <-ctx.Done():
 	}
-	late := time.NewTimer(stuckAfter)
+	late := time.NewTimer(lease.StuckAfter)
 	defer late.Stop()
 	select {
 	case err := <-done:

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/lease"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/pack"
@@ -158,10 +159,6 @@ func (u *Uploader) NewTask(partition Partition, settings Settings, random *rand.
 // errStuck means that a PUT has not returned long after its deadline.
 var errStuck = errors.New("the object store has not responded long after the deadline")
 
-// stuckAfter is how long to wait for Bucket.Put to return after its context is done, before abandoning it with
-// errStuck.
-const stuckAfter = 10 * time.Second
-
 // flow is the key with which objectstore.WithFlow groups all segment uploads.
 type flow struct{}
 
@@ -184,22 +181,16 @@ func (u *Uploader) put(ctx context.Context, s source) error {
 		watch.sent.Add(n)
 		watchdog.Progress(ctx)
 	}
-	done := make(chan error)
-	abandoned := make(chan struct{})
-	defer close(abandoned)
+	done := make(chan error, 1)
 	go func() { // exits when Put returns, which may be after put has abandoned it
 		defer s.free()
-		err := u.options.Bucket.Put(ctx, key, s.object, s.object.Size(), s.options)
+		err := u.writer().Put(ctx, key, s.object, s.object.Size(), s.options)
 		s.release()
-		select {
-		case done <- err:
-		case <-abandoned:
-			u.discard(key)
-		}
+		done <- err
 	}()
 	ticker := time.NewTicker(progressEvery)
 	defer ticker.Stop()
-	var late <-chan time.Time // set once ctx has ended; fires after stuckAfter
+	var late <-chan time.Time // set once ctx has ended; fires after lease.StuckAfter
 	over := ctx.Done()
 	for {
 		select {
@@ -208,7 +199,7 @@ func (u *Uploader) put(ctx context.Context, s source) error {
 		case <-ticker.C:
 			watch.logProgress()
 		case <-over:
-			over, late = nil, time.After(stuckAfter)
+			over, late = nil, time.After(lease.StuckAfter)
 		case <-late:
 			u.metrics.stuck.Inc()
 			return fmt.Errorf("put %s: %w", key, errStuck)
@@ -216,14 +207,8 @@ func (u *Uploader) put(ctx context.Context, s source) error {
 	}
 }
 
-// discard deletes an object that an abandoned PUT may have stored late. Its upload id may already have lapsed and
-// been collected, so the garbage collector would not find it. The object was never proposed for a commit.
-func (u *Uploader) discard(key string) {
-	ctx, cancel := context.WithTimeout(context.Background(), u.options.Deadline)
-	defer cancel()
-	if err := u.options.Bucket.Delete(ctx, key); err != nil {
-		u.options.Logger.Warn("abandoned upload may have left an object in the bucket", "key", key, "err", err)
-	}
+func (u *Uploader) writer() lease.Writer {
+	return lease.Writer{Bucket: u.options.Bucket, Logger: u.options.Logger}
 }
 
 // acquire waits for an upload slot and for the rate limit.
