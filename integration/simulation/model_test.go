@@ -146,6 +146,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			h.followISR()
 			h.followCeiling()
 			h.followSettings(topic.Configs, before)
+			h.followUndo(before)
 			h.followLeadership(before)
 			h.followEligible()
 		}

@@ -28,6 +28,7 @@ type removal struct {
 	tombstones  time.Duration // the shortest delete.retention.ms so far
 	deletedUpTo int64         // by a DeleteRecords request that succeeded
 	deletedAt   time.Time
+	undos       []timedOffset // the end of the records that each undo has brought back, and its time
 }
 
 // limits are the settings that remove records. −1 is no limit.
@@ -84,6 +85,20 @@ func (h *history) followSettings(configs map[string]string, before *image.Partit
 	if !h.current.tiered && before.Tier != nil && before.Tier.Segments > 0 {
 		h.disabled = time.Now()
 	}
+}
+
+// followUndo notices that hidden records have become visible again.
+func (h *history) followUndo(before *image.Partition) {
+	if before.Tier != nil && h.spec.Tier != nil && h.spec.Tier.VisibleStart() < before.Tier.VisibleStart() {
+		h.undos = append(h.undos, timedOffset{before.Tier.VisibleStart(), time.Now()})
+	}
+}
+
+// cameBack reports whether an offset that is visible now may have been out of range at some time since a given one.
+func (h *history) cameBack(offset int64, since time.Time) bool {
+	return slices.ContainsFunc(h.undos, func(undo timedOffset) bool {
+		return offset < undo.offset && since.Before(undo.at.Add(lingering))
+	})
 }
 
 // sampleRemoval judges the log start offset as soon as it moves, since later writes would hide a move that was early.

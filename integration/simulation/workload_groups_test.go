@@ -129,7 +129,7 @@ func (m *groupMember) take(record *kgo.Record) {
 	// A replaced coordinator returns old offsets, and a replaced leader rejects new ones as out of range.
 	if o.next == 0 && record.Offset < o.from.offset && !m.a.hadStaleLeader(offsetsTopic, o.since) &&
 		!m.a.hadStaleLeader(m.topic, o.since) {
-		m.suspectStart(o.partition, o.from, record.Offset)
+		m.suspectStart(o, record.Offset)
 	}
 	o.next, o.sent, o.epoch = record.Offset+1, record.Timestamp, -1
 	if m.commitsEpochs {
@@ -151,10 +151,13 @@ func (g *readerGroup) consume(record *kgo.Record) {
 }
 
 // suspectStart fails the run soon, unless the commit or the record before it was allowed to be lost. A member may commit
-// an offset after the loss of that record. The offset is then out of range, and the next member resets it.
-func (m *groupMember) suspectStart(p *partition, from groupCommit, start int64) {
+// an offset after the loss of that record. The offset is then out of range, and the next member resets it. So
+// does a member that gets the partition while the offset is hidden, and an undo then lets it start lower.
+func (m *groupMember) suspectStart(o *ownership, start int64) {
+	p, from, since := o.partition, o.from, o.since
 	m.a.suspectUnless(func() bool {
-		return p.model.lostState(offsetsTopic, m.name, from.asked) || p.lost(anyOffset, from.sent)
+		return p.model.lostState(offsetsTopic, m.name, from.asked) || p.lost(anyOffset, from.sent) ||
+			p.cameBack(from.offset, since)
 	}, "%s has committed offset %d of %v, and starts at %d", m.name, from.offset, p, start)
 }
 
