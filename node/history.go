@@ -105,6 +105,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Manifests: h.tier.Manifests(), FS: b.Heavy.FS(b.FS), Dir: rewriteDir(b), ReadFailed: h.tier.Tracker().ReadFailed,
 		LeaveBytes: 2 * b.Config.Log.ReserveBytes, Deadline: tier.UploadDeadline, Reservation: tier.Reservation,
 		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) }, Checkpointed: h.checkpoints.Await,
+		DeleteLate: h.tier.DeleteLate,
 	})
 	return h, h.rewriter.Prepare()
 }

@@ -80,8 +80,9 @@ func New(options Options) *Manager {
 		Bucket: options.Bucket, Metadata: options.Metadata, Logs: options.Logs.Log, NewUploadID: options.NewUploadID,
 		Checkpointed: options.Checkpointed, Now: options.Now, Undo: undoDuties{m}, Packer: options.Packer,
 		KeepCorrupt: options.Logs.KeepCorrupt, Points: options.Points, DiskShort: options.DiskShort,
-		Events:   upload.Events{Failed: events.UploadFailed},
-		Interval: cfg.TaskInterval, Limits: cfg.Uploads,
+		DeleteLate: m.DeleteLate,
+		Events:     upload.Events{Failed: events.UploadFailed},
+		Interval:   cfg.TaskInterval, Limits: cfg.Uploads,
 		Deadline: cfg.UploadDeadline, Reservation: cfg.Reservation, Shape: cfg.Shape,
 	})
 	m.reader = fetch.New(fetch.Options{

@@ -2,9 +2,9 @@ package lease
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"time"
 
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -13,29 +13,30 @@ import (
 // StuckAfter is how long a PUT may take to return once its context has ended.
 const StuckAfter = 10 * time.Second
 
-// deleteTimeout bounds the deletion of a late object, for which a shutdown may wait.
-const deleteTimeout = 10 * time.Second
-
 // Writer uploads the objects whose keys have a reserved upload id.
 type Writer struct {
 	Bucket objectstore.Bucket
-	Logger *slog.Logger
+	// DeleteLate gets the key of an object that may have been stored after its reservation expired. Garbage collection may
+	// have stopped looking for it. DeleteLate may be nil.
+	DeleteLate func(key string)
 }
 
-// Put uploads an object. If the store may have accepted it after ctx had ended, as when the process was paused, Put
-// deletes the object and fails. The reservation may have expired by then, and garbage collection would never find it.
+// Put uploads an object. It fails if the PUT succeeds only after its deadline, as when the process was paused, or if it
+// has hung.
 func (w Writer) Put(ctx context.Context, key string, body io.ReaderAt, size int64, options objectstore.PutOptions,
 ) error {
 	ended := make(chan time.Time, 1)
 	stop := context.AfterFunc(ctx, func() { ended <- time.Now() })
 	err := w.Bucket.Put(ctx, key, body, size, options)
-	if stop() || err != nil && time.Since(<-ended) < StuckAfter {
+	if stop() {
 		return err
 	}
-	deleting, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
-	defer cancel()
-	if err := w.Bucket.Delete(deleting, key); err != nil {
-		w.Logger.Warn("abandoned upload may have left an object in the bucket", "key", key, "err", err)
+	overdue := err == nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded)
+	if !overdue && time.Since(<-ended) < StuckAfter {
+		return err
+	}
+	if w.DeleteLate != nil {
+		w.DeleteLate(key)
 	}
 	return fmt.Errorf("put %s: the object store has responded too late: %w", key, ctx.Err())
 }

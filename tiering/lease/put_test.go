@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -26,7 +25,7 @@ func (b lateBucket) Put(ctx context.Context, key string, body io.ReaderAt, size 
 	return errors.Join(b.Bucket.Put(context.WithoutCancel(ctx), key, body, size, o), b.err)
 }
 
-func TestPutDeletesAnObjectThatGarbageCollectionMayMiss(t *testing.T) {
+func TestPutReportsAnObjectThatGarbageCollectionMayMiss(t *testing.T) {
 	const deadline = time.Minute
 	for name, c := range map[string]struct {
 		delay     time.Duration
@@ -43,12 +42,13 @@ func TestPutDeletesAnObjectThatGarbageCollectionMayMiss(t *testing.T) {
 				bucket := lateBucket{objectstore.NewMemory(), c.delay, c.err}
 				ctx, cancel := context.WithTimeout(t.Context(), deadline)
 				defer cancel()
-				writer := lease.Writer{Bucket: bucket, Logger: slog.New(slog.DiscardHandler)}
+				late := false
+				writer := lease.Writer{Bucket: bucket, DeleteLate: func(key string) { late = key == "key" }}
 				if err := writer.Put(ctx, "key", strings.NewReader("x"), 1, objectstore.PutOptions{}); !errors.Is(err, c.want) {
 					t.Errorf("got %v, want %v", err, c.want)
 				}
-				if _, err := bucket.Stat(t.Context(), "key"); (err == nil) != c.stays {
-					t.Errorf("the object must stay: %t; looking it up returns %v", c.stays, err)
+				if late == c.stays {
+					t.Errorf("the object is reported as late: %t", late)
 				}
 			})
 		})

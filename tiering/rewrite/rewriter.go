@@ -60,6 +60,8 @@ type Options struct {
 	// Checkpointed blocks until a checkpoint includes the topic's latest definition, after which new objects may be added
 	// to its logs. It may be nil.
 	Checkpointed func(ctx context.Context, topic kafka.TopicID) error
+	// DeleteLate is lease.Writer.DeleteLate. It may be nil.
+	DeleteLate func(key string)
 }
 
 // Rewriter replaces the remote segments of the partitions that this broker leads; see Log. It is safe for concurrent

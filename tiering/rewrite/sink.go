@@ -214,7 +214,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 }
 
 func (l *Log) writer() lease.Writer {
-	return lease.Writer{Bucket: l.options.Bucket, Logger: l.options.Logger}
+	return lease.Writer{Bucket: l.options.Bucket, DeleteLate: l.options.DeleteLate}
 }
 
 // knownMinimum returns the new segment's smallest timestamp if it can be derived from the old segments' entries.

@@ -97,6 +97,8 @@ type Options struct {
 
 	// MaxTopicSeries is the topic count above which per-topic metrics are omitted.
 	MaxTopicSeries int
+	// DeleteLate is lease.Writer.DeleteLate. It may be nil.
+	DeleteLate func(key string)
 }
 
 // Limits apply to all upload tasks of a broker together, and can change at run time.
@@ -208,7 +210,7 @@ func (u *Uploader) put(ctx context.Context, s source) error {
 }
 
 func (u *Uploader) writer() lease.Writer {
-	return lease.Writer{Bucket: u.options.Bucket, Logger: u.options.Logger}
+	return lease.Writer{Bucket: u.options.Bucket, DeleteLate: u.options.DeleteLate}
 }
 
 // acquire waits for an upload slot and for the rate limit.
