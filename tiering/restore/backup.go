@@ -303,7 +303,7 @@ func (p *Partition) followRemoval(e *backup.Entry, undo settings.Undo) {
 		return
 	}
 	p.Start, p.End, p.EndEpoch = e.End, e.End, kafka.NoLeaderEpoch
-	p.Items, p.Segments, p.Bytes, p.Found = nil, 0, 0, 0
+	p.Removed, p.Items, p.Segments, p.Bytes, p.Found = p.Items, nil, 0, 0, 0
 	p.Epochs, p.Producers, p.SharedProducerIDs, p.Lost = nil, nil, false, nil
 }
 
