@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 // lateResponses stores a segment at once, but returns two seconds after the deadline, as in a paused process.
@@ -66,5 +67,25 @@ func TestLateUploadKeepsAnObjectThatAQuorumRecoveryHasAdopted(t *testing.T) {
 		testbed.ExpectEqual(c.T, "remote end", c.TierOfT().End, 2)
 		c.Sleep(30 * time.Second)
 		testbed.ExpectEqual(c.T, "segments in the bucket", len(c.Segments()), 1)
+	})
+}
+
+// The restore lists the object, the broker deletes it while its cluster still owns the bucket, and the claim follows.
+func TestLateUploadThatIsDeletedBeforeTheClaimIsNotAdopted(t *testing.T) {
+	withLateResponse(t, func(c *testbed.Cluster) {
+		listed := c.Segments()[0]
+		c.Sleep(20 * time.Second)
+		spare := c.NewHost("spare", c.Bucket)
+		cfg, deps := spare.Setup()
+		deps.Bucket = objectstoretest.NewFaulty(c.Bucket, nil, objectstoretest.Rule{
+			When: objectstoretest.On(objectstore.OpPutIfAbsent),
+			Then: objectstoretest.Delay(3 * time.Second),
+		})
+		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
+		c.Stop(c.Running()...)
+		c.Sleep(30 * time.Second) // the next late PUT returns
+		spare.Start()
+		c.Logf("the restore has listed %s, and the bucket has %q", listed, c.Segments())
+		testbed.ExpectEqual(c.T, "records", spare.Read("t"), "0:a 1:b")
 	})
 }

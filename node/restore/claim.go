@@ -65,7 +65,8 @@ func (r *restoration) awaitOtherRestore(ctx context.Context) error {
 }
 
 // claim records in the bucket that the new cluster owns the old cluster's objects, which stops the old cluster from
-// writing checkpoints. It rebuilds the plan if a newer checkpoint has appeared meanwhile.
+// writing checkpoints. It rebuilds the plan if a newer checkpoint has appeared meanwhile, or if the old cluster may
+// still be running: until the claim, it may have deleted an uncommitted segment that the plan has adopted.
 func (r *restoration) claim(ctx context.Context) error {
 	owns, err := r.succession().Check(ctx, r.bucket, r.plan)
 	if err == nil && !owns {
@@ -75,6 +76,11 @@ func (r *restoration) claim(ctx context.Context) error {
 		return err
 	}
 	r.options.Cluster = r.plan.Cluster // name the cluster for replanning: automatic selection skips claimed clusters
+	if r.options.Force && !owns {
+		if err := r.makePlan(ctx); err != nil {
+			return err
+		}
+	}
 	for range maxPlans {
 		newest, err := checkpoint.NewestKey(ctx, r.bucket, r.plan.Cluster)
 		if err != nil || newest == r.plan.NewestKey {
