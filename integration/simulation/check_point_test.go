@@ -270,6 +270,7 @@ func (r *restorePoint) compare(a *actor, p *partition, start int64, all, committ
 		case f.offset < start && f.offset >= known.removable && !replaceable && f.transaction == nil:
 			a.failf("%v starts at %d after a restore, but nothing has removed offset %d", p, start, f.offset)
 		case f.offset < max(all.start, committed.start):
+		case all.start == all.end && f.offset < known.removable: // the log was emptied, and may end at an earlier offset
 		case present && got != f.content && due:
 			a.failf("offset %d of %v was %s as %v, and a restore has %v", f.offset, p, f.how, f.write, got)
 		case present && got == f.content && (f.transaction == nil || visible[f.offset]):
