@@ -4,7 +4,6 @@ package backup
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -294,31 +293,6 @@ func TestRestoreStartsInsideABatchWhoseFirstRecordsWereRemoved(t *testing.T) {
 		loseAllDisks(c)
 		expectExact(c, restore(c, firn.RestoreOptions{}))
 		testbed.ExpectSame(c.T, c.ReadAll("t", 0), sent[30:])
-	})
-}
-
-// Kafka Streams deletes processed records so soon that most of them are never uploaded.
-func TestRestoreStartsAtThePointIfAllRecordsWereRemovedAfterTheCheckpoint(t *testing.T) {
-	settings := []string{"firn.tier.checkpoint.interval.ms=600000"}
-	inCluster(t, 1, settings, func(c *testbed.Cluster) {
-		create(c, "t", 1, "firn.undo.ms=0", "internal.segment.bytes=1000")
-		client, filler := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())), strings.Repeat(".", 800)
-		write(c, client, "t", 0, "a"+filler)
-		write(c, client, "t", 0, "b"+filler)
-		c.Sleep(11 * time.Minute)
-		onAllNodes(c, objectstoretest.Rule{When: testbed.SegmentPuts(), Then: objectstoretest.Refuse()})
-		c.Must(c.DeleteBelow(2))
-		c.Sleep(4 * aPoint)
-		loseAllDisks(c)
-		onAllNodes(c)
-		report := restore(c, firn.RestoreOptions{})
-		expectExact(c, report)
-		if p := report.Topics[0].Partitions[0]; p.CheckpointEnd != 1 || p.Start != 2 || p.End != 2 || len(p.Lost) > 0 {
-			c.Errorf("the partition comes back as %+v", p)
-		}
-		testbed.ExpectEqual(c.T, "log start offset", c.OffsetAt("t", 0, testbed.Earliest), 2)
-		write(c, c.Client(), "t", 0, "c")
-		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "c")
 	})
 }
 

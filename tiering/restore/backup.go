@@ -221,7 +221,6 @@ func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image
 		case e == nil: // the partition was created after the restore point
 			partition.point.at = b.Point.At
 		default:
-			partition.followRemoval(e, undo)
 			reason = b.applyEntry(topic, e, listed.Partitions[i].LeaderEpoch)
 			if e.Problem == "" {
 				partition.showFrom(e.Start, b.Point.Index > root.Index, undo.MaxMs)
@@ -247,6 +246,7 @@ func (b *Backup) applyEntry(topic *Topic, e *backup.Entry, listedEpoch kafka.Lea
 			uploadedEnd = s.EndOffset
 		}
 	}
+	p.followRemoval(e)
 	lacks := p.End < e.End && e.End > e.Start
 	if b.addConversion(topic, p, e) {
 		p.End, p.point.converted, lacks = e.End, true, false
@@ -294,17 +294,12 @@ func (b *Backup) addConversion(topic *Topic, p *Partition, e *backup.Entry) bool
 	return false
 }
 
-// followRemoval starts a partition at the restore point's end offset, if all its records were removed after the
-// checkpoint. A partition whose deletions can be undone keeps its remote segments: their records may only be hidden,
-// and the segments after them may be lost.
-func (p *Partition) followRemoval(e *backup.Entry, undo settings.Undo) {
-	emptied := e.Problem == "" && p.End < e.From && e.From == e.End && e.Start == e.End
-	if !p.Tiered || !emptied || len(p.Items) > 0 && undo.On() {
-		return
+// followRemoval starts a partition without remote segments at the restore point's end offset, if all its records were
+// deleted after the checkpoint.
+func (p *Partition) followRemoval(e *backup.Entry) {
+	if p.Tiered && len(p.Items) == 0 && e.Problem == "" && p.End < e.From && e.From == e.End && e.Start == e.End {
+		p.Start, p.End = e.End, e.End
 	}
-	p.Start, p.End, p.EndEpoch = e.End, e.End, kafka.NoLeaderEpoch
-	p.Removed, p.Items, p.Segments, p.Bytes, p.Found = p.Items, nil, 0, 0, 0
-	p.Epochs, p.Producers, p.SharedProducerIDs, p.Lost = nil, nil, false, nil
 }
 
 // showFrom unhides the records from offset start on, which were visible at the restore point. If hides is true, it also
