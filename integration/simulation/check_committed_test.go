@@ -34,15 +34,15 @@ type committedRange struct {
 // bucket.
 func committedEverywhere(a *actor) {
 	known := remember[committedRange](a)
-	var all []*committedRange // including those that known has forgotten
+	starts := map[kafka.TopicIDPartition]int64{} // including those that known has forgotten
 	a.eachSample(func(a *actor, s *sample) {
 		for _, p := range s.partitions {
 			c := known.of(p.placed)
 			if c.id != p.id {
-				c.succeed(p, all)
-				all = append(all, c)
+				c.id, c.unseen, c.formerStart = p.id, slices.Clone(p.Replicas), starts[p.id]
 			}
 			c.learn(p)
+			starts[p.id] = max(starts[p.id], c.start)
 			for _, r := range p.replicas {
 				// A restarted replica is compared with others before it may lead.
 				if p.CountsOn(r.broker()) && !slices.Contains(p.Restarted, r.broker()) {
@@ -51,16 +51,6 @@ func committedEverywhere(a *actor) {
 			}
 		}
 	})
-}
-
-// succeed takes over from the earlier ranges of the same partition.
-func (c *committedRange) succeed(p sampled, earlier []*committedRange) {
-	c.id, c.unseen = p.id, slices.Clone(p.Replicas)
-	for _, former := range earlier {
-		if former.id == p.id {
-			c.formerStart = max(c.formerStart, former.start)
-		}
-	}
 }
 
 func (c *committedRange) learn(p sampled) {
