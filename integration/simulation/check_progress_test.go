@@ -104,7 +104,21 @@ func (o outlook) promises(a *actor, p sampled) bool {
 	case slices.ContainsFunc(p.Eligible, complete):
 		return true
 	}
-	return !slices.ContainsFunc(o.outcasts, func(n *node) bool { return a.mayWaitFor(n, p.name()) })
+	return !slices.ContainsFunc(o.outcasts, func(n *node) bool {
+		return a.mayWaitFor(n, p.name()) || slices.Contains(p.Witnesses, n.brokerID()) && a.createdOnCrashedReplica(p)
+	})
+}
+
+// createdOnCrashedReplica reports whether a restarted replica was down when the partition was created.
+// noteCrash has then not seen the partition, whose replicas were all in sync at first.
+func (s *simulation) createdOnCrashedReplica(p sampled) bool {
+	s.model.mu.Lock()
+	created := s.model.historyByID[p.id].created
+	s.model.mu.Unlock()
+	return slices.ContainsFunc(s.conditions(), func(c condition) bool {
+		return c.kind == nodeDown && slices.Contains(p.Restarted, c.node.brokerID()) &&
+			c.since.Before(created) && (c.until.IsZero() || c.until.After(created))
+	})
 }
 
 // restarts reports whether a replica's log has started again without records, or has to.
