@@ -96,3 +96,83 @@ func TestInterruptedTruncationWithLoweredOffsetsTakesTheLogOffline(t *testing.T)
 		t.Errorf("the truncation returns %v, and the log's error is %v", err, l.Err())
 	}
 }
+
+// deleteFailsOnce fails the next deletion of one key.
+type deleteFailsOnce struct {
+	Store
+	key atomic.Pointer[string]
+}
+
+func (s *deleteFailsOnce) Delete(key []byte) error {
+	if armed := s.key.Load(); armed != nil && *armed == string(key) {
+		s.key.Store(nil)
+		return syscall.ENOSPC
+	}
+	return s.Store.Delete(key)
+}
+
+// fetchSegments appends [from, to) to a follower in leader epoch 5, as flushed segments of two records.
+func fetchSegments(t *testing.T, l *Log, from, to int64, epoch kafka.LeaderEpoch) {
+	t.Helper()
+	for offset := from; offset < to; offset += 2 {
+		if offset > 0 {
+			if err := l.Roll(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := l.AppendFetched(5, sent(batchOf(2, 1000), offset, epoch)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// If the log stayed online and grew to offset 4, a restart would append the leftover segment that begins there.
+func TestInterruptedTruncationWithLeftoverSegmentsTakesTheLogOffline(t *testing.T) {
+	for _, failing := range []int64{6, 2} { // a dropped segment, and the one that becomes active again
+		d := newDisk()
+		store := &deleteFailsOnce{Store: d.store}
+		m, l := d.open(t, Config{}, func(o *ManagerOptions) { o.Store = store })
+		l.Follow(5)
+		fetchSegments(t, l, 0, 2, 1)
+		fetchSegments(t, l, 2, 8, 2)
+		store.key.Store(new(string(l.keys.at(segmentKind, failing))))
+		if err := l.TruncateAs(5, 2); err == nil || l.Err() == nil {
+			t.Errorf("segment %d: the truncation returns %v, and the log's error is %v", failing, err, l.Err())
+		}
+		_ = m.Close() // the log is offline
+		m, l = d.open(t, Config{})
+		if l.EndOffset() != 2 {
+			t.Errorf("segment %d: after a restart, the log ends at %d", failing, l.EndOffset())
+		}
+		closeManager(t, m)
+	}
+}
+
+func TestInterruptedReplacementKeepsTheHighWatermarkOfTheCorruptLog(t *testing.T) {
+	d := newDisk()
+	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
+	m, l := d.open(t, Config{})
+	defer closeManager(t, m)
+	l.Follow(5)
+	fetchSegments(t, l, 0, 6, 1)
+	l.SetHighWatermark(2)
+	if err := l.saveCheckpoint(); err != nil {
+		t.Fatal(err)
+	}
+	l.SetHighWatermark(6)
+	_ = l.fail(errors.New("a segment is missing"))
+	armed.Store(true)
+	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
+	first, second := m.CreateAll(replace)[0], m.CreateAll(replace)[0]
+	if first.Err == nil || second.Err != nil {
+		t.Fatalf("the attempts return %v and %v", first.Err, second.Err)
+	}
+	second.Log.Follow(5)
+	fetchSegments(t, second.Log, 0, 4, 1) // all that an uncleanly elected leader has
+	if !m.LacksReplaced(second.Log) {
+		t.Error("the new log ends at 4, but counts as a replacement for the committed offsets [0, 6)")
+	}
+}

@@ -54,15 +54,27 @@ func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 }
 
 // saveCommitted writes c to the directory of a corrupt log. A failure is only logged, because it must not keep the
-// replica offline.
+// replica offline. If an interrupted replacement has saved a higher offset, that one stays.
 func (m *Manager) saveCommitted(in *partitionDir, c committedEnd) {
-	if c == (committedEnd{}) {
+	if saved, _ := m.readCommitted(in.file(committedFileName)); c.highWatermark <= saved.highWatermark {
 		return
 	}
 	data := fmt.Appendf(nil, committedFormat, c.highWatermark, c.epochEnd, int32(c.epoch))
 	if err := vfs.WriteFileAtomic(m.env.fs, in.file(committedFileName), data); err != nil {
 		m.env.logger.Warn("failed to save the high watermark of a corrupt log", "directory", in.path(), "err", err)
 	}
+}
+
+func (m *Manager) readCommitted(file string) (committedEnd, error) {
+	data, err := vfs.ReadFile(m.env.fs, file)
+	if err != nil {
+		return committedEnd{}, err
+	}
+	var c committedEnd
+	if _, err := fmt.Sscanf(string(data), committedFormat, &c.highWatermark, &c.epochEnd, &c.epoch); err != nil {
+		return committedEnd{}, err
+	}
+	return c, nil
 }
 
 // LacksReplaced reports whether l lacks committed records of the corrupt log that it replaced: l ends before those
@@ -80,11 +92,7 @@ func (m *Manager) LacksReplaced(l *Log) bool {
 	if dir == nil {
 		return false
 	}
-	var c committedEnd
-	data, err := vfs.ReadFile(m.env.fs, path.Join(dir.path, name, committedFileName))
-	if err == nil {
-		_, err = fmt.Sscanf(string(data), committedFormat, &c.highWatermark, &c.epochEnd, &c.epoch)
-	}
+	c, err := m.readCommitted(path.Join(dir.path, name, committedFileName))
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}

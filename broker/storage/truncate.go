@@ -197,11 +197,11 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 	}
 	for _, s := range slices.Backward(dropped) {
 		if err := l.forget(s.baseOffset); err != nil {
-			return err
+			return l.fail(err) // the remaining files could later look like a continuation of the log
 		}
 	}
 	if err := l.saveReopened(t.last); err != nil {
-		return err
+		return l.fail(err)
 	}
 	return l.flush()
 }
