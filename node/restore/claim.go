@@ -107,10 +107,11 @@ func (r *restoration) recordsStart() bool {
 func (r *restoration) writeClaim(ctx context.Context) error {
 	old, now := r.plan.Cluster, time.Now()
 	replaced := cmp.Or(r.interrupted, r.options.TakeOver)
-	if replaced.IsZero() && r.recordsStart() {
+	r.firstClaim = replaced.IsZero()
+	if r.firstClaim && r.recordsStart() {
 		return checkpoint.TakeRevocably(ctx, r.bucket, old, r.cluster, now)
 	}
-	if replaced.IsZero() {
+	if r.firstClaim {
 		return checkpoint.Take(ctx, r.bucket, old, r.cluster, now)
 	}
 	if err := checkpoint.Replace(ctx, r.bucket, old, replaced, r.cluster, now); err != nil || r.interrupted.IsZero() {

@@ -124,7 +124,9 @@ type restoration struct {
 	unfinished *base.RestoreMark
 	// interrupted is the id of the cluster that an unfinished restore into other directories was creating. This restore
 	// replaces that cluster's claim on the old cluster's objects.
-	interrupted  kafka.UUID
+	interrupted kafka.UUID
+	// firstClaim is true once this restore has claimed a cluster that had no successor.
+	firstClaim   bool
 	reuse        string // why offsets are reused; "" if they are not
 	limits       []plan.Limit
 	notCommitted []string
@@ -145,7 +147,7 @@ func (r *restoration) makePlan(ctx context.Context) (err error) {
 		options.Salvage = true
 		r.plan, err = plan.MakePlan(ctx, options)
 	}
-	if err == nil && r.actsAsSuccessor() {
+	if err == nil && r.actsAsSuccessor() && !r.firstClaim {
 		err = r.succession().PassReplaced(ctx, r.bucket, r.plan)
 	}
 	if err != nil || r.options.DryRun || r.options.AllowDamaged {
