@@ -3,27 +3,56 @@ package tiering
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// deleteLateTimeout bounds DeleteLate, for which an upload or a shutdown may wait.
+// deleteLateTimeout bounds one attempt to delete a late object. An upload or a shutdown may wait for the first.
 const deleteLateTimeout = 10 * time.Second
 
 // DeleteLate deletes an object that this broker has stored too late, and will not commit. It implements
-// lease.Writer.DeleteLate. If that fails, a verification later reports the object as unknown.
+// lease.Writer.DeleteLate. If that fails, it is retried in the background. If the broker stops first, a verification
+// later reports the object as unknown.
 func (m *Manager) DeleteLate(key string) {
-	ctx, cancel := context.WithTimeout(context.Background(), deleteLateTimeout)
-	defer cancel()
-	if err := m.deleteUnlisted(ctx, key); err != nil {
-		m.options.Logger.Warn("abandoned upload may have left an object in the bucket", "key", key, "err", err)
+	if err := m.deleteUnlisted(context.Background(), key); err != nil {
+		m.options.Logger.Warn("failed to delete the object of an abandoned upload, retrying", "key", key, "err", err)
+		m.mu.Lock()
+		m.late = append(m.late, key)
+		m.mu.Unlock()
+		retry.Wake(m.lateAdded)
+	}
+}
+
+// retryLate repeats the deletions that have failed in DeleteLate, until ctx ends.
+func (m *Manager) retryLate(ctx context.Context) {
+	var keys []string
+	backoff := retry.Backoff{Min: time.Second, Max: time.Minute}
+	for {
+		if len(keys) == 0 {
+			backoff.Reset()
+			select {
+			case <-ctx.Done():
+			case <-m.lateAdded:
+			}
+		}
+		if retry.Sleep(ctx, backoff.Next()) != nil {
+			return
+		}
+		m.mu.Lock()
+		keys, m.late = append(keys, m.late...), nil
+		m.mu.Unlock()
+		keys = slices.DeleteFunc(keys, func(key string) bool { return m.deleteUnlisted(ctx, key) == nil })
 	}
 }
 
 // deleteUnlisted deletes an object unless a restore or a quorum recovery may have adopted it. Both add the uncommitted
 // segments that they find to the manifest.
 func (m *Manager) deleteUnlisted(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, deleteLateTimeout)
+	defer cancel()
 	key, err := segment.ParseKey(name)
 	if err != nil {
 		return err

@@ -37,7 +37,8 @@ type Manager struct {
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
 	// Capacity 1; triggers a cache sweep, because an attached source cluster may have erased records that are cached here.
-	sweepNow chan struct{}
+	sweepNow  chan struct{}
+	lateAdded chan struct{} // capacity 1; wakes retryLate
 
 	mu sync.RWMutex // guards the fields below
 	// registered is true if the last applied image contains the registration of this process.
@@ -48,6 +49,8 @@ type Manager struct {
 	touched map[kafka.TopicIDPartition]struct{}
 	// tasks indexes the running tasks by topic name and partition.
 	tasks map[kafka.TopicPartition]*upload.Task
+	// late has the keys of the objects that DeleteLate has failed to delete.
+	late []string
 }
 
 // New returns a Manager, which is idle until Run is called.
@@ -62,6 +65,7 @@ func New(options Options) *Manager {
 
 		parkedChanged: make(chan struct{}, 1),
 		sweepNow:      make(chan struct{}, 1),
+		lateAdded:     make(chan struct{}, 1),
 		lastRandom:    rand.New(rand.NewPCG(options.Random.Uint64(), options.Random.Uint64())),
 	}
 	cfg, events := options.Config, options.Events
@@ -158,6 +162,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		group.Go(func() error { m.finishDeleted(ctx); return nil })
 	}
 	group.Go(func() error { m.dropCorrupt(ctx); return nil })
+	group.Go(func() error { m.retryLate(ctx); return nil })
 	group.Go(func() error { m.collector.Run(ctx); return nil })
 	return group.Wait()
 }

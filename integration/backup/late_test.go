@@ -3,15 +3,22 @@
 package backup
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -87,5 +94,89 @@ func TestLateUploadThatIsDeletedBeforeTheClaimIsNotAdopted(t *testing.T) {
 		spare.Start()
 		c.Logf("the restore has listed %s, and the bucket has %q", listed, c.Segments())
 		testbed.ExpectEqual(c.T, "records", spare.Read("t"), "0:a 1:b")
+	})
+}
+
+// hungFirstSegment stores the first segment only once release is closed, whether or not its context has ended.
+type hungFirstSegment struct {
+	objectstore.Bucket
+	key     *atomic.Pointer[string]
+	release chan struct{}
+}
+
+func (b hungFirstSegment) Put(ctx context.Context, key string, body io.ReaderAt, size int64, o objectstore.PutOptions,
+) error {
+	if !strings.Contains(key, "/seg/") || !b.key.CompareAndSwap(nil, &key) {
+		return b.Bucket.Put(ctx, key, body, size, o)
+	}
+	data, err := io.ReadAll(io.NewSectionReader(body, 0, size))
+	if err != nil {
+		return err
+	}
+	<-b.release
+	return b.Bucket.Put(context.WithoutCancel(ctx), key, bytes.NewReader(data), size, o)
+}
+
+func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t *testing.T) {
+	settings := []string{"firn.tier.upload.deadline.ms=20000", "firn.tier.roll.ms=2000", "firn.tier.gc.grace.ms=30000"}
+	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
+		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}
+		key, release := new(atomic.Pointer[string]), make(chan struct{})
+		finish := sync.OnceFunc(func() { close(release) })
+		defer finish()
+		m := c.Member(2)
+		equip := m.Equip
+		m.Equip = func(d *firn.Dependencies) { equip(d); d.Bucket = hungFirstSegment{d.Bucket, key, release} }
+		c.Begin(1, 2)
+		c.CreateOn([]int{2}, "t", map[string]string{
+			"remote.storage.enable": "true", "retention.ms": "-1", "firn.remote.pack": "false",
+		})
+		c.Produce(c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())),
+			&kgo.Record{Topic: "t", Key: []byte(testbed.ErasedKey), Value: []byte("a")})
+		c.Sleep(5 * time.Minute)
+		e := &erasing{Cluster: c}
+		e.order()
+		c.Sleep(40 * time.Minute) // garbage collection no longer looks for the object
+		e.expectNoCopy()
+		c.Cut(2)
+		finish()
+		c.Sleep(15 * time.Second)
+		testbed.ExpectEqual(c.T, "copies while the broker is isolated", len(e.copies()), 1)
+		c.Heal()
+		c.Sleep(2 * time.Minute)
+		e.expectNoCopy()
+	})
+}
+
+// archivedPrefix fails the reads below a prefix as S3 does for an archive class.
+type archivedPrefix struct {
+	objectstore.Bucket
+	prefix string
+}
+
+func (b archivedPrefix) Get(ctx context.Context, key string, at int64, dst []byte) (int, error) {
+	if strings.HasPrefix(key, b.prefix) {
+		return 0, fmt.Errorf("get %s: %w", key, objectstore.ErrArchived)
+	}
+	return b.Bucket.Get(ctx, key, at, dst)
+}
+
+// A forced restore plans again after its claim, because of late uploads.
+func TestLateUploadCheckOfAForcedRestoreNeedsNoCheckpointOfAPredecessor(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+		c.Begin(1)
+		create(c, "t", 1)
+		write(c, c.Client(), "t", 0, "a b")
+		c.Sleep(3 * time.Minute)
+		first := c.ClusterID()
+		loseAllDisks(c)
+		restore(c, firn.RestoreOptions{})
+		write(c, c.Client(), "t", 0, "c")
+		c.Sleep(3 * time.Minute)
+		loseAllDisks(c)
+		root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
+		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
+		deps.Bucket = archivedPrefix{c.Bucket, root[:strings.LastIndexByte(root, '/')+1]}
+		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
 	})
 }
