@@ -47,6 +47,7 @@ type knownLog struct {
 	covered   bool // the backup had to cover it from before the point on
 	facts     []*fact
 	removable int64
+	removed   int64 // the highest log start offset since the point that the metadata or DeleteRecords has confirmed
 	// replaceable has the offsets that compaction or an erasure was allowed to remove.
 	replaceable map[int64]bool
 }
@@ -90,6 +91,12 @@ func (a *actor) restorePointIn(bucket objectstore.Bucket, cluster kafka.UUID) *r
 			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, h.id) })
 		for _, earlier := range h.removals { // an undo lowers it
 			l.removable = max(l.removable, earlier.offset)
+		}
+		l.removed = h.deletedUpTo
+		for _, img := range images {
+			if p, found := img.PartitionByID(h.id); found && p.Tier != nil {
+				l.removed = max(l.removed, p.Tier.VisibleStart())
+			}
 		}
 		for _, f := range l.facts {
 			if h.mayBeCompacted(f.offset) {
@@ -270,7 +277,7 @@ func (r *restorePoint) compare(a *actor, p *partition, start int64, all, committ
 		case f.offset < start && f.offset >= known.removable && !replaceable && f.transaction == nil:
 			a.failf("%v starts at %d after a restore, but nothing has removed offset %d", p, start, f.offset)
 		case f.offset < max(all.start, committed.start):
-		case all.start == all.end && f.offset < known.removable: // the log was emptied, and may end at an earlier offset
+		case all.start == all.end && f.offset < known.removed: // the log was emptied, and may end at an earlier offset
 		case present && got != f.content && due:
 			a.failf("offset %d of %v was %s as %v, and a restore has %v", f.offset, p, f.how, f.write, got)
 		case present && got == f.content && (f.transaction == nil || visible[f.offset]):
