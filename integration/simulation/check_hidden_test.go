@@ -51,6 +51,7 @@ func hiddenRecords(a *actor) {
 	a.every(3*a.session, readHiddenObjects)
 	a.on(probing, func(a *actor) {
 		img := a.sample().image
+		a.dropRestoredWithoutUpload(img)
 		a.within(a.afterCleanup(longestWait+time.Minute), "hidden records and deleted topics are removed", func() error {
 			time.Sleep(time.Second)
 			return a.findKeptSince(img)
@@ -119,6 +120,17 @@ func readHiddenObjects(a *actor) {
 		a.reach(hiddenObjectsRead, 1)
 		if topic, _ := s.image.TopicInfoByID(p.id.ID); settings.IsHeld(topic.Configs) && p.Tier.Undo.DueEnd(s.image.ElapsedMs) > 0 {
 			a.reach(heldPastDue, 1)
+		}
+	}
+}
+
+// dropRestoredWithoutUpload drops the deleted topics whose last upload was pending at a restore. The age of their
+// records is unknown, so they get the longest wait, which is three days with the default timers.
+func (a *actor) dropRestoredWithoutUpload(img *image.Image) {
+	for deleted := range img.DeletedTopics() {
+		unsure := slices.ContainsFunc(deleted.Uploads, func(u image.LastUpload) bool { return u.Unsure })
+		if unsure && deleted.MinWaitMs == defaultUndoLimit.Milliseconds() {
+			a.dropDeleted(deleted.Topic)
 		}
 	}
 }

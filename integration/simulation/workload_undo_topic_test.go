@@ -20,6 +20,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -327,11 +328,16 @@ func deleteUndone(admin *kadm.Client) error {
 // dropUndone ends the wait of those topics that are deleted.
 func (a *actor) dropUndone() {
 	for deleted := range a.sample().image.DeletedTopics() {
-		if name := deleted.Topic.Name; strings.HasPrefix(name, undonePrefix) {
-			err := a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathUndoDrop+"/"+name, "", nil)
-			a.tracef("dropped %s: %v", name, err)
+		if strings.HasPrefix(deleted.Topic.Name, undonePrefix) {
+			a.dropDeleted(deleted.Topic)
 		}
 	}
+}
+
+func (a *actor) dropDeleted(topic *image.Topic) {
+	body := fmt.Sprintf(`{"topic_id": %q}`, topic.ID.String())
+	err := a.call(oneOf(a.random, a.brokers()...), http.MethodPost, view.PathUndoDrop+"/"+topic.Name, body, nil)
+	a.tracef("dropped %s: %v", topic.Name, err)
 }
 
 // findUndone returns an error if the metadata, a log directory or the bucket has anything of such topics.
