@@ -44,11 +44,20 @@ func restoreFault(e *episode) {
 	e.must("read the last checkpoint", err)
 	images, since := e.model.imagesFrom(saved.Root.Index)
 	point := e.restorePointIn(e.bucket, old.image.ClusterID)
+	var planned *firn.RestoreReport
 	if point != nil {
-		point.takeEnds(e.planRestore(first))
+		planned = e.planRestore(first)
+		point.takeEnds(planned)
 	}
 	report := e.restoreOn(first)
-	point.takeVerdict(e.actor, report)
+	if point != nil && report.From != planned.From {
+		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
+		// no backup of its own, but must have all that the dry run promised.
+		point.takeVerdict(e.actor, planned)
+		point.rewound = report.GroupsRewound
+	} else {
+		point.takeVerdict(e.actor, report)
+	}
 	e.setBack(setback{since, saved, e.cutLogs(saved, report, point)})
 	if e.reach(clusterRestored, 1); e.faults.restores.Add(1) > 1 {
 		e.reach(restoredAgain, 1)
