@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,12 +40,25 @@ func soakResources() (all []resource) {
 		{"replica", func(s *soak) *Node { return s.replica }},
 	} {
 		node := process.node
+		var parts *heapParts // one profile serves all measures
+		heap := func(s *soak) *heapParts {
+			if parts == nil {
+				parts = new(s.liveHeap(node(s)))
+			}
+			return parts
+		}
 		all = append(all,
 			resource{name: process.name + " live heap MiB", share: 0.1, fixed: 4,
-				measure: func(s *soak) float64 { other, _ := s.liveHeap(node(s)); return other / mebibyte }},
+				measure: func(s *soak) float64 { return heap(s).other / mebibyte }},
 			// Its limit is 24 MiB. The rest is for a memtable that is being flushed, and for the error of sampling.
 			resource{name: process.name + " Pebble MiB", limit: 32,
-				measure: func(s *soak) float64 { _, pebble := s.liveHeap(node(s)); return pebble / mebibyte }},
+				measure: func(s *soak) float64 { return heap(s).pebble / mebibyte }},
+			// Each of objectstore.MaxConnections has 288 KiB. The rest is for other HTTP clients, and the error of sampling.
+			resource{name: process.name + " connection buffers MiB", limit: 36,
+				measure: func(s *soak) float64 { return heap(s).connections / mebibyte }},
+			// An encoder takes about 8 MiB, and several are used every second, so a leak would pass the limit at once.
+			resource{name: process.name + " codecs MiB", limit: 64,
+				measure: func(s *soak) float64 { return heap(s).codecs / mebibyte }},
 			resource{name: process.name + " resident MiB", share: 0.2, fixed: 16,
 				measure: func(s *soak) float64 { return float64(node(s).resident()) / mebibyte }},
 			resource{name: process.name + " goroutines", share: 0.1, fixed: 20,
@@ -96,47 +108,6 @@ func (s *soak) sampleResources(at time.Duration) resourceSample {
 		taken.values = append(taken.values, r.measure(s))
 	}
 	return taken
-}
-
-// liveHeap is the size of a node's heap after a garbage collection. Pebble's memtables and caches are apart, since they
-// take hours to reach their limit and would hide a leak.
-func (s *soak) liveHeap(node *Node) (other, pebble float64) {
-	s.await("read the heap profile", func(ctx context.Context) error {
-		profile, err := requestAsAdmin(ctx, node.HTTP, "/debug/pprof/heap?gc=1&debug=1", nil)
-		if err != nil {
-			return err
-		}
-		_, after, _ := strings.Cut(string(profile), "# HeapAlloc = ")
-		_, err = fmt.Sscan(after, &other)
-		pebble = pebbleMemory(string(profile))
-		return err
-	})
-	return other - pebble, pebble
-}
-
-// pebbleMemory estimates the bytes of Pebble's own allocator from the samples of a heap profile in text form.
-func pebbleMemory(profile string) (total float64) {
-	const samplingRate = 512 << 10
-	for sample := range strings.SplitSeq(profile, "\n\n") {
-		if strings.HasPrefix(sample, "heap profile:") {
-			_, sample, _ = strings.Cut(sample, "\n")
-		}
-		var objects, bytes float64
-		_, err := fmt.Sscanf(sample, "%f: %f", &objects, &bytes)
-		if err == nil && objects > 0 && strings.Contains(sample, "/internal/manual.New") {
-			total += bytes / (1 - math.Exp(-bytes/objects/samplingRate))
-		}
-	}
-	return total
-}
-
-func TestLongSoakLeavesOutPebble(t *testing.T) {
-	const memtable = "1: 4194304 [1: 4194304] @ 0x1\n#\t0x1\tgithub.com/cockroachdb/pebble/v2/internal/manual.New+0x1\n\n"
-	const other = "1: 4194304 [1: 4194304] @ 0x2\n#\t0x2\tbufio.NewWriterSize+0x1\n\n"
-	profile := "heap profile: 3: 12582912 [3: 12582912] @ heap/1048576\n" + memtable + other + memtable
-	if got := math.Round(pebbleMemory(profile) / mebibyte); got != 8 {
-		t.Errorf("two memtables of 4 MiB take %v MiB", got)
-	}
 }
 
 func (s *soak) gauge(node *Node, metric string) float64 {
