@@ -176,3 +176,71 @@ func TestInterruptedReplacementKeepsTheHighWatermarkOfTheCorruptLog(t *testing.T
 		t.Error("the new log ends at 4, but counts as a replacement for the committed offsets [0, 6)")
 	}
 }
+
+// A leftover segment would continue the log once that has grown to the segment's base offset.
+func TestInterruptedTruncationKeepsTheLogOfflineUntilItsSegmentsAreRemoved(t *testing.T) {
+	d := newDisk()
+	armed := failingOnce(d, vfs.OpRemove, "004.log", syscall.EIO)
+	m, l := d.open(t, Config{})
+	l.Follow(5)
+	fetchSegments(t, l, 0, 2, 1)
+	fetchSegments(t, l, 2, 6, 2)
+	armed.Store(true)
+	if err := l.TruncateAs(5, 2); err == nil || l.Err() == nil {
+		t.Fatalf("the truncation returns %v, and the log's error is %v", err, l.Err())
+	}
+	_ = m.Close()
+	armed.Store(true)
+	m, loaded := d.start(t, Config{})
+	if len(loaded.Offline) != 1 {
+		t.Errorf("the recovery has left a segment behind, but its result is %+v", loaded)
+	}
+	_ = m.Close()
+	m, l = d.open(t, Config{})
+	l.Follow(5)
+	if _, err := l.AppendFetched(5, sent(batchOf(2, 1000), 2, 1)); err != nil {
+		t.Fatal(err)
+	}
+	closeManager(t, m)
+	m, l = d.open(t, Config{})
+	defer closeManager(t, m)
+	if l.EndOffset() != 4 {
+		t.Errorf("after a restart, the log ends at %d in epoch %d", l.EndOffset(), l.LatestEpoch())
+	}
+}
+
+// The file of an interrupted replacement stays in a log that opens again after a restart.
+func TestInterruptedReplacementDoesNotAffectOneInALaterEpoch(t *testing.T) {
+	d := newDisk()
+	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
+	m, l := d.open(t, Config{})
+	l.Follow(5)
+	fetchSegments(t, l, 0, 6, 1)
+	l.SetHighWatermark(6)
+	_ = l.fail(errors.New("a batch is corrupt"))
+	armed.Store(true)
+	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
+	if m.CreateAll(replace)[0].Err == nil {
+		t.Fatal("the rename did not fail")
+	}
+	_ = m.Close()
+	m, l = d.open(t, Config{})
+	defer closeManager(t, m)
+	l.Follow(5)
+	if err := l.TruncateAs(5, 2); err != nil { // an unclean election
+		t.Fatal(err)
+	}
+	fetchSegments(t, l, 2, 4, 5)
+	l.SetHighWatermark(4)
+	_ = l.fail(errors.New("a batch is corrupt"))
+	next := m.CreateAll(replace)[0]
+	if next.Err != nil {
+		t.Fatal(next.Err)
+	}
+	next.Log.Follow(5)
+	fetchSegments(t, next.Log, 0, 2, 1)
+	fetchSegments(t, next.Log, 2, 4, 5)
+	if m.LacksReplaced(next.Log) {
+		t.Error("the new log has all records of the corrupt one, but counts as lacking some")
+	}
+}

@@ -139,7 +139,7 @@ func (r *recovery) listFiles() ([]segmentFile, error) {
 	}
 	slices.SortFunc(files, func(a, b segmentFile) int { return cmp.Compare(a.baseOffset, b.baseOffset) })
 	for len(files) > 1 && files[1].baseOffset <= r.saved.LocalStart {
-		l.removeFiles(files[0].baseOffset)
+		l.removeExpired(files[0].baseOffset)
 		files = files[1:]
 	}
 	return files, r.removeOrphans(names, files)
@@ -174,17 +174,14 @@ func (r *recovery) openSegments(files []segmentFile) error {
 			return err
 		} else if gap {
 			r.log.dir().markTruncated(false)
-			r.cutHere(files[i-1].baseOffset, r.last().state.Size, files[i:], "the next segment does not start here")
-			break
+			return r.cutHere(files[i-1].baseOffset, r.last().state.Size, 0, files[i:], "the next segment does not start here")
 		}
 		bad, err := r.openSegment(file, files[i+1:])
 		if err != nil {
 			return err
 		}
 		if bad != nil {
-			r.cutHere(file.baseOffset, bad.Position, files[i+1:], bad.Err.Error())
-			r.cut.Bytes += file.size - bad.Position
-			break
+			return r.cutHere(file.baseOffset, bad.Position, file.size-bad.Position, files[i+1:], bad.Err.Error())
 		}
 	}
 	return r.checkEnd()
@@ -243,7 +240,7 @@ func (r *recovery) checkBound(file segmentFile) (gap bool, err error) {
 func (r *recovery) giveUp() {
 	for _, s := range r.opened {
 		r.log.dropSegment(s)
-		r.log.removeFiles(s.baseOffset)
+		r.log.removeExpired(s.baseOffset)
 	}
 	r.opened, r.scanned, r.epochs, r.lastBatches = nil, 0, nil, nil
 }
@@ -407,17 +404,21 @@ func (s *segment) findMaxTimestampOffset(file vfs.File) {
 	}
 }
 
-// cutHere records in r.cut that recovery ends the log at a position in a segment, and removes the following segments.
-func (r *recovery) cutHere(baseOffset, position int64, following []segmentFile, reason string) {
+// cutHere records in r.cut that recovery ends the log at a position in a segment, which drops bytes of it. It removes
+// the following segments, and then checks the log's end.
+func (r *recovery) cutHere(baseOffset, position, bytes int64, following []segmentFile, reason string) error {
 	l := r.log
 	r.cut = &RecoveryCut{
 		TopicPartition: l.topicPartition, Offset: r.end, Reason: reason, SegmentsRemoved: len(following),
-		File: path.Base(segmentPath(l.partitionDir().path(), baseOffset, logSuffix)), Position: position,
+		File: path.Base(segmentPath(l.partitionDir().path(), baseOffset, logSuffix)), Position: position, Bytes: bytes,
 	}
 	for _, file := range slices.Backward(following) {
 		r.cut.Bytes += file.size
-		l.removeFiles(file.baseOffset)
+		if err := l.removeFiles(file.baseOffset); err != nil {
+			return err
+		}
 	}
+	return r.checkEnd()
 }
 
 func (r *recovery) report() {

@@ -308,10 +308,7 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 			continue
 		}
 		// Keep the rewriteNote until the replaced files are gone, or the next startup would load them as segments.
-		for _, suffix := range segmentSuffixes {
-			err = errors.Join(err, l.removeFile(segmentPath(l.partitionDir().path(), base, suffix)))
-		}
-		if err == nil {
+		if err = l.removeFiles(base); err == nil {
 			err = l.forget(base)
 		}
 	}

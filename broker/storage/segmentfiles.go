@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"io/fs"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -50,14 +49,21 @@ func (l *Log) dropSegment(s *segment) {
 	}
 }
 
-// removeFiles unlinks the files of a dropped segment. It only logs failures: the log's new bounds are already
-// published, so the next startup removes the files.
-func (l *Log) removeFiles(baseOffset int64) {
+// removeFiles unlinks the files of a segment. A log must not stay online if that fails for a segment that is not below
+// its local start: the next startup could load the files as part of the log.
+func (l *Log) removeFiles(baseOffset int64) (err error) {
 	for _, suffix := range segmentSuffixes {
-		name := segmentPath(l.partitionDir().path(), baseOffset, suffix)
-		if err := l.env.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			l.env.logger.Error("failed to remove segment file", "file", name, "err", err)
-		}
+		err = errors.Join(err, l.removeFile(segmentPath(l.partitionDir().path(), baseOffset, suffix)))
+	}
+	return err
+}
+
+// removeExpired unlinks the files of a segment below the local start. It only logs a failure, because the next startup
+// removes them.
+func (l *Log) removeExpired(baseOffset int64) {
+	if err := l.removeFiles(baseOffset); err != nil {
+		l.env.logger.Error("failed to remove segment file", "file",
+			segmentPath(l.partitionDir().path(), baseOffset, logSuffix), "err", err)
 	}
 }
 
