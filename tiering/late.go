@@ -2,11 +2,13 @@ package tiering
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -48,8 +50,8 @@ func (m *Manager) retryLate(ctx context.Context) {
 	}
 }
 
-// deleteUnlisted deletes an object unless a restore or a quorum recovery may have adopted it. Both add the uncommitted
-// segments that they find to the manifest.
+// deleteUnlisted deletes an object unless the metadata refers to it. A restore or a quorum recovery may have adopted
+// it, because both add the uncommitted segments that they find to the manifest.
 func (m *Manager) deleteUnlisted(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteLateTimeout)
 	defer cancel()
@@ -60,16 +62,52 @@ func (m *Manager) deleteUnlisted(ctx context.Context, name string) error {
 	if err := m.options.Metadata.WaitReady(ctx); err != nil {
 		return err
 	}
+	// The order of these checks is the order in which an object moves: an undo returns it to the manifest, and it leaves
+	// the manifest as garbage or with its topic.
+	if _, deleted := m.options.Metadata.Image().Deleted(key.Partition.ID); deleted {
+		return errCollectorFirst
+	}
 	if listed, err := m.manifests.Has(ctx, key); listed || err != nil {
 		return err
 	}
-	if _, deleted := m.options.Metadata.Image().Deleted(key.Partition.ID); deleted { // Has does not read its manifest
-		return fmt.Errorf("the deletion of topic %s can still be undone", key.Partition.ID)
+	if err := m.checkNotGarbage(key); err != nil {
+		return err
 	}
 	if m.options.Claim != nil {
 		if err := m.options.Claim.Check(ctx); err != nil {
 			return err
 		}
 	}
-	return m.options.Bucket.Delete(ctx, name)
+	if err := m.options.Bucket.Delete(ctx, name); err != nil || len(m.options.Metadata.Image().Erasures) == 0 {
+		return err
+	}
+	// An erasure may have purged the bucket's old versions before this object existed.
+	_, err = objectstore.Purge(ctx, m.options.Bucket, name, func(key string) bool { return key == name })
+	return err
+}
+
+// errCollectorFirst means that a checkpoint, a pin or an undo may still need an object.
+var errCollectorFirst = errors.New("the object may have been part of the log, so it waits for garbage collection")
+
+// checkNotGarbage returns errCollectorFirst while a garbage entry or a deleted topic may include a committed object
+// with this key.
+func (m *Manager) checkNotGarbage(key segment.Key) error {
+	for garbage, err := range m.options.Garbage.GarbageFrom(command.CollectedObject{Partition: key.Partition}) {
+		if err != nil {
+			return err
+		}
+		if garbage.Partition != key.Partition {
+			break
+		}
+		overlaps := garbage.BaseOffset < key.EndOffset && key.BaseOffset < garbage.EndOffset
+		if garbage.Kind == command.RemovedSegment && garbage.UploadID == key.UploadID ||
+			garbage.Kind == command.ExpiredTree && overlaps {
+			return errCollectorFirst
+		}
+	}
+	topics, err := m.options.Garbage.DeletedTopics()
+	if slices.ContainsFunc(topics, func(topic command.DeletedTopic) bool { return topic.ID == key.Partition.ID }) {
+		return errCollectorFirst
+	}
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -104,6 +105,8 @@ type hungFirstSegment struct {
 	release chan struct{}
 }
 
+func (b hungFirstSegment) Unwrap() objectstore.Bucket { return b.Bucket }
+
 func (b hungFirstSegment) Put(ctx context.Context, key string, body io.ReaderAt, size int64, o objectstore.PutOptions,
 ) error {
 	if !strings.Contains(key, "/seg/") || !b.key.CompareAndSwap(nil, &key) {
@@ -117,9 +120,14 @@ func (b hungFirstSegment) Put(ctx context.Context, key string, body io.ReaderAt,
 	return b.Bucket.Put(context.WithoutCancel(ctx), key, bytes.NewReader(data), size, o)
 }
 
-func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t *testing.T) {
+// afterErasure runs body once an erasure is done. finish lets broker 2's hung upload of the erased record complete.
+func afterErasure(t *testing.T, versioned bool, body func(e *erasing, finish func())) {
+	t.Helper()
 	settings := []string{"firn.tier.upload.deadline.ms=20000", "firn.tier.roll.ms=2000", "firn.tier.gc.grace.ms=30000"}
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
+		if versioned {
+			c.Bucket = objectstore.NewVersionedMemory()
+		}
 		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}
 		key, release := new(atomic.Pointer[string]), make(chan struct{})
 		finish := sync.OnceFunc(func() { close(release) })
@@ -138,13 +146,84 @@ func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t 
 		e.order()
 		c.Sleep(40 * time.Minute) // garbage collection no longer looks for the object
 		e.expectNoCopy()
-		c.Cut(2)
+		body(e, finish)
+	})
+}
+
+func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t *testing.T) {
+	afterErasure(t, false, func(e *erasing, finish func()) {
+		e.Cut(2)
 		finish()
-		c.Sleep(15 * time.Second)
-		testbed.ExpectEqual(c.T, "copies while the broker is isolated", len(e.copies()), 1)
-		c.Heal()
-		c.Sleep(2 * time.Minute)
+		e.Sleep(15 * time.Second)
+		testbed.ExpectEqual(e.T, "copies while the broker is isolated", len(e.copies()), 1)
+		e.Heal()
+		e.Sleep(2 * time.Minute)
 		e.expectNoCopy()
+	})
+}
+
+func TestLateUploadOfAnErasedRecordLeavesNoVersion(t *testing.T) {
+	afterErasure(t, true, func(e *erasing, finish func()) {
+		finish()
+		e.Sleep(2 * time.Minute)
+		e.expectNoCopy()
+	})
+}
+
+func TestLateUploadIsDeletedByASecondErasure(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		afterErasure(t, versioned, func(e *erasing, finish func()) {
+			e.Cut(2)
+			finish()
+			e.Sleep(15 * time.Second)
+			e.Stop(2)
+			e.Heal()
+			e.Begin(2)
+			e.Sleep(5 * time.Minute)
+			testbed.ExpectEqual(e.T, "copies", len(e.copies()), 1)
+			e.order()
+			e.expectNoCopy()
+		})
+	}
+}
+
+// A quorum recovery adopts the late object. It becomes garbage before broker 2 reaches the new controller.
+func TestLateUploadLeavesAnAdoptedObjectToGarbageCollection(t *testing.T) {
+	settings := []string{
+		"firn.tier.upload.deadline.ms=20000", "firn.tier.roll.ms=2000", "firn.tier.gc.grace.ms=3600000",
+		"firn.tier.checkpoint.interval.ms=600000",
+	}
+	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
+		c.Voters, c.Brokers = []int{1, 4, 5}, []string{testbed.Address(4)}
+		m := c.Member(2)
+		equip := m.Equip
+		m.Equip = func(d *firn.Dependencies) { equip(d); d.Bucket = lateResponses{d.Bucket} }
+		c.Begin(1, 2, 3, 4, 5)
+		c.CreateOn([]int{2, 3}, "t", map[string]string{
+			"remote.storage.enable": "true", "retention.ms": "-1", "firn.undo.ms": "0",
+		})
+		c.Sleep(2 * time.Minute)
+		write(c, c.Client(), "t", 0, "a b")
+		c.Within(time.Minute, "the segment is stored", func() bool { return len(c.Segments()) > 0 })
+		adopted := c.Segments()[0]
+		c.Isolate(2)
+		c.Crash(machine.LoseNothing, 1, 5)
+		c.Stop(4)
+		c.RecoverNode4(5)
+		testbed.ExpectEqual(c.T, "remote end", c.TierOfT().End, 2)
+		c.Sleep(2 * time.Minute)
+		c.Must(c.DeleteBelow(2))
+		c.Sleep(5 * time.Second)
+		c.Heal()
+		c.Sleep(90 * time.Second)
+		if !slices.Contains(c.Segments(), adopted) {
+			c.Errorf("the object is deleted 95 s into a grace period of an hour")
+		}
+		loseAllDisks(c)
+		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
+		if _, err := firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{}); err != nil {
+			c.Errorf("the restore fails: %v", err)
+		}
 	})
 }
 
