@@ -34,6 +34,9 @@ func (s Succession) PassReplaced(ctx context.Context, bucket objectstore.Bucket,
 			plan.pass(read)
 			continue
 		}
+		if errors.Is(err, objectstore.ErrArchived) && plan.descendsFrom(cluster) {
+			continue
+		}
 		if !errors.Is(err, checkpoint.ErrNone) {
 			return err
 		}
@@ -46,6 +49,16 @@ func (s Succession) PassReplaced(ctx context.Context, bucket objectstore.Bucket,
 		}
 	}
 	return nil
+}
+
+// descendsFrom reports whether the plan's cluster has restored a topic from the given one, directly or not.
+func (p *Plan) descendsFrom(cluster kafka.UUID) bool {
+	for topic := range p.allTopics() {
+		if slices.Contains(topic.Origins, cluster) {
+			return true
+		}
+	}
+	return false
 }
 
 // pass raises the plan's offsets, epochs and ids above those in another cluster's checkpoint, if that cluster restored
