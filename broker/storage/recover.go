@@ -139,7 +139,7 @@ func (r *recovery) listFiles() ([]segmentFile, error) {
 	}
 	slices.SortFunc(files, func(a, b segmentFile) int { return cmp.Compare(a.baseOffset, b.baseOffset) })
 	for len(files) > 1 && files[1].baseOffset <= r.saved.LocalStart {
-		l.removeExpired(files[0].baseOffset)
+		l.removeFiles(files[0].baseOffset)
 		files = files[1:]
 	}
 	return files, r.removeOrphans(names, files)
@@ -240,7 +240,7 @@ func (r *recovery) checkBound(file segmentFile) (gap bool, err error) {
 func (r *recovery) giveUp() {
 	for _, s := range r.opened {
 		r.log.dropSegment(s)
-		r.log.removeExpired(s.baseOffset)
+		r.log.removeFiles(s.baseOffset)
 	}
 	r.opened, r.scanned, r.epochs, r.lastBatches = nil, 0, nil, nil
 }
@@ -414,9 +414,10 @@ func (r *recovery) cutHere(baseOffset, position, bytes int64, following []segmen
 	}
 	for _, file := range slices.Backward(following) {
 		r.cut.Bytes += file.size
-		if err := l.removeFiles(file.baseOffset); err != nil {
+		if err := l.removeFromTail(file.baseOffset); err != nil {
 			return err
 		}
+		l.removeFiles(file.baseOffset)
 	}
 	return r.checkEnd()
 }

@@ -54,11 +54,9 @@ func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 }
 
 // saveCommitted writes c to the directory of a corrupt log. A failure is only logged, because it must not keep the
-// replica offline. If an interrupted replacement has saved a higher offset, that one stays, unless the log has received
-// records of a later leader epoch since.
+// replica offline. If an interrupted replacement has saved a higher offset, that one stays.
 func (m *Manager) saveCommitted(in *partitionDir, c committedEnd) {
-	saved, _ := m.readCommitted(in.file(committedFileName))
-	if c.highWatermark <= saved.highWatermark && (saved.epochEnd == 0 || c.epoch <= saved.epoch) {
+	if saved, _ := m.readCommitted(in.file(committedFileName)); c.highWatermark <= saved.highWatermark {
 		return
 	}
 	data := fmt.Appendf(nil, committedFormat, c.highWatermark, c.epochEnd, int32(c.epoch))

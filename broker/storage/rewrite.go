@@ -308,7 +308,10 @@ func (l *Log) finishRewrite(baseOffset int64, noted rewriteNote) error {
 			continue
 		}
 		// Keep the rewriteNote until the replaced files are gone, or the next startup would load them as segments.
-		if err = l.removeFiles(base); err == nil {
+		for _, suffix := range segmentSuffixes {
+			err = errors.Join(err, l.removeFile(segmentPath(l.partitionDir().path(), base, suffix)))
+		}
+		if err == nil {
 			err = l.forget(base)
 		}
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"io/fs"
 
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -49,22 +50,21 @@ func (l *Log) dropSegment(s *segment) {
 	}
 }
 
-// removeFiles unlinks the files of a segment. A log must not stay online if that fails for a segment that is not below
-// its local start: the next startup could load the files as part of the log.
-func (l *Log) removeFiles(baseOffset int64) (err error) {
+// removeFiles unlinks the files of a dropped segment. It only logs failures: the log's new bounds are already
+// published, so the next startup removes the files.
+func (l *Log) removeFiles(baseOffset int64) {
 	for _, suffix := range segmentSuffixes {
-		err = errors.Join(err, l.removeFile(segmentPath(l.partitionDir().path(), baseOffset, suffix)))
+		name := segmentPath(l.partitionDir().path(), baseOffset, suffix)
+		if err := l.env.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			l.env.logger.Error("failed to remove segment file", "file", name, "err", err)
+		}
 	}
-	return err
 }
 
-// removeExpired unlinks the files of a segment below the local start. It only logs a failure, because the next startup
-// removes them.
-func (l *Log) removeExpired(baseOffset int64) {
-	if err := l.removeFiles(baseOffset); err != nil {
-		l.env.logger.Error("failed to remove segment file", "file",
-			segmentPath(l.partitionDir().path(), baseOffset, logSuffix), "err", err)
-	}
+// removeFromTail unlinks the log file of a segment that was cut off the end of the log. The log must not stay online if
+// that fails, because the next startup could load the file as a continuation of the log.
+func (l *Log) removeFromTail(baseOffset int64) error {
+	return l.removeFile(segmentPath(l.partitionDir().path(), baseOffset, logSuffix))
 }
 
 // evict drops segments from the page cache before their files are deleted. It is called without mu.

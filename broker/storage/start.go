@@ -151,7 +151,6 @@ func (l *Log) moveLocalStart(offset func() int64, reason string) ([]*segment, er
 		return nil, err
 	}
 	for _, s := range dropped {
-		l.removeExpired(s.baseOffset)
 		if err := l.forget(s.baseOffset); err != nil {
 			return nil, err
 		}

@@ -196,7 +196,10 @@ func (l *Log) cutTo(t *truncation, allowed func() error) error {
 		return l.failSync(err)
 	}
 	for _, s := range slices.Backward(dropped) {
-		if err = l.removeFiles(s.baseOffset); err == nil {
+		if s.baseOffset >= t.endOffset {
+			err = l.removeFromTail(s.baseOffset)
+		}
+		if err == nil {
 			err = l.forget(s.baseOffset)
 		}
 		if err != nil {
@@ -342,8 +345,9 @@ func (l *Log) swapTail(t *truncation) (dropped []*segment, err error) {
 	}), nil
 }
 
-// forget deletes the saved state of a segment whose files were removed.
+// forget removes a dropped segment's files and saved state.
 func (l *Log) forget(baseOffset int64) error {
+	l.removeFiles(baseOffset)
 	for _, kind := range []byte{segmentKind, producerKind, checkKind} {
 		if err := l.env.store.Delete(l.keys.at(kind, baseOffset)); err != nil {
 			return fmt.Errorf("delete the saved state of a segment of %s: %w", l.topicPartition, err)
