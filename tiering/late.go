@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -78,10 +80,24 @@ func (m *Manager) deleteUnlisted(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	if err := m.options.Bucket.Delete(ctx, name); err != nil || len(m.options.Metadata.Image().Erasures) == 0 {
+	return m.deleteObject(ctx, name, key.Partition.ID)
+}
+
+// deleteObject deletes an object of a topic. If records of that topic were erased, it also deletes the object's
+// versions, because the erasure may have looked for them before the object existed.
+func (m *Manager) deleteObject(ctx context.Context, name string, topic kafka.TopicID) error {
+	_, err := m.options.Bucket.Stat(ctx, name)
+	if err == nil { // on a versioned bucket, each repeated deletion would add a delete marker
+		err = m.options.Bucket.Delete(ctx, name)
+	}
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 		return err
 	}
-	// An erasure may have purged the bucket's old versions before this object existed.
+	if !slices.ContainsFunc(m.options.Metadata.Image().Erasures, func(e *image.Erasure) bool {
+		return e.TopicID == topic || slices.ContainsFunc(e.Namesakes, func(n image.Namesake) bool { return n.ID == topic })
+	}) {
+		return nil
+	}
 	_, err = objectstore.Purge(ctx, m.options.Bucket, name, func(key string) bool { return key == name })
 	return err
 }

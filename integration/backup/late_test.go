@@ -121,20 +121,21 @@ func (b hungFirstSegment) Put(ctx context.Context, key string, body io.ReaderAt,
 }
 
 // afterErasure runs body once an erasure is done. finish lets broker 2's hung upload of the erased record complete.
-func afterErasure(t *testing.T, versioned bool, body func(e *erasing, finish func())) {
+// Broker 2 uses the store through bucket, which may wrap it.
+func afterErasure(t *testing.T, store *objectstore.Memory, bucket objectstore.Bucket,
+	body func(e *erasing, finish func()),
+) {
 	t.Helper()
 	settings := []string{"firn.tier.upload.deadline.ms=20000", "firn.tier.roll.ms=2000", "firn.tier.gc.grace.ms=30000"}
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
-		if versioned {
-			c.Bucket = objectstore.NewVersionedMemory()
-		}
+		c.Bucket = store
 		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}
 		key, release := new(atomic.Pointer[string]), make(chan struct{})
 		finish := sync.OnceFunc(func() { close(release) })
 		defer finish()
 		m := c.Member(2)
 		equip := m.Equip
-		m.Equip = func(d *firn.Dependencies) { equip(d); d.Bucket = hungFirstSegment{d.Bucket, key, release} }
+		m.Equip = func(d *firn.Dependencies) { equip(d); d.Bucket = hungFirstSegment{bucket, key, release} }
 		c.Begin(1, 2)
 		c.CreateOn([]int{2}, "t", map[string]string{
 			"remote.storage.enable": "true", "retention.ms": "-1", "firn.remote.pack": "false",
@@ -151,7 +152,8 @@ func afterErasure(t *testing.T, versioned bool, body func(e *erasing, finish fun
 }
 
 func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t *testing.T) {
-	afterErasure(t, false, func(e *erasing, finish func()) {
+	store := objectstore.NewMemory()
+	afterErasure(t, store, store, func(e *erasing, finish func()) {
 		e.Cut(2)
 		finish()
 		e.Sleep(15 * time.Second)
@@ -163,16 +165,53 @@ func TestLateUploadOfAnErasedRecordIsDeletedOnceTheBrokerReachesTheController(t 
 }
 
 func TestLateUploadOfAnErasedRecordLeavesNoVersion(t *testing.T) {
-	afterErasure(t, true, func(e *erasing, finish func()) {
+	store := objectstore.NewVersionedMemory()
+	afterErasure(t, store, store, func(e *erasing, finish func()) {
 		finish()
 		e.Sleep(2 * time.Minute)
 		e.expectNoCopy()
 	})
 }
 
+// lockedVersions refuses to delete versions while locked is set, and counts the other deletions of segments meanwhile.
+type lockedVersions struct {
+	objectstore.Bucket
+	objectstore.Versions
+	locked  atomic.Bool
+	deletes atomic.Int64
+}
+
+func (b *lockedVersions) Delete(ctx context.Context, keys ...string) error {
+	if b.locked.Load() && slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(key, "/seg/") }) {
+		b.deletes.Add(1)
+	}
+	return b.Bucket.Delete(ctx, keys...)
+}
+
+func (b *lockedVersions) DeleteVersion(ctx context.Context, v objectstore.Version) error {
+	if b.locked.Load() {
+		return objectstore.ErrLocked
+	}
+	return b.Versions.DeleteVersion(ctx, v)
+}
+
+func TestLateUploadWithALockedVersionIsDeletedOnce(t *testing.T) {
+	store := objectstore.NewVersionedMemory()
+	bucket := &lockedVersions{Bucket: store, Versions: objectstore.VersionsOf(store)}
+	afterErasure(t, store, bucket, func(e *erasing, finish func()) {
+		bucket.locked.Store(true)
+		finish()
+		e.Sleep(5 * time.Minute)
+		testbed.ExpectEqual(e.T, "DELETE requests", bucket.deletes.Load(), 1)
+		bucket.locked.Store(false)
+		e.Sleep(2 * time.Minute)
+		e.expectNoCopy()
+	})
+}
+
 func TestLateUploadIsDeletedByASecondErasure(t *testing.T) {
-	for _, versioned := range []bool{false, true} {
-		afterErasure(t, versioned, func(e *erasing, finish func()) {
+	for _, store := range []*objectstore.Memory{objectstore.NewMemory(), objectstore.NewVersionedMemory()} {
+		afterErasure(t, store, store, func(e *erasing, finish func()) {
 			e.Cut(2)
 			finish()
 			e.Sleep(15 * time.Second)
