@@ -154,6 +154,16 @@ func TestALossIsWhatTheElectedLeaderLacks(t *testing.T) {
 	}
 }
 
+func TestALossEndsAtTheFirstLaterEpochEvenIfItsElectionWasNotSeen(t *testing.T) {
+	h := &history{spec: &image.Partition{Epoch: 3}}
+	h.addLoss(&loss{from: 10, epoch: 1})
+	h.followElection()
+	h.measure(3, epochs.History{{Epoch: 0}, {Epoch: 2, StartOffset: 12}, {Epoch: 3, StartOffset: 13}})
+	if from := h.losses[0].from; from != 12 {
+		t.Errorf("the loss starts at offset %d, want 12", from)
+	}
+}
+
 func TestALossOfOneCoordinatorExcusesNoOther(t *testing.T) {
 	withTestLog(t, func(l testLog) {
 		journal := l.a.withPartitions(topic{name: offsetsTopic, id: [16]byte{1}}, 2)

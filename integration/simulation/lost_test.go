@@ -215,7 +215,9 @@ func (h *history) measure(elected kafka.LeaderEpoch, starts epochs.History) {
 	}
 	for _, l := range h.losses {
 		if !l.measured && l.next == elected {
-			l.from, l.measured = max(l.from, lacks), true
+			// An earlier leader may have followed the loss unseen: that of the last upload of a deleted topic.
+			first := slices.IndexFunc(starts, func(e epochs.Start) bool { return e.Epoch > l.epoch })
+			l.from, l.measured = max(l.from, min(lacks, starts[first].StartOffset)), true
 		}
 	}
 	for i, e := range h.elections {
