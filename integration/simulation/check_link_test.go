@@ -314,7 +314,12 @@ func (m *migration) checkAtTheEnd(a *actor) {
 		if g.movedAt.IsZero() {
 			continue
 		}
-		if got := g.fetch(a); got != g.offset {
+		got := g.fetch(a)
+		// A quorum recovery caps the committed offsets of a promoted topic at the end of what is left.
+		capped := got >= 0 && got < g.offset && !m.standby && a.hadLoss(m.originals()[0].id, func(l *loss) bool {
+			return l.from == got && l.follows(g.movedAt)
+		})
+		if got != g.offset && !capped {
 			a.suspectGroup(g.name, g.movedAt, "%s has committed offset %d here, and gets %d", g.name, g.offset, got)
 		}
 	}
