@@ -140,7 +140,15 @@ func busy(c *testbed.Cluster) (work func()) {
 			next += 3
 		}
 		consumer.PollFetches(c.Ctx())
-		c.Must(consumer.CommitUncommittedOffsets(c.Ctx()))
+		// The client gives up if it asks a stopped broker for the coordinator several times in a row.
+		c.Within(10*time.Second, "the consumer reaches a running broker", func() bool {
+			err := consumer.CommitUncommittedOffsets(c.Ctx())
+			if err != nil && strings.Contains(err.Error(), "unable to dial") {
+				return false
+			}
+			c.Must(err)
+			return true
+		})
 	}
 }
 
