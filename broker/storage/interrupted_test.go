@@ -151,11 +151,12 @@ func TestInterruptedTruncationWithLeftoverSegmentsTakesTheLogOffline(t *testing.
 	}
 }
 
-func TestInterruptedReplacementKeepsTheHighWatermarkOfTheCorruptLog(t *testing.T) {
+// failReplacement leaves a corrupt log whose replacement has failed. Its high watermark is 6, and the saved one is 2.
+func failReplacement(t *testing.T) (*disk, *Manager) {
+	t.Helper()
 	d := newDisk()
 	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
 	m, l := d.open(t, Config{})
-	defer closeManager(t, m)
 	l.Follow(5)
 	fetchSegments(t, l, 0, 6, 1)
 	l.SetHighWatermark(2)
@@ -165,14 +166,34 @@ func TestInterruptedReplacementKeepsTheHighWatermarkOfTheCorruptLog(t *testing.T
 	l.SetHighWatermark(6)
 	_ = l.fail(errors.New("a segment is missing"))
 	armed.Store(true)
-	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
-	first, second := m.CreateAll(replace)[0], m.CreateAll(replace)[0]
-	if first.Err == nil || second.Err != nil {
-		t.Fatalf("the attempts return %v and %v", first.Err, second.Err)
+	if _, err := tryReplacement(m); err == nil {
+		t.Fatal("the rename did not fail")
 	}
-	second.Log.Follow(5)
-	fetchSegments(t, second.Log, 0, 4, 1) // all that an uncleanly elected leader has
-	if !m.LacksReplaced(second.Log) {
+	return d, m
+}
+
+func tryReplacement(m *Manager) (*Log, error) {
+	created := m.CreateAll([]NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}})[0]
+	return created.Log, created.Err
+}
+
+// replaceCorrupt returns the follower's log that replaces a corrupt one.
+func replaceCorrupt(t *testing.T, m *Manager) *Log {
+	t.Helper()
+	l, err := tryReplacement(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Follow(5)
+	return l
+}
+
+func TestInterruptedReplacementKeepsTheHighWatermarkOfTheCorruptLog(t *testing.T) {
+	_, m := failReplacement(t)
+	defer closeManager(t, m)
+	next := replaceCorrupt(t, m)
+	fetchSegments(t, next, 0, 4, 1) // all that an uncleanly elected leader has
+	if !m.LacksReplaced(next) {
 		t.Error("the new log ends at 4, but counts as a replacement for the committed offsets [0, 6)")
 	}
 }
@@ -212,20 +233,9 @@ func TestInterruptedTruncationKeepsTheLogOfflineUntilItsSegmentsAreRemoved(t *te
 // The file of an interrupted replacement stays in a log that opens again after a restart.
 func TestInterruptedReplacementIsForgottenAfterAnUncleanElection(t *testing.T) {
 	t.Skip("open defect: the saved high watermark outlives a truncation, so the later corrupt log is kept needlessly")
-	d := newDisk()
-	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
-	m, l := d.open(t, Config{})
-	l.Follow(5)
-	fetchSegments(t, l, 0, 6, 1)
-	l.SetHighWatermark(6)
-	_ = l.fail(errors.New("a batch is corrupt"))
-	armed.Store(true)
-	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
-	if m.CreateAll(replace)[0].Err == nil {
-		t.Fatal("the rename did not fail")
-	}
+	d, m := failReplacement(t)
 	_ = m.Close()
-	m, l = d.open(t, Config{})
+	m, l := d.open(t, Config{})
 	defer closeManager(t, m)
 	l.Follow(5)
 	if err := l.TruncateAs(5, 2); err != nil { // an unclean election
@@ -234,14 +244,10 @@ func TestInterruptedReplacementIsForgottenAfterAnUncleanElection(t *testing.T) {
 	fetchSegments(t, l, 2, 4, 5)
 	l.SetHighWatermark(4)
 	_ = l.fail(errors.New("a batch is corrupt"))
-	next := m.CreateAll(replace)[0]
-	if next.Err != nil {
-		t.Fatal(next.Err)
-	}
-	next.Log.Follow(5)
-	fetchSegments(t, next.Log, 0, 2, 1)
-	fetchSegments(t, next.Log, 2, 4, 5)
-	if m.LacksReplaced(next.Log) {
+	next := replaceCorrupt(t, m)
+	fetchSegments(t, next, 0, 2, 1)
+	fetchSegments(t, next, 2, 4, 5)
+	if m.LacksReplaced(next) {
 		t.Error("the new log has all records of the corrupt one, but counts as lacking some")
 	}
 }
@@ -293,35 +299,16 @@ func TestInterruptedUnlinkOfAnIndexDoesNotStopARecovery(t *testing.T) {
 
 // The log receives a later epoch without a truncation, while its high watermark is still the outdated saved one.
 func TestInterruptedReplacementKeepsTheHighWatermarkInALaterEpoch(t *testing.T) {
-	d := newDisk()
-	armed := failingOnce(d, vfs.OpRename, testTopic.String(), syscall.ENOSPC)
-	m, l := d.open(t, Config{})
-	l.Follow(5)
-	fetchSegments(t, l, 0, 6, 1)
-	l.SetHighWatermark(2)
-	if err := l.saveCheckpoint(); err != nil {
-		t.Fatal(err)
-	}
-	l.SetHighWatermark(6)
-	_ = l.fail(errors.New("a batch is corrupt"))
-	armed.Store(true)
-	replace := []NewLog{{TopicPartition: testTopic, TopicID: testID, Replaceable: true, Copied: true}}
-	if m.CreateAll(replace)[0].Err == nil {
-		t.Fatal("the rename did not fail")
-	}
+	d, m := failReplacement(t)
 	_ = m.Close()
-	m, l = d.open(t, Config{})
+	m, l := d.open(t, Config{})
 	defer closeManager(t, m)
 	l.Follow(5)
 	fetchSegments(t, l, 6, 8, 5)
 	_ = l.fail(errors.New("a batch is corrupt"))
-	next := m.CreateAll(replace)[0]
-	if next.Err != nil {
-		t.Fatal(next.Err)
-	}
-	next.Log.Follow(5)
-	fetchSegments(t, next.Log, 0, 4, 1)
-	if !m.LacksReplaced(next.Log) {
+	next := replaceCorrupt(t, m)
+	fetchSegments(t, next, 0, 4, 1)
+	if !m.LacksReplaced(next) {
 		t.Error("the new log ends at 4, but counts as a replacement for the committed offsets [0, 6)")
 	}
 }
