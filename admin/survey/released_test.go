@@ -17,4 +17,6 @@ func TestReleasedRPCFieldsStay(t *testing.T) {
 	released.CheckRPC(t, leaderLogsRPC)
 	released.CheckRPC(t, HealthRPC)
 	released.CheckRPC(t, sharesRPC)
+	released.CheckRPC(t, riskRPC)
+	released.CheckRPC(t, ScrubRPC)
 }

@@ -32,13 +32,13 @@ func screenDocuments() []any {
 	}
 }
 
-// featureDocuments are those of undo, packing, erasure, tables, schemas, read replicas and links.
+// featureDocuments are those of undo, packing, erasure, tables, schemas, read replicas, links and the scrub.
 func featureDocuments() []any {
 	return []any{
 		Undo{}, UndoTopic{}, UndoneTopic{}, UndoRecords{}, UndoneRecords{}, UndoDrop{}, Dropped{}, Packing{},
 		PackEstimate{}, PinStatus{}, Erasures{}, Erasure{}, ErasureEstimate{}, TopicTable{}, Subjects{}, Subject{},
 		NewAttachment{}, Attachments{}, Attachment{}, LinkOptions{}, Links{}, Link{}, LinkChange{}, LinkPromotion{},
-		LinkCheck{}, LinkUsers{}, LinkUserResults{}, TierDrop{},
+		LinkCheck{}, LinkUsers{}, LinkUserResults{}, TierDrop{}, Scrub{},
 	}
 }
 

@@ -1,0 +1,11 @@
+package upkeep
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, hurryRPC)
+}

@@ -1,0 +1,12 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, stepRPC)
+	released.CheckRPC(t, protectionRPC)
+}

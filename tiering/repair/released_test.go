@@ -1,0 +1,12 @@
+package repair
+
+import (
+	"testing"
+
+	"github.com/firnlog/firn/internal/released"
+)
+
+func TestReleasedRPCFieldsStay(t *testing.T) {
+	released.CheckRPC(t, damagedRPC)
+	released.CheckRPC(t, recordsRPC)
+}
