@@ -73,7 +73,7 @@ const (
 	TableOptions    = 9 // managed tables accept more options, such as column types and compression
 )
 
-// The features of feature level 10, which is not released yet.
+// The features that feature level 10 enables.
 const (
 	Backup               = 10 // the continuous backup
 	GuardedRestore       = 10 // a restore detects a running cluster, and can be undone
@@ -82,4 +82,10 @@ const (
 	TimeBounds           = 10 // remote segments record the bounds of their records' timestamps
 	ProducerTimes        = 10 // logs store when each producer last wrote
 	EmptySegmentAge      = 10 // a segment that compaction has emptied does not extend the undo period
+)
+
+// The features of feature level 11, which is not released yet.
+const (
+	// The transaction markers of `firn import` and `firn replay` take the timestamps of their records.
+	ImportMarkerTimes = 11
 )

@@ -26,6 +26,7 @@ const (
 	Level8
 	Level9
 	Level10
+	Level11
 )
 
 // RaiseCommand returns the command line that raises a cluster to a feature level. Errors and health findings quote it.
