@@ -176,7 +176,7 @@ var imports = []importRow{
 		testsMay: "tiering/objectstore/...", never: pebbleAndRaft,
 	},
 	{packages: "table/columns", never: "github.com/parquet-go net os"},
-	{packages: "table/rowfile", may: "table/columns", never: "net github.com/spf13"},
+	{packages: "table/rowfile", may: "table/columns table/typed", never: "net github.com/spf13"},
 	{
 		packages: "table/catalog/...", may: "table/catalog/... table/iceberg tiering/objectstore tiering/objectstore/gcs tiering/objectstore/open",
 		never: pebbleAndRaft + " github.com/parquet-go github.com/spf13",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
@@ -238,16 +239,15 @@ func timestampOf(raw json.RawMessage) (time.Time, error) {
 	if isNull(raw) {
 		return time.Time{}, nil
 	}
-	var text string
-	if json.Unmarshal(raw, &text) == nil {
-		moment, err := ParseMoment(text)
+	if raw[0] == '"' {
+		moment, err := ParseMoment(string(unquote(raw)))
 		if err != nil {
 			return time.Time{}, fmt.Errorf(`"timestamp": %w`, err)
 		}
 		return moment, nil
 	}
-	var ms int64
-	if json.Unmarshal(raw, &ms) != nil {
+	ms, err := strconv.ParseInt(string(raw), 10, 64)
+	if err != nil {
 		return time.Time{}, fmt.Errorf(`"timestamp" is %s: use whole milliseconds, or text such as "2013-01-31T10:00:00Z"`,
 			raw)
 	}
@@ -268,19 +268,15 @@ func bytesOf(raw json.RawMessage, encoding string) ([]byte, error) {
 	if half := jsonscan.UnpairedSurrogate(raw); half != "" {
 		return nil, fmt.Errorf("%s is an unpaired surrogate, which is not valid text: encode the bytes as base64", half)
 	}
-	var text string
-	if err := json.Unmarshal(raw, &text); err != nil {
-		return nil, err
-	}
-	return decodedText(text, encoding)
+	return decodedText(unquote(raw), encoding)
 }
 
-func decodedText(text, encoding string) ([]byte, error) {
+func decodedText(text []byte, encoding string) ([]byte, error) {
 	switch encoding {
 	case "":
-		return []byte(text), nil
+		return text, nil
 	case base64Encoding:
-		data, err := base64.StdEncoding.DecodeString(text)
+		data, err := base64.StdEncoding.AppendDecode([]byte{}, text)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not base64: %w", text, err)
 		}

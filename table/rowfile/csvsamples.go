@@ -5,13 +5,27 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/firnlog/firn/internal/jsonscan"
 )
 
 // Samples combines the type samples of several CSV files, so that files with the same column names get the same types.
 // Call Add for all readers first, and then Apply for each before reading its rows. The zero value is ready to use.
-type Samples struct{ byNames map[string]*tableSample }
+// It is safe for concurrent use.
+type Samples struct {
+	mu      sync.Mutex // guards the fields below
+	byNames map[string]*tableSample
+	bytes   int // the estimated memory of byNames
+}
+
+const (
+	// maxSamplesBytes limits the memory of Samples, which grows with the number of different headers. Files with further
+	// headers keep their own samples.
+	maxSamplesBytes = 16 << 20
+	// The estimated memory of a tableSample and of each of its columns, without their names.
+	tableSampleBytes, columnSampleBytes = 700, 130
+)
 
 // tableSample holds the value counts from the first rows of one or more CSV files, from which column types are
 // inferred.
@@ -32,11 +46,19 @@ func (s *Samples) Add(r *Reader) {
 	if r.table == nil {
 		return
 	}
+	own, key := &r.table.sample, r.table.sortedNames()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.byNames == nil {
 		s.byNames = map[string]*tableSample{}
 	}
-	own, key := &r.table.sample, r.table.sortedNames()
-	all := cmp.Or(s.byNames[key], &tableSample{columns: map[string]columnSample{}})
+	all := s.byNames[key]
+	if all == nil {
+		if s.bytes += tableSampleBytes + 2*len(key) + columnSampleBytes*len(own.columns); s.bytes > maxSamplesBytes {
+			return
+		}
+		all = &tableSample{columns: map[string]columnSample{}}
+	}
 	for name, a := range own.columns {
 		b := all.columns[name]
 		all.columns[name] = columnSample{
@@ -50,6 +72,8 @@ func (s *Samples) Add(r *Reader) {
 // Apply sets r's column types from the combined sample of all added files with the same column names.
 func (s *Samples) Apply(r *Reader) {
 	if r.table != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		r.table.chooseTypes(cmp.Or(s.byNames[r.table.sortedNames()], &r.table.sample))
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 )
 
@@ -14,22 +13,35 @@ import (
 const maxOpenDays = 8
 
 // OpenDays returns a Reader that merges, in offset order, the per-day Parquet files that an export wrote for one offset
-// range. Each file is kept open only from its first record to its last. If too many would be open at once, the records
-// of the extra files are copied to a temporary file.
-func OpenDays(names []string, options Options) (r *Reader, err error) {
-	defer catchDamage(&err)
+// range. If there are many, each is kept open only from its first record to its last. If too many would be open at
+// once, the records of the extra files are copied to a temporary file.
+//
+// What open returns is closed if it is an io.Closer.
+func OpenDays(names []string, open func(name string) (RandomAccess, error), options Options) (r *Reader, err error) {
 	merged := &days{}
+	defer func() {
+		if err != nil {
+			_ = merged.Close()
+		}
+	}()
+	defer catchDamage(&err)
 	for _, name := range names {
-		d := &day{name: name}
+		d := &day{name: name, source: open}
+		merged.current = d
 		err := d.advance()
-		d.close()
-		if err == nil {
+		if err == nil && len(names) <= maxOpenDays { // they all fit, so none needs to be opened twice
+			merged.open++
+		} else {
+			d.close()
+		}
+		if merged.current = nil; err == nil {
 			merged.insert(d)
 		} else if err != io.EOF {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	r = &Reader{options: options, Exported: true, closers: []io.Closer{merged}}
+	r = newReader(options)
+	r.Exported, r.closers = true, []io.Closer{merged}
 	r.readParquet(merged.next)
 	return r, nil
 }
@@ -112,7 +124,8 @@ func (m *days) Close() error {
 
 type day struct {
 	name    string
-	file    *os.File
+	source  func(name string) (RandomAccess, error)
+	file    RandomAccess
 	rows    *parquetFile // nil while the file is closed
 	spooled *spooledDay  // if set, rows come from the spool instead of the file
 	offset  int64        // the current row's offset, or the first row's while closed
@@ -136,14 +149,12 @@ func (d *day) advance() (err error) {
 }
 
 func (d *day) open() (err error) {
-	if d.file, err = os.Open(d.name); err != nil {
-		return err
-	}
-	info, err := d.file.Stat()
+	file, err := d.source(d.name)
 	if err != nil {
 		return err
 	}
-	if d.rows, err = newParquetFile(io.NewSectionReader(d.file, 0, info.Size())); err == nil && d.rows.exported == nil {
+	d.file = file
+	if d.rows, err = newParquetFile(file); err == nil && d.rows.exported == nil {
 		return errors.New("it is named like a firn export file, but has different columns")
 	}
 	return err
@@ -153,8 +164,8 @@ func (d *day) close() {
 	if d.rows != nil {
 		_ = d.rows.Close()
 	}
-	if d.file != nil {
-		d.file.Close()
+	if file, ok := d.file.(io.Closer); ok {
+		file.Close()
 	}
 	d.file, d.rows = nil, nil
 }

@@ -47,7 +47,7 @@ func TestOverlappingDaysKeepFewFilesOpen(t *testing.T) {
 		}
 		names = append(names, name)
 	}
-	r, err := OpenDays(names, Options{})
+	r, err := OpenDays(names, OpenFile, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

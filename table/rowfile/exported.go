@@ -16,6 +16,8 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
+var errNoFields = errors.New("its value is not JSON, so it has no fields")
+
 // exportedColumns locates the parts of a record in a file from `firn export` or Spark's Kafka source.
 type exportedColumns struct {
 	key, partition, offset, timestamp *node
@@ -212,7 +214,7 @@ func appendMerged(dst, first, second []byte) []byte {
 // decodeRecord picks fields from the value of an exported record.
 func (p picker) decodeRecord(_ *Piece, raw *rawRow, row *Row) error {
 	if row.Value = raw.text; len(p) > 0 && !p.pick(bytes.TrimSpace(raw.text), row.Fields) {
-		return errors.New("its value is not JSON, so it has no fields")
+		return errNoFields
 	}
 	return nil
 }

@@ -57,6 +57,17 @@ func splitJSONLine(text []byte, whole bool) cut {
 	return cut{size: size, count: 1, row: bytes.TrimSuffix(row, []byte(","))}
 }
 
+// splitWholeJSONLine is like splitJSONLine, but does not take a last line that is cut off for a malformed row. The row
+// would count as imported, and be missing after the file is repaired.
+func splitWholeJSONLine(text []byte, whole bool) cut {
+	next := splitJSONLine(text, whole)
+	if next.size == len(text) && text[len(text)-1] != '\n' && len(next.row) > 0 && !jsonscan.Valid(next.row) &&
+		errors.Is(json.NewDecoder(bytes.NewReader(next.row)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF) {
+		return cut{}
+	}
+	return next
+}
+
 func isRemark(line []byte) bool {
 	return jsonscan.ByteAt(line, 0) == '#' || bytes.HasPrefix(line, []byte("//")) || isFence(line)
 }
@@ -182,8 +193,7 @@ func (j *jsonValues) split(text []byte, whole bool) cut {
 		}
 	}
 	size := valueEnd(text)
-	if size == 0 && whole {
-		j.inArray = false // keep end from reporting the truncation a second time
+	if size == 0 && whole && !j.inArray && text[0] != '{' { // not a row that is cut off, but stray text at the end
 		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends in the middle of this value")}
 	}
 	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}

@@ -26,10 +26,15 @@ const (
 )
 
 // Open reads the start of in and detects its format. The caller must close in after closing the Reader. Parquet and zip
-// need random access, so they are copied to a temporary file unless in is a regular file with no outer compression.
+// need random access, so they are copied to a temporary file unless in is a RandomAccess or a regular file, with no
+// outer compression.
 func Open(in io.Reader, options Options) (*Reader, error) {
-	r := &Reader{options: options}
-	if err := r.open(in); err != nil {
+	r := newReader(options)
+	err := r.open(in)
+	if err == nil && options.Dumps == RequireDumps && !r.Dump {
+		err = errNoDump
+	}
+	if err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -39,17 +44,24 @@ func Open(in io.Reader, options Options) (*Reader, error) {
 	return r, nil
 }
 
+func newReader(options Options) *Reader {
+	if options.Cache == nil {
+		options.Cache = new(Cache)
+	}
+	return &Reader{options: options}
+}
+
 func (r *Reader) open(in io.Reader) error {
 	for range maxPackings + 1 {
 		buffered := bufio.NewReader(in)
 		head, err := buffered.Peek(tarMagicAt + len(tarMagic) + 1)
 		if err != nil && err != io.EOF {
-			return damaged(err)
+			return fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
 		}
 		begins := func(magic string) bool { return strings.HasPrefix(string(head), magic) }
 		switch {
 		case begins("\x1f\x8b"):
-			in, err = gzip.NewReader(buffered)
+			in, err = r.unpackGzip(buffered)
 		case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"):
 			in, err = r.unpackZstd(buffered)
 		case begins("BZh") && strings.Index(string(head), "1AY&SY") == len("BZh9"):
@@ -58,26 +70,40 @@ func (r *Reader) open(in io.Reader) error {
 			in, err = lz4.NewReader(buffered), nil
 		case begins("PK\x03\x04"):
 			in, err = r.unpackZip(in, buffered)
-		case begins("PAR1") && r.options.Format == "":
-			file, err := r.seekable(in, buffered)
-			if err != nil {
-				return err
-			}
-			return r.openParquet(file)
 		default:
-			if err := foreignFormat(string(head)); err != nil {
-				return err
-			}
-			return r.openText(buffered)
+			return r.openUnpacked(in, buffered, string(head))
 		}
 		if err != nil {
-			return fmt.Errorf("unpack: %w", err)
+			return fmt.Errorf("unpack, before line 1: %w", damaged(err))
 		}
 	}
 	return fmt.Errorf("it is compressed or archived more than %d times: unpack it first", maxPackings)
 }
 
+// openUnpacked opens in, whose start has been read into buffered and begins with head.
+func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string) error {
+	switch detect := r.options.Format == "" && (r.sink == nil || r.sink.text != Bytes || r.sink.unnamed); {
+	case detect && strings.HasPrefix(head, "PAR1"):
+		file, err := r.seekable(in, buffered)
+		if err != nil {
+			return err
+		}
+		return r.openParquet(file)
+	case detect && strings.HasPrefix(head, avroMagic):
+		return r.openAvro(buffered)
+	case r.sink != nil:
+		return r.openSinkLines(buffered)
+	}
+	if err := foreignFormat(head); err != nil {
+		return err
+	}
+	return r.openText(buffered)
+}
+
 func damaged(err error) error {
+	if errors.Is(err, gzip.ErrChecksum) || errors.Is(err, zstd.ErrCRCMismatch) || errors.Is(err, zip.ErrChecksum) {
+		return fmt.Errorf("the file is corrupt at or before this place: %w", err)
+	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("the file is truncated: %w", err)
 	}
@@ -101,21 +127,14 @@ func foreignFormat(head string) error {
 		return errEncrypted
 	case begins("\xd0\xcf\x11\xe0"):
 		return errSpreadsheet
-	case begins("Obj\x01"), begins("ARROW1\x00"), begins("SQLite format 3"):
-		return errors.New("it is an Avro, Arrow or SQLite file: convert it to Parquet, CSV or JSON")
+	case begins(avroMagic):
+		return errors.New("it is an Avro file, which is read only if no format is specified")
+	case begins("ARROW1\x00"), begins("SQLite format 3"):
+		return errors.New("it is an Arrow or SQLite file: convert it to Parquet, Avro, CSV or JSON")
 	case strings.HasPrefix(lower, "<?xml"), strings.HasPrefix(lower, "<!doctype"), strings.HasPrefix(lower, "<html"):
 		return errors.New("it is HTML or XML, not CSV, JSON or Parquet")
 	}
 	return nil
-}
-
-func (r *Reader) unpackZstd(in io.Reader) (io.Reader, error) {
-	decoder, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
-	if err != nil {
-		return nil, err
-	}
-	r.closers = append(r.closers, decoder.IOReadCloser())
-	return decoder, nil
 }
 
 // unpackZip opens the only file of an archive.
@@ -124,7 +143,10 @@ func (r *Reader) unpackZip(in, buffered io.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	archive, err := zip.NewReader(file, file.Size())
+	archive, err := zip.NewReader(&readAhead{in: file, end: file.Size(), step: zipReadAhead}, file.Size())
+	if errors.Is(err, zip.ErrFormat) {
+		err = fmt.Errorf("the file is truncated or corrupt at its end, byte %d: %w", file.Size(), err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +170,10 @@ func (r *Reader) unpackZip(in, buffered io.Reader) (io.Reader, error) {
 }
 
 // seekable gives random access to in, whose start has been read into buffered.
-func (r *Reader) seekable(in, buffered io.Reader) (*io.SectionReader, error) {
+func (r *Reader) seekable(in, buffered io.Reader) (RandomAccess, error) {
+	if file, ok := in.(RandomAccess); ok {
+		return file, nil
+	}
 	if file, ok := in.(*os.File); ok {
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 			return io.NewSectionReader(file, 0, info.Size()), nil
@@ -160,5 +185,8 @@ func (r *Reader) seekable(in, buffered io.Reader) (*io.SectionReader, error) {
 	}
 	r.closers = append(r.closers, file)
 	size, err := io.Copy(file, buffered)
-	return io.NewSectionReader(file, 0, size), damaged(err)
+	if err != nil {
+		return nil, fmt.Errorf("after byte %d: %w", size, damaged(err))
+	}
+	return io.NewSectionReader(file, 0, size), nil
 }

@@ -19,9 +19,11 @@ const parquetRows = 64
 
 // parquetFile is a cursor over the rows of a Parquet file.
 type parquetFile struct {
+	in       RandomAccess
 	root     *node
 	exported *exportedColumns // the columns of the Kafka records in an exported file; nil for other files
 	groups   []parquet.RowGroup
+	stored   []format.RowGroup // the metadata of groups
 	schema   []format.SchemaElement
 	left     int64 // rows remaining, according to the footer
 
@@ -40,17 +42,17 @@ func catchDamage(err *error) {
 	}
 }
 
-func newParquetFile(in *io.SectionReader) (f *parquetFile, err error) {
+func newParquetFile(in RandomAccess) (f *parquetFile, err error) {
 	defer catchDamage(&err)
 	file, err := parquet.OpenFile(in, in.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
 	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") { // the library has no error value for this
 		return nil, errEncrypted
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the Parquet file is truncated or corrupt: %w", err)
+		return nil, fmt.Errorf("the Parquet file is truncated or corrupt at its end, byte %d: %w", in.Size(), err)
 	}
 	f = &parquetFile{root: newNode(file.Root()), groups: file.RowGroups(), left: file.NumRows(), ended: true}
-	f.schema = file.Metadata().Schema
+	f.in, f.schema, f.stored = in, file.Metadata().Schema, file.Metadata().RowGroups
 	f.root.repeated = false // some writers mark the root as repeated
 	f.buffer, f.leaves = make([]parquet.Row, parquetRows), make(leaves, f.root.endLeaf)
 	f.exported, err = findExportedColumns(f.root, file)
@@ -68,7 +70,8 @@ func (f *parquetFile) advance() error {
 			if len(f.groups) == 0 {
 				return io.EOF
 			}
-			f.rows, f.groups = readRows(f.groups[0]), f.groups[1:]
+			f.rows = readRows(f.in, f.groups[0], f.stored[0].Columns)
+			f.groups, f.stored = f.groups[1:], f.stored[1:]
 		}
 		n, err := f.rows.ReadRows(f.buffer)
 		if errors.Is(err, parquet.ErrCorrupted) {
@@ -105,12 +108,17 @@ func (f *parquetFile) take(p *Piece) rawRow {
 	return rawRow{text: p.text[start:]}
 }
 
-func (r *Reader) openParquet(in *io.SectionReader) error {
+func (r *Reader) openParquet(in RandomAccess) error {
 	file, err := newParquetFile(in)
 	if err != nil {
 		return err
 	}
 	r.closers = append(r.closers, file)
+	if r.sink != nil {
+		if file.exported = nil; r.sink.keys {
+			r.options.Fields = []string{"key"} // the sink wraps each key in this field
+		}
+	}
 	r.readParquet(func(p *Piece) (rawRow, error) {
 		if err := file.advance(); err != nil {
 			return rawRow{}, err
@@ -174,22 +182,9 @@ func (r *Reader) countUnknownTypes(file *parquetFile) {
 // readParquet sets r up to read rows by calling next, which copies one row into a Piece. The rows are decoded as
 // exported Kafka records, unless the caller replaces r.decode.
 func (r *Reader) readParquet(next func(*Piece) (rawRow, error)) {
-	var count int64
 	r.Format, r.decode = Parquet, newPicker(r.options.Fields).decodeRecord
-	r.fill = func(p *Piece) (err error) {
+	r.fillWith(func(p *Piece) (_ rawRow, err error) {
 		defer catchDamage(&err)
-		for len(p.rows) < pieceRows && len(p.text) < pieceBytes {
-			row, err := next(p)
-			if err == io.EOF && len(p.rows) > 0 {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			count++
-			row.number = count
-			p.rows = append(p.rows, row)
-		}
-		return nil
-	}
+		return next(p)
+	})
 }

@@ -1,6 +1,9 @@
 package rowfile
 
 import (
+	"cmp"
+	"io"
+
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
 	"github.com/parquet-go/parquet-go/format"
@@ -8,18 +11,47 @@ import (
 
 // readRows returns a reader of a row group that verifies the checksums of all its pages. parquet-go's own reader starts
 // with a seek past the dictionary page, and loads that page later without verifying its checksum.
-func readRows(group parquet.RowGroup) parquet.RowReadSeekCloser {
+func readRows(in RandomAccess, group parquet.RowGroup, stored []format.ColumnChunk) parquet.RowReadSeekCloser {
 	var chunks []parquet.ColumnChunk
-	for _, chunk := range group.ColumnChunks() {
-		chunks = append(chunks, sequentialChunk{chunk})
+	sources := chunkSources(in, stored)
+	for i, chunk := range group.ColumnChunks() {
+		chunks = append(chunks, sequentialChunk{chunk.(*parquet.FileColumnChunk), sources[i]})
 	}
 	return parquet.NewColumnChunkRowReader(chunks)
 }
 
-type sequentialChunk struct{ parquet.ColumnChunk }
+// chunkSources returns a source for each column of a row group, such that they need few reads together. A small group is
+// read at once. The columns of a large one read ahead in proportion to their sizes.
+func chunkSources(in RandomAccess, stored []format.ColumnChunk) []io.ReaderAt {
+	sources, ends := make([]io.ReaderAt, len(stored)), make([]int64, len(stored))
+	first, last := in.Size(), int64(0)
+	for i := range stored {
+		start := cmp.Or(stored[i].MetaData.DictionaryPageOffset, stored[i].MetaData.DataPageOffset)
+		ends[i] = min(start+stored[i].MetaData.TotalCompressedSize, in.Size())
+		first, last = min(first, max(start, 0)), max(last, ends[i])
+	}
+	var whole io.ReaderAt // the columns are read in the order in which they are stored, so one read serves them all
+	if size := last - first; size <= groupReadAhead {
+		whole = &readAhead{in: in, end: last, step: int(size)}
+	}
+	for i := range stored {
+		if sources[i] = whole; whole == nil {
+			share := min(float64(stored[i].MetaData.TotalCompressedSize)/float64(last-first), 1)
+			sources[i] = &readAhead{in: in, end: ends[i], step: int(share * groupReadAhead)}
+		}
+	}
+	return sources
+}
+
+type sequentialChunk struct {
+	*parquet.FileColumnChunk
+	in io.ReaderAt
+}
 
 // Pages implements parquet.ColumnChunk.
-func (c sequentialChunk) Pages() parquet.Pages { return sequentialPages{c.ColumnChunk.Pages()} }
+func (c sequentialChunk) Pages() parquet.Pages {
+	return sequentialPages{c.PagesFrom(c.in)}
+}
 
 type sequentialPages struct{ parquet.Pages }
 

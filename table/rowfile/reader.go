@@ -2,6 +2,7 @@ package rowfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,6 +18,8 @@ const (
 	JSONLines = "jsonl"
 	JSON      = "json"
 	Parquet   = "parquet"
+	Avro      = "avro"
+	Bytes     = "bytes" // a value of any bytes in each line; only from OpenSink
 )
 
 const (
@@ -41,6 +44,12 @@ type Options struct {
 	Array    string            // JSON: the field of the outer object that holds the rows
 	// Constants are added to each row, unless the rows are exported records.
 	Constants []Constant
+	Dumps     Dumps
+	// Encode restores, in place, the stored bytes of a dumped record whose key or value was decoded with a schema; see
+	// records.SchemasOf. Decode calls it, also concurrently, and fails with its error. If it is nil, such rows are bad.
+	Encode func(*kgo.Record) error
+	// Cache should be the same for all files of an import. If it is nil, the Reader shares nothing.
+	Cache *Cache
 
 	// The remaining fields apply only to CSV.
 	Delimiter  byte
@@ -57,11 +66,11 @@ type Options struct {
 type Row struct {
 	// Number identifies the row across runs: its first line in CSV and JSON Lines, and otherwise its index from 1.
 	Number int64
-	Text   []byte      // the raw row; JSON for Parquet
+	Text   []byte      // the raw row; JSON for Parquet and Avro
 	Err    error       // why the row cannot be used; if set, ignore the fields below
 	Value  []byte      // the row as JSON, or the value of Record
 	Fields [][]byte    // the row's value for each of Options.Fields, as text; nil if it is null or missing
-	Record *kgo.Record // the original record; nil unless the file is an export
+	Record *kgo.Record // the original record; nil unless Reader.Exported is true
 }
 
 // Piece holds consecutive rows. The zero value is ready to use, and reusing a Piece saves allocations.
@@ -78,8 +87,10 @@ type rawRow struct {
 	number int64
 	text   []byte
 	last   bool // the final row of a text input
+	base64 bool // text is a JSON string that stands for Avro bytes
 	err    error
 	record *kgo.Record
+	binary [][]byte // by Options.Fields, the content of those that are Avro bytes; nil if none is
 }
 
 // Len returns the number of rows in p.
@@ -88,15 +99,20 @@ func (p *Piece) Len() int { return len(p.rows) }
 // Last returns the Row.Number of the last row in p.
 func (p *Piece) Last() int64 { return p.rows[len(p.rows)-1].number }
 
-// Reader reads the rows of one CSV, JSON or Parquet input.
+// Reader reads the rows of one input.
 type Reader struct {
 	Format   string
 	Exported bool // true if the input holds exported Kafka records, so that Row.Record is set
+	// LooksLikeDump is true if the sampled rows have the fields of a dump, whatever Options.Dumps is. Dump is true if the
+	// input is read as one. Then Row.Record also has the topic from which the record was dumped.
+	LooksLikeDump, Dump bool
 
 	options   Options
 	fill      func(*Piece) error // adds at least one row, or fails
 	decode    func(p *Piece, raw *rawRow, row *Row) error
 	peeked    *Piece
+	begun     bool        // Next has been called
+	sink      *sinkFormat // set for a file of the S3 sink
 	closers   []io.Closer
 	table     *table // the dialect and columns of a CSV input; nil for other formats and for an empty input
 	constants []constant
@@ -119,11 +135,36 @@ func (r *Reader) Next(p *Piece) error {
 		p.peeked = false
 		return nil
 	}
-	if cap(p.text) > 4*pieceBytes {
-		*p = Piece{} // drop oversized buffers, so that reused pieces stay small
+	if cap(p.text) > 4*pieceBytes || !r.begun {
+		// Drop oversized buffers, so that reused pieces stay small. Those of another input may be far larger than this one.
+		*p, r.begun = Piece{}, true
 	}
 	p.rows, p.text = p.rows[:0], p.text[:0]
 	return r.fill(p)
+}
+
+// fillWith sets r up to read rows by calling next, which copies one row into a Piece. If next fails, the rows before are
+// returned first.
+func (r *Reader) fillWith(next func(*Piece) (rawRow, error)) {
+	var count int64
+	var failed error
+	r.fill = func(p *Piece) error {
+		for failed == nil && len(p.rows) < pieceRows && len(p.text) < pieceBytes {
+			var row rawRow
+			if row, failed = next(p); failed == nil {
+				count++
+				row.number = count
+				p.rows = append(p.rows, row)
+			}
+		}
+		switch {
+		case len(p.rows) > 0:
+			return nil
+		case failed == io.EOF:
+			return io.EOF
+		}
+		return fmt.Errorf("after row %d: %w", count, failed)
+	}
 }
 
 // Peek returns the rows that the next call of Next will return, without consuming them.
@@ -136,8 +177,8 @@ func (r *Reader) Peek() (*Piece, error) {
 	return p, nil
 }
 
-// Decode visits the rows of a piece until visit fails. Calls for different pieces may run concurrently with each
-// other and with Next.
+// Decode visits the rows of a piece until visit or Options.Encode fails. Calls for different pieces may run
+// concurrently with each other and with Next.
 func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 	p.decoded = p.decoded[:0]
 	row := &Row{Fields: make([][]byte, len(r.options.Fields))}
@@ -151,6 +192,9 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 		if row.Err == nil {
 			row.Err = r.decode(p, raw, row)
 		}
+		if stop, ok := errors.AsType[*stopError](row.Err); ok {
+			return stop.error
+		}
 		if row.Err == nil && len(r.constants) > 0 {
 			r.addConstants(p, row)
 		}
@@ -161,9 +205,12 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 	return nil
 }
 
+// stopError is a failure to decode a row that need not be the row's fault, so that it ends Decode.
+type stopError struct{ error }
+
 // Unit returns the unit of Row.Number for messages: "line" or "row".
 func (r *Reader) Unit() string {
-	if r.Format == CSV || r.Format == JSONLines {
+	if r.Format == CSV || r.Format == JSONLines || r.Format == Bytes {
 		return "line"
 	}
 	return "row"

@@ -31,41 +31,85 @@ type sample struct {
 
 func (r *Reader) openText(raw *bufio.Reader) error {
 	in := r.asUTF8(raw)
-	head, err := io.ReadAll(io.LimitReader(in, sampleBytes))
+	start, err := r.readSample(in)
 	if err != nil {
-		return damaged(err)
+		return err
 	}
-	if bytes.Count(head, []byte("\r")) > 2*countLines(head) {
-		mendReturns(head)
+	if bytes.Count(start.text, []byte("\r")) > 2*countLines(start.text) {
+		mendReturns(start.text)
 		in = returnsAsNewlines{in}
 	}
-	if r.options.Encoding == nil {
-		if err := checkEncoding(head); err != nil {
+	if r.Format = r.options.Format; r.options.Array != "" {
+		r.Format = JSON
+	} else if r.Format == "" {
+		r.Format = textFormat(start.text)
+	}
+	if err := r.detectDump(start); err != nil {
+		return err
+	}
+	if r.options.Encoding == nil && !r.Dump { // kcat copies binary data into its strings
+		if err := checkEncoding(start.text); err != nil {
 			return err
 		}
 	}
-	start := sample{text: head, whole: len(head) < sampleBytes}
-	if r.Format = r.options.Format; r.Format == "" {
-		r.Format = textFormat(head)
-	}
-	c := &cutter{}
-	switch {
-	case r.options.Array != "" || r.Format == JSON:
-		r.Format = JSON
-		head, err = r.openJSON(head, c)
-	case r.Format == JSONLines:
-		c.split, r.decode = splitJSONLine, newPicker(r.options.Fields).decodeLine
+	c := &cutter{unit: r.Unit()}
+	switch r.Format {
+	case JSON:
+		start.text, err = r.openJSON(start.text, c)
+	case JSONLines:
+		c.split, r.decode = splitWholeJSONLine, newPicker(r.options.Fields).decodeLine
 	default:
 		err = r.openCSV(start, c)
 	}
-	if c.in = bytes.NewReader(head); !start.whole {
-		c.in = io.MultiReader(c.in, in)
-	}
-	c.unit, r.fill = r.Unit(), c.fill
-	if r.Format != CSV && r.options.Array == "" {
+	r.cutText(c, start, in)
+	if r.Dump {
+		r.Exported, r.decode = true, r.decodeDump()
+	} else if r.Format != CSV && r.options.Array == "" {
 		r.watchOuterObject(start)
 	}
 	return err
+}
+
+// readSample reads the start of a text. If that is all of it, the decompressors are released at once.
+func (r *Reader) readSample(in io.Reader) (sample, error) {
+	const smallFile = 2 << 10
+	head, err := readUpTo(nil, in, sampleBytes, smallFile)
+	if err != nil && err != io.EOF {
+		return sample{}, fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
+	}
+	if len(head) == sampleBytes {
+		return sample{text: head}, nil
+	}
+	r.Close()
+	return sample{text: head, whole: true}, nil
+}
+
+// placeAfter describes the place at which the start of a text ends, before its format is known.
+func placeAfter(head []byte) string {
+	return fmt.Sprintf("line %d, after %d bytes of content", countLines(head)+1, len(head))
+}
+
+// readUpTo appends to dst until it has limit bytes, or in returns an error, which may be io.EOF. If dst is too small, it
+// first grows to the expected size, and then in proportion to what was read.
+func readUpTo(dst []byte, in io.Reader, limit, expected int) (_ []byte, err error) {
+	for len(dst) < limit && err == nil {
+		if len(dst) == cap(dst) {
+			dst = append(make([]byte, 0, min(max(4*len(dst), expected, 1), limit)), dst...)
+		}
+		var n int
+		n, err = in.Read(dst[len(dst):min(cap(dst), limit)])
+		dst = dst[:len(dst)+n]
+	}
+	return dst, err
+}
+
+// cutText sets r up to split a text with c. The text consists of start, which c then owns, and the rest of in.
+func (r *Reader) cutText(c *cutter, start sample, in io.Reader) {
+	if c.rest, r.fill = start.text, c.fill; start.whole {
+		c.err = io.EOF
+	} else {
+		c.in = in
+	}
 }
 
 // asUTF8 returns a reader that converts raw to UTF-8. The encoding comes from the byte order mark, or else from
@@ -110,7 +154,7 @@ func checkEncoding(head []byte) error {
 	}
 	switch {
 	case control > len(head)/100:
-		return errors.New("it is neither text nor Parquet; if it is UTF-16, use --encoding utf-16le")
+		return errors.New("it is neither text nor Parquet nor Avro; if it is UTF-16, use --encoding utf-16le")
 	case 2*bad > good:
 		return fmt.Errorf("line %d: %w; --encoding utf-8 rejects such rows",
 			1+countLines(head[:textfile.NotUTF8(head)]), errNotUTF8)
@@ -139,7 +183,7 @@ func mendReturns(text []byte) {
 
 // cut is the result of splitting one row off the start of a text.
 type cut struct {
-	size  int    // bytes consumed; 0 if more text is needed
+	size  int    // bytes consumed; 0 if more text is needed, which at the end means that the file is truncated
 	count int64  // lines or rows consumed
 	row   []byte // empty if the consumed text is not a row
 	keep  bool   // true if row counts as a row even when it is empty
@@ -173,6 +217,7 @@ func (c *cutter) fill(p *Piece) error {
 			used = c.cutRows(p)
 		}
 		if used == 0 {
+			c.rest = append(c.rest[:0], p.text...)
 			return c.ended()
 		}
 		if len(p.text) < len(c.rest) {
@@ -187,6 +232,9 @@ func (c *cutter) fill(p *Piece) error {
 
 func (c *cutter) ended() error {
 	err := c.err
+	if err == io.EOF && len(c.rest) > 0 {
+		return fmt.Errorf("%s %d: the file is truncated: it ends in the middle of this %[1]s", c.unit, c.count+1)
+	}
 	if err == io.EOF && c.end != nil {
 		err = c.end()
 	}
@@ -199,8 +247,11 @@ func (c *cutter) ended() error {
 // read extends p.text to size bytes, first from c.rest and then from the input, unless the input ends. It does not copy
 // all of c.rest, which may hold MaxRowBytes after a search for a closing quote.
 func (c *cutter) read(p *Piece, size int) {
+	if c.err != nil { // nothing follows c.rest, so a small input needs only a small piece
+		size = min(size, len(c.rest))
+	}
 	p.text = slices.Grow(p.text, max(size-len(p.text), 0))
-	if len(p.text) < len(c.rest) {
+	if len(p.text) < min(size, len(c.rest)) {
 		p.text = append(p.text, c.rest[len(p.text):min(size, len(c.rest))]...)
 	}
 	for len(p.text) < size && c.err == nil {

@@ -2,5 +2,5 @@
 // schemas. Avro and Protobuf become a columns.Tree. A JSON Schema is translated to a schema of table/connect, which
 // also reads Debezium's envelope for all three.
 //
-// table/export uses it. Its only I/O is through a schema.Source.
+// table/export uses it, and table/rowfile for Avro container files. Its only I/O is through a schema.Source.
 package typed

@@ -5,13 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/parquetfile"
-	"github.com/firnlog/firn/table/rowfile"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )
 
@@ -103,24 +101,20 @@ func (tb *table) write(values ...string) string {
 	return strings.Join(lines, "\n")
 }
 
+// ReadParquet visits the rows of a file as JSON. TestMain sets it.
+var ReadParquet func(file []byte, visit func(row []byte) error) error
+
 func throughParquet(schema columns.Schema, rows *columns.Rows) (read []map[string]json.RawMessage) {
 	var file bytes.Buffer
 	writer := must(parquetfile.NewWriter(schema, "none"))
 	writer.Begin(&file, nil)
 	must(0, writer.Write(rows))
 	must(0, writer.End())
-	reader := must(rowfile.Open(bytes.NewReader(file.Bytes()), rowfile.Options{}))
-	defer reader.Close()
-	for piece := new(rowfile.Piece); ; {
-		err := reader.Next(piece)
-		if err == io.EOF {
-			return read
-		}
-		must(0, reader.Decode(must(piece, err), func(row *rowfile.Row) error {
-			read = append(read, nil)
-			return json.Unmarshal(must(row.Value, row.Err), &read[len(read)-1])
-		}))
-	}
+	must(0, ReadParquet(file.Bytes(), func(row []byte) error {
+		read = append(read, nil)
+		return json.Unmarshal(row, &read[len(read)-1])
+	}))
+	return read
 }
 
 func (tb *table) rejects(t testing.TB, value, reason string) {

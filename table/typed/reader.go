@@ -35,6 +35,7 @@ type reader struct {
 	position     int
 	budget       int
 	depth        int
+	anyText      bool // strings need not be UTF-8
 	err          error
 }
 
@@ -98,7 +99,7 @@ func (r *reader) take(size uint64) (data []byte, span uint64) {
 
 func (r *reader) text(size uint64) (span uint64) {
 	data, span := r.take(size)
-	if !utf8.Valid(data) {
+	if !r.anyText && !utf8.Valid(data) {
 		r.fail(errNotText)
 	}
 	return span

@@ -177,7 +177,7 @@ func (in *input) open(ctx context.Context, options rowfile.Options) (err error) 
 	case in.reader != nil:
 		return nil
 	case len(in.files) > 1:
-		in.reader, err = rowfile.OpenDays(in.files, options)
+		in.reader, err = rowfile.OpenDays(in.files, rowfile.OpenFile, options)
 		return err
 	case in.stream != nil:
 		source = interruptible(ctx, in.stream)

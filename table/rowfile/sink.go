@@ -1,0 +1,160 @@
+package rowfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/records"
+)
+
+// OpenSink returns a Reader for one file of Kafka Connect's S3 sink, whose base name is name. keys and headers are the
+// .keys and .headers files beside it, or nil. For tombstones the sink writes no file of values: then values is nil, and
+// name is that of keys.
+//
+// A companion should have a method Name() string, as *os.File does. Otherwise its format is detected from its content,
+// which cannot tell JSON from bytes that look like JSON. The caller must close the inputs after closing the Reader.
+func OpenSink(values, keys, headers io.Reader, name string, options Options) (_ *Reader, err error) {
+	if values == nil && keys == nil {
+		return nil, errors.New("it has neither a file of values nor a .keys file")
+	}
+	r := newReader(Options{Fields: options.Fields, Cache: options.Cache})
+	s := &sink{}
+	defer func() {
+		if r.closers = append(r.closers, closerFunc(s.close)); err != nil {
+			r.Close()
+		}
+	}()
+	if keys != nil {
+		if s.keys, err = r.openCompanion(keys, name, keysPart); err != nil {
+			return nil, err
+		}
+	}
+	if headers != nil {
+		if s.headers, err = r.openCompanion(headers, name, headersPart); err != nil {
+			return nil, err
+		}
+	}
+	if values == nil {
+		r.Format, r.decode = s.keys.reader.Format, func(*Piece, *rawRow, *Row) error { return nil }
+		r.fillWith(s.keys.tombstone)
+		s.lead, s.keys = s.keys, nil
+	} else {
+		if err := r.openSinkFile(values, sinkFormatOf(name)); err != nil {
+			return nil, err
+		}
+		r.decode = r.decodeSinkValue(r.decode)
+	}
+	s.values, r.fill, r.Exported = r.fill, s.fill, true
+	return r, nil
+}
+
+// sink pairs the rows of a file of values with those of its companions.
+type sink struct {
+	values        func(*Piece) error
+	keys, headers *companion // nil if absent
+	lead          *companion // the .keys file, if it stands in for the values
+
+	ahead []*Piece // pieces that were read but not yet returned
+	begun bool
+	rows  int64 // the rows that were paired
+	err   error // the error, including io.EOF, that follows the pieces in ahead
+}
+
+func (s *sink) close() {
+	s.keys.close()
+	s.headers.close()
+	s.lead.close()
+}
+
+// unequalError reports that a companion has more or fewer rows than the file of values.
+type unequalError struct{ error }
+
+// fill first reads a sample ahead. If a row is missing in one file, nobody knows which, so a small file must fail before
+// any of its rows is used.
+func (s *sink) fill(p *Piece) error {
+	for size := 0; !s.begun && s.err == nil && size < sampleBytes; {
+		next := new(Piece)
+		if s.err = s.pair(next); len(next.rows) > 0 {
+			s.ahead, size = append(s.ahead, next), size+len(next.text)+len(next.rows)
+		}
+		if errors.As(s.err, new(unequalError)) {
+			s.ahead = nil
+		}
+	}
+	if s.begun = true; len(s.ahead) > 0 {
+		*p = *s.ahead[0]
+		s.ahead = slices.Delete(s.ahead, 0, 1)
+		return nil
+	}
+	if s.err != nil {
+		return s.err
+	}
+	if s.err = s.pair(p); errors.As(s.err, new(unequalError)) {
+		s.err = fmt.Errorf("%w, so earlier rows may have got the keys or headers of other rows", s.err)
+	} else if len(p.rows) > 0 {
+		return nil
+	}
+	return s.err
+}
+
+// pair fills p with values, and gives each its record. If it fails, p has the rows before the fault.
+func (s *sink) pair(p *Piece) error {
+	if err := s.values(p); err != nil {
+		if p.rows = p.rows[:0]; err == io.EOF {
+			return s.end()
+		}
+		return err
+	}
+	all := make([]kgo.Record, len(p.rows))
+	for i := range p.rows {
+		raw := &p.rows[i]
+		if s.lead != nil {
+			all[i].Key = raw.record.Key
+		}
+		raw.record, all[i].Partition = &all[i], records.AnyPartition
+		for _, c := range [...]*companion{s.keys, s.headers} {
+			if err := c.addTo(raw); err != nil {
+				if p.rows = p.rows[:i]; err == io.EOF {
+					return unequalError{fmt.Errorf("row %d is missing in %s, which has fewer rows", s.rows+1, c.name)}
+				}
+				return err
+			}
+		}
+		s.rows++
+	}
+	return nil
+}
+
+// end returns io.EOF if the companions end with the values.
+func (s *sink) end() error {
+	for _, c := range [...]*companion{s.keys, s.headers} {
+		if c == nil {
+			continue
+		}
+		if _, err := c.next(); err == nil {
+			return unequalError{fmt.Errorf("it ends after row %d, but %s has more rows", s.rows, c.name)}
+		} else if err != io.EOF {
+			return err
+		}
+	}
+	return io.EOF
+}
+
+// decodeSinkValue extends the decoding of the file's format, so that it also sets the record's value.
+func (r *Reader) decodeSinkValue(decode func(*Piece, *rawRow, *Row) error) func(*Piece, *rawRow, *Row) error {
+	fields := newPicker(r.options.Fields)
+	return func(p *Piece, raw *rawRow, row *Row) (err error) {
+		if err := decode(p, raw, row); err != nil {
+			return err
+		}
+		if r.Format == Avro && raw.text[0] != '{' {
+			err = fields.pickInValue(contentOf(raw), row)
+		}
+		row.Record.Value = row.Value
+		return err
+	}
+}
