@@ -125,7 +125,7 @@ func (s *Store) Get(ctx context.Context, key string, position int64, dst []byte)
 // Stat implements objectstore.Bucket.
 func (s *Store) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, error) {
 	if object := s.count(objectstore.OpStat, key, 0, 0); object != nil {
-		return objectstore.ObjectInfo{Key: key, Size: object.size}, nil
+		return objectstore.ObjectInfo{Key: key, Size: object.size, ETag: "made-up"}, nil
 	}
 	return s.Memory.Stat(ctx, key)
 }
@@ -153,7 +153,7 @@ func (s *Store) List(ctx context.Context, prefix, after string, visit func(objec
 	s.mu.Lock()
 	for key, object := range s.madeUp {
 		if strings.HasPrefix(key, prefix) && key > after {
-			found = append(found, objectstore.ObjectInfo{Key: key, Size: object.size})
+			found = append(found, objectstore.ObjectInfo{Key: key, Size: object.size, ETag: "made-up"})
 		}
 	}
 	s.mu.Unlock()

@@ -57,6 +57,7 @@ type Connect func(ctx context.Context, location storeurl.URL, setup Setup) (Back
 type Setup struct {
 	Dependencies
 	ReadOnly bool
+	Foreign  bool     // see OpenForeign
 	Retrier  *Retrier // retries individual requests within an operation, such as upload parts and listing pages
 	Limiter  *Limiter
 	Metrics  *Metrics

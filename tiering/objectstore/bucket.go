@@ -40,6 +40,9 @@ type Bucket interface {
 type ObjectInfo struct {
 	Key  string
 	Size int64 // in bytes
+	// ETag changes when the object gets other content. It is never empty, and is the same from List and Stat. It is the
+	// generation in Google Cloud Storage, and the size and modification time of a file. See WithETag.
+	ETag string
 }
 
 // PutOptions describes the object that Put writes.

@@ -26,6 +26,8 @@ var (
 	ErrLocked = errors.New("object is locked")
 	// ErrInvalidKey means that a key breaks the rules of CheckKey, or a further rule of the backend.
 	ErrInvalidKey = errors.New("invalid key")
+	// ErrChanged means that an object does not have the ETag that WithETag demands.
+	ErrChanged = errors.New("object has changed")
 	// ErrChecksum means that an uploaded body does not match its declared checksum.
 	ErrChecksum = errors.New("checksum mismatch")
 )

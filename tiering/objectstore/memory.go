@@ -9,14 +9,17 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Memory is an in-memory Bucket, mainly for tests and simulations. Wrap it in objectstoretest.Faulty to inject faults.
 type Memory struct {
 	mu      sync.Mutex // guards the fields below
 	objects map[string][]byte
+	etags   map[string]string
 	dirs    map[string]int // how many objects lie below each directory
 	history memoryHistory
 }
@@ -25,14 +28,15 @@ var _ Bucket = (*Memory)(nil)
 
 // NewMemory makes an empty bucket.
 func NewMemory() *Memory {
-	return &Memory{objects: map[string][]byte{}, dirs: map[string]int{}}
+	return &Memory{objects: map[string][]byte{}, etags: map[string]string{}, dirs: map[string]int{}}
 }
 
 // Clone copies the bucket as it is at this instant. Objects are immutable, so they are shared.
 func (m *Memory) Clone() *Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &Memory{objects: maps.Clone(m.objects), dirs: maps.Clone(m.dirs), history: m.history.clone()}
+	return &Memory{objects: maps.Clone(m.objects), etags: maps.Clone(m.etags), dirs: maps.Clone(m.dirs),
+		history: m.history.clone()}
 }
 
 // String lists the bucket, one object a line: key, size and checksum.
@@ -107,7 +111,7 @@ func (m *Memory) set(key string, object []byte) {
 			m.dirs[dir]++
 		}
 	}
-	m.objects[key] = object
+	m.objects[key], m.etags[key] = object, strconv.FormatUint(uint64(crc32.Checksum(object, Castagnoli)), 16)
 }
 
 // checkDirs rejects a key that is a directory of another key, or is below another key.
@@ -131,7 +135,10 @@ func (m *Memory) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	if len(dst) == 0 {
 		return 0, nil
 	}
-	object, err := m.object(ctx, OpGet, key)
+	object, etag, err := m.object(ctx, OpGet, key)
+	if err == nil {
+		err = CheckETag(ctx, m.name(), key, etag, time.Time{})
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -147,24 +154,24 @@ func (m *Memory) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 	if err := CheckGet(OpStat, m.name(), key, 0); err != nil {
 		return ObjectInfo{}, err
 	}
-	object, err := m.object(ctx, OpStat, key)
+	object, etag, err := m.object(ctx, OpStat, key)
 	if err != nil {
 		return ObjectInfo{}, err
 	}
-	return ObjectInfo{Key: key, Size: int64(len(object))}, nil
+	return ObjectInfo{Key: key, Size: int64(len(object)), ETag: etag}, nil
 }
 
-func (m *Memory) object(ctx context.Context, operation Operation, key string) ([]byte, error) {
+func (m *Memory) object(ctx context.Context, operation Operation, key string) (_ []byte, etag string, _ error) {
 	if err := ctx.Err(); err != nil {
-		return nil, m.failure(operation, key, nil, err)
+		return nil, "", m.failure(operation, key, nil, err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	object, exists := m.objects[key]
 	if !exists {
-		return nil, m.failure(operation, key, ErrNotFound, nil)
+		return nil, "", m.failure(operation, key, ErrNotFound, nil)
 	}
-	return object, nil
+	return object, m.etags[key], nil
 }
 
 // List implements Bucket. It lists the bucket as it was at the call.
@@ -186,7 +193,7 @@ func (m *Memory) snapshot(prefix, startAfter string) []ObjectInfo {
 	var infos []ObjectInfo
 	for key, object := range m.objects {
 		if strings.HasPrefix(key, prefix) && key > startAfter {
-			infos = append(infos, ObjectInfo{Key: key, Size: int64(len(object))})
+			infos = append(infos, ObjectInfo{Key: key, Size: int64(len(object)), ETag: m.etags[key]})
 		}
 	}
 	slices.SortFunc(infos, func(a, b ObjectInfo) int { return strings.Compare(a.Key, b.Key) })
@@ -212,6 +219,7 @@ func (m *Memory) Delete(ctx context.Context, keys ...string) error {
 		m.history.add(key, Noncurrent, m.objects[key])
 		m.history.add(key, DeleteMarker, nil)
 		delete(m.objects, key)
+		delete(m.etags, key)
 		for _, dir := range Parents(key) {
 			if m.dirs[dir]--; m.dirs[dir] == 0 {
 				delete(m.dirs, dir)

@@ -43,7 +43,8 @@ func (p *Prefixed) Stat(ctx context.Context, key string) (ObjectInfo, error) {
 	if err != nil {
 		return ObjectInfo{}, err
 	}
-	return ObjectInfo{Key: key, Size: info.Size}, nil
+	info.Key = key
+	return info, nil
 }
 
 // List implements Bucket.
@@ -52,7 +53,8 @@ func (p *Prefixed) List(ctx context.Context, prefix, startAfter string, visit fu
 		startAfter = p.dir + startAfter
 	}
 	return p.bucket.List(ctx, p.dir+prefix, startAfter, func(info ObjectInfo) error {
-		return visit(ObjectInfo{Key: info.Key[len(p.dir):], Size: info.Size})
+		info.Key = info.Key[len(p.dir):]
+		return visit(info)
 	})
 }
 

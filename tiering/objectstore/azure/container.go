@@ -51,7 +51,7 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 		return nil, err
 	}
 	c.Client = remote.NewClient(setup, location, c.endpoint, remote.Service{
-		Fetch: c.fetchCredentials, Authorize: c.authorize, ParseError: parseError, RequestKind: requestKind,
+		Fetch: c.fetchCredentials, Authorize: c.authorize, ParseError: parseError, RequestKind: requestKind, ETag: "ETag",
 	})
 	return c, nil
 }
@@ -80,7 +80,7 @@ func (c *container) Get(ctx context.Context, key string, offset int64, dst []byt
 }
 
 func (c *container) Stat(ctx context.Context, key string) (info objectstore.ObjectInfo, err error) {
-	if err := objectstore.CheckGet(objectstore.OpStat, c.Label(), key, 0); err != nil {
+	if err := c.CheckRead(objectstore.OpStat, c.Label(), key, 0); err != nil {
 		return info, err
 	}
 	err = c.Do(ctx, c.head(key, func(_ context.Context, response *http.Response) error {
@@ -90,7 +90,8 @@ func (c *container) Stat(ctx context.Context, key string) (info objectstore.Obje
 		if response.ContentLength < 0 {
 			return fmt.Errorf("the response has no Content-Length: %w", objectstore.ErrMisbehaves)
 		}
-		info = objectstore.ObjectInfo{Key: key, Size: response.ContentLength}
+		info = objectstore.ObjectInfo{Key: key, Size: response.ContentLength,
+			ETag: objectstore.ETag(response.Header.Get("ETag"), remote.Modified(response))}
 		return nil
 	}))
 	return info, err

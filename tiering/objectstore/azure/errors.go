@@ -53,6 +53,8 @@ func (c *container) Explain(err error, rights string) error {
 	switch {
 	case objectstore.StatusOf(err) == remote.StatusCredentials:
 		return fmt.Errorf("%w; use %s", err, credentialSources)
+	case response.Code == codeNoContainer && c.Foreign:
+		return fmt.Errorf("%w; correct the container's name or the account in the store's URL", err)
 	case response.Code == codeNoContainer:
 		return fmt.Errorf("%w; create the container (az storage container create --account-name %s --name %s), or "+
 			"correct the store's URL", err, c.account, c.name)

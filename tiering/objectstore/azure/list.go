@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/remote"
@@ -35,10 +36,12 @@ type blob struct {
 	IsCurrentVersion bool
 	Size             int64  `xml:"Properties>Content-Length"`
 	ResourceType     string `xml:"Properties>ResourceType"` // only in a hierarchical namespace
+	ETag             string `xml:"Properties>Etag"`
+	IsFolder         string `xml:"Metadata>hdi_isfolder"` // "true" for the directories of Hadoop and of Data Lake Storage
 }
 
 func (b blob) info() objectstore.ObjectInfo {
-	return objectstore.ObjectInfo{Key: b.Name.Text, Size: b.Size}
+	return objectstore.ObjectInfo{Key: b.Name.Text, Size: b.Size, ETag: objectstore.ETag(b.ETag, time.Time{})}
 }
 
 // pager returns a Pager that lists the blobs under prefix. If start begins with prefix, the listing begins at that key
@@ -60,6 +63,13 @@ func (c *container) pager(prefix, start, include, size string) remote.Pager[blob
 			Operation: objectstore.OpList, Key: prefix, Method: http.MethodGet, URL: c.url("", remote.Query(query)),
 			Read: remote.Decode(xml.Unmarshal, &page),
 		})
+		for i := 0; c.Foreign && i < len(page.Blobs); i++ {
+			if name := &page.Blobs[i].Name; name.Encoded {
+				if text, err := url.PathUnescape(name.Text); err == nil {
+					name.Text, name.Encoded = text, false
+				}
+			}
+		}
 		return slices.DeleteFunc(page.Blobs, func(b blob) bool { return b.Name.Encoded }), page.NextMarker, err
 	}
 }
@@ -90,6 +100,9 @@ func (c *container) Traits() objectstore.Traits {
 
 func (c *container) List(ctx context.Context, prefix, startAfter string, visit remote.Visitor) error {
 	return c.ListInOrder(ctx, prefix, startAfter, visit, func(visit remote.Visitor) error {
+		if c.Foreign {
+			return c.listForeign(ctx, prefix, visit)
+		}
 		switch namespace, err := c.findNamespace(ctx, prefix); namespace {
 		case unknownNamespace:
 			return err
@@ -98,6 +111,17 @@ func (c *container) List(ctx context.Context, prefix, startAfter string, visit r
 		}
 		return remote.EachEntry(ctx, c.Client, prefix, c.pager(prefix, startAfter, "", remote.PageSize(ctx)),
 			func(b blob) error { return visit(b.info()) })
+	})
+}
+
+// listForeign visits the blobs under prefix that are not directories, in the order of the store.
+func (c *container) listForeign(ctx context.Context, prefix string, visit remote.Visitor) error {
+	pager := c.pager(prefix, "", "metadata", remote.PageSize(ctx))
+	return remote.EachEntry(ctx, c.Client, prefix, pager, func(b blob) error {
+		if b.ResourceType == "directory" || strings.EqualFold(b.IsFolder, "true") {
+			return nil
+		}
+		return visit(b.info())
 	})
 }
 

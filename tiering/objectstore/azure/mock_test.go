@@ -101,6 +101,7 @@ func (m *mock) serve(w http.ResponseWriter, r *http.Request, body []byte) (statu
 		return 409, "BlobArchived"
 	case r.Method != http.MethodDelete:
 		w.Header().Set(scopeHeader, found.Encryption)
+		w.Header().Set("ETag", `"0x`+found.ID+`"`)
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(found.Data))
 	case m.Locked:
 		return 409, "BlobImmutableDueToLegalHold"
@@ -145,10 +146,10 @@ func (m *mock) put(r *http.Request, key string, body []byte) (int, string) {
 
 func (m *mock) list(w io.Writer, query url.Values) {
 	page, next := m.Page(query.Get("prefix"), query.Get("startFrom"), query.Get("marker"), strings.Contains(query.Get("include"), "versions"))
-	entry := func(name, fields string, size int, kind string) {
+	entry := func(name, fields string, size int, id, kind string) {
 		fmt.Fprint(w, "<Blob><Name>")
 		xml.EscapeText(w, []byte(name))
-		fmt.Fprintf(w, "</Name>%s<Properties><Content-Length>%d</Content-Length>", fields, size)
+		fmt.Fprintf(w, "</Name>%s<Properties><Content-Length>%d</Content-Length><Etag>0x%s</Etag>", fields, size, id)
 		if m.hierarchical {
 			fmt.Fprintf(w, "<ResourceType>%s</ResourceType>", kind)
 		}
@@ -163,17 +164,17 @@ func (m *mock) list(w io.Writer, query url.Values) {
 	for _, g := range page {
 		fields := ""
 		if m.hierarchical {
-			entry(path.Dir(g.Key), "", 0, "directory")
+			entry(path.Dir(g.Key), "", 0, "0", "directory")
 		}
 		if m.snapshots[g.Key] && strings.Contains(query.Get("include"), "snapshots") {
-			entry(g.Key, "<Snapshot>"+snapshotTime+"</Snapshot>", 1, "file")
+			entry(g.Key, "<Snapshot>"+snapshotTime+"</Snapshot>", 1, g.ID, "file")
 		}
 		if m.Versioned {
 			if fields = "<VersionId>" + g.ID + "</VersionId>"; g.Current {
 				fields += "<IsCurrentVersion>true</IsCurrentVersion>"
 			}
 		}
-		entry(g.Key, fields, len(g.Data), "file")
+		entry(g.Key, fields, len(g.Data), g.ID, "file")
 	}
 	fmt.Fprintf(w, "</Blobs><NextMarker>%s</NextMarker></EnumerationResults>", next)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -140,6 +141,9 @@ func (d *Directory) Get(ctx context.Context, key string, offset int64, dst []byt
 		return 0, nil
 	}
 	info, err := d.stat(ctx, objectstore.OpGet, key)
+	if err == nil {
+		err = objectstore.CheckETag(ctx, d.name(), key, info.ETag, time.Time{})
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -179,7 +183,7 @@ func (d *Directory) stat(
 	if err != nil {
 		return objectstore.ObjectInfo{}, d.failure(operation, key, err)
 	}
-	return objectstore.ObjectInfo{Key: key, Size: info.Size()}, nil
+	return objectstore.ObjectInfo{Key: key, Size: info.Size(), ETag: objectstore.FileETag(info)}, nil
 }
 
 func (d *Directory) path(key string) string { return path.Join(d.dir, key) }

@@ -135,7 +135,7 @@ func (l *lister) listEntry(ctx context.Context, e entry) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	l.visitErr = l.visit(objectstore.ObjectInfo{Key: e.key, Size: e.info.Size()})
+	l.visitErr = l.visit(objectstore.ObjectInfo{Key: e.key, Size: e.info.Size(), ETag: objectstore.FileETag(e.info)})
 	return l.visitErr
 }
 

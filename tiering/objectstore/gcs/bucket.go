@@ -35,6 +35,10 @@ type object struct {
 	TimeDeleted                  string // set if the generation is noncurrent
 }
 
+func (o object) info() objectstore.ObjectInfo {
+	return objectstore.ObjectInfo{Key: o.Name, Size: o.Size, ETag: objectstore.ETag(o.Generation, time.Time{})}
+}
+
 // Connect implements objectstore.Connect for gs:// URLs.
 func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	parameters := location.Query()
@@ -63,7 +67,7 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 	}
 	b.Client = remote.NewClient(setup, location, b.endpoint, remote.Service{
 		Fetch: b.fetchCredentials, Authorize: authorize, ParseError: parseError, RequestKind: requestKind,
-		StoredEncoding: "X-Goog-Stored-Content-Encoding",
+		StoredEncoding: "X-Goog-Stored-Content-Encoding", ETag: "X-Goog-Generation",
 	})
 	return b, nil
 }
@@ -95,7 +99,7 @@ func (b *bucket) Get(ctx context.Context, key string, offset int64, dst []byte) 
 }
 
 func (b *bucket) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, error) {
-	if err := objectstore.CheckGet(objectstore.OpStat, b.Label(), key, 0); err != nil {
+	if err := b.CheckRead(objectstore.OpStat, b.Label(), key, 0); err != nil {
 		return objectstore.ObjectInfo{}, err
 	}
 	var found object
@@ -103,7 +107,7 @@ func (b *bucket) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, 
 	if err == nil && found.Name != key {
 		err = fmt.Errorf("the response does not describe the object: %w", objectstore.ErrMisbehaves)
 	}
-	return objectstore.ObjectInfo{Key: found.Name, Size: found.Size}, b.Failure(ctx, objectstore.OpStat, key, err)
+	return found.info(), b.Failure(ctx, objectstore.OpStat, key, err)
 }
 
 func (b *bucket) metadata(key string, into *object) remote.Request {

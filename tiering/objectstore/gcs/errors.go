@@ -51,6 +51,8 @@ func (b *bucket) Explain(err error, rights string) error {
 	switch response := remote.ResponseOf(err); {
 	case objectstore.StatusOf(err) == remote.StatusCredentials:
 		return fmt.Errorf("%w; use %s", err, credentialSources)
+	case response.Status == http.StatusNotFound && !errors.Is(err, objectstore.ErrNotFound) && b.Foreign:
+		return fmt.Errorf("%w; correct the bucket's name in the store's URL", err)
 	case response.Status == http.StatusNotFound && !errors.Is(err, objectstore.ErrNotFound):
 		return fmt.Errorf("%w; create the bucket (gcloud storage buckets create gs://%s), or correct the store's URL", err,
 			b.name)

@@ -40,7 +40,7 @@ func (b *bucket) pager(prefix, start string, versions bool) remote.Pager[object]
 func (b *bucket) List(ctx context.Context, prefix, startAfter string, visit remote.Visitor) error {
 	return b.ListInOrder(ctx, prefix, startAfter, visit, func(visit remote.Visitor) error {
 		return remote.EachEntry(ctx, b.Client, prefix, b.pager(prefix, startAfter, false), func(o object) error {
-			return visit(objectstore.ObjectInfo{Key: o.Name, Size: o.Size})
+			return visit(o.info())
 		})
 	})
 }

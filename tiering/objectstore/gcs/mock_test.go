@@ -121,6 +121,7 @@ func (m *mock) serve(w http.ResponseWriter, r *http.Request, body []byte) (statu
 	case found == nil:
 		return 404, "No such object: box/" + key
 	case query.Get("alt") == "media":
+		w.Header().Set("X-Goog-Generation", found.ID)
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(found.Data))
 	case r.Method == http.MethodGet:
 		json.NewEncoder(w).Encode(describe(found))

@@ -32,6 +32,7 @@ func Run(t *testing.T, newBucket NewBucket) {
 	}{
 		{"an object reads back as it was put", readsBack},
 		{"a second put replaces the object, longer or shorter", overwrites},
+		{"the ETag tells the versions of an object apart", etags},
 		{"ranges are exact, also at the end and past it", ranges},
 		{"a missing object is ErrNotFound and nothing else", missing},
 		{"keys and sizes that some store refuses are refused by all", rejections},
@@ -96,6 +97,30 @@ func overwrites(t *testing.T, bucket objectstore.Bucket) {
 		wantObject(t, bucket, "folder/key", []byte(text))
 	}
 	wantList(t, bucket, "", "", "folder/key")
+}
+
+func etags(t *testing.T, bucket objectstore.Bucket) {
+	previous := ""
+	for _, text := range []string{"first", "the second one"} {
+		put(t, bucket, "key", []byte(text))
+		info, err := bucket.Stat(t.Context(), "key")
+		must(t, err)
+		var listed objectstore.ObjectInfo
+		must(t, bucket.List(t.Context(), "", "", func(object objectstore.ObjectInfo) error {
+			listed = object
+			return nil
+		}))
+		if info.ETag == "" || info.ETag == previous || listed != info {
+			t.Errorf("stat %+v, listed %+v, previous ETag %q", info, listed, previous)
+		}
+		_, err = bucket.Get(objectstore.WithETag(t.Context(), info.ETag), "key", 1, make([]byte, 2))
+		must(t, err)
+		n, err := bucket.Get(objectstore.WithETag(t.Context(), previous), "key", 1, make([]byte, 2))
+		if previous != "" && (n > 0 || !errors.Is(err, objectstore.ErrChanged)) {
+			t.Errorf("get with the previous ETag: %d bytes, %v", n, err)
+		}
+		previous = info.ETag
+	}
 }
 
 func ranges(t *testing.T, bucket objectstore.Bucket) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"time"
 
@@ -73,8 +74,18 @@ func Properties(ctx context.Context, url string) (map[string]string, error) {
 
 // ForCommand is ForReading for a program that has no log or metrics. The caller closes the store.
 func ForCommand(ctx context.Context, url string) (*objectstore.Store, error) {
-	return ForReading(ctx, url, objectstore.Dependencies{
+	return ForReading(ctx, url, commandDependencies(nil))
+}
+
+// Foreign is objectstore.OpenForeign for any kind of store, and a program that has no log or metrics. transport may be
+// nil. The caller closes the store.
+func Foreign(ctx context.Context, url string, transport http.RoundTripper) (*objectstore.Store, error) {
+	return objectstore.OpenForeign(ctx, connect, url, commandDependencies(transport))
+}
+
+func commandDependencies(transport http.RoundTripper) objectstore.Dependencies {
+	return objectstore.Dependencies{
 		Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(), FS: vfs.OS(),
-		Rand: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid()))),
-	})
+		Rand: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid()))), Transport: transport,
+	}
 }

@@ -37,6 +37,8 @@ type Service struct {
 	RequestKind func(*http.Request) string
 	// StoredEncoding names the header with an object's stored encoding, if the service decompresses objects.
 	StoredEncoding string
+	// ETag names the header of a download that corresponds to objectstore.ObjectInfo.ETag.
+	ETag string
 }
 
 // Client sends the requests of a back end. It does not follow redirects from the store.

@@ -20,7 +20,7 @@ import (
 
 // GetRange implements Bucket.Get for the object at a URL.
 func (c *Client) GetRange(ctx context.Context, url, key string, offset int64, dst []byte) (n int, err error) {
-	if err := objectstore.CheckGet(objectstore.OpGet, c.label, key, offset); err != nil || len(dst) == 0 {
+	if err := c.CheckRead(objectstore.OpGet, c.label, key, offset); err != nil || len(dst) == 0 {
 		return 0, err
 	}
 	end := offset + int64(len(dst))
@@ -32,6 +32,10 @@ func (c *Client) GetRange(ctx context.Context, url, key string, offset int64, ds
 			if !decompressed && response.Header.Get(c.service.StoredEncoding) == "gzip" {
 				decompressed = true
 				return nil
+			}
+			etag := response.Header.Get(c.service.ETag)
+			if err := objectstore.CheckETag(ctx, c.label, key, etag, Modified(response)); err != nil {
+				return err
 			}
 			length, err := rangeLength(response, offset, end)
 			for int64(n) < length && err == nil {
@@ -58,6 +62,12 @@ func (c *Client) GetRange(ctx context.Context, url, key string, offset int64, ds
 		err = objectstore.PastEnd(c.label, key, end, offset+int64(n))
 	}
 	return n, err
+}
+
+// Modified returns the time in a response's Last-Modified header, or the zero time.
+func Modified(response *http.Response) time.Time {
+	modified, _ := http.ParseTime(response.Header.Get("Last-Modified"))
+	return modified
 }
 
 // rangeLength returns how many bytes of the requested range [offset, end) exist in the object, according to the
@@ -138,20 +148,20 @@ func Owns(prefix, key string) bool {
 // Visitor is the callback that Bucket.List calls for each object.
 type Visitor = func(objectstore.ObjectInfo) error
 
-// ListInOrder implements Bucket.List on top of a back end's raw listing, list. It skips empty objects, keys up to
-// startAfter and keys that Owns rejects, and fails if the remaining keys are not in ascending order.
+// ListInOrder implements Bucket.List on top of a back end's raw listing, list. It skips keys up to startAfter and
+// what Lists rejects. Unless the store is foreign, it fails if the remaining keys are not in ascending order.
 func (c *Client) ListInOrder(
 	ctx context.Context, prefix, startAfter string, visit Visitor, list func(Visitor) error,
 ) error {
-	if err := objectstore.CheckPrintable(prefix + startAfter); err != nil {
+	if err := c.CheckList(prefix, startAfter); err != nil {
 		return c.Failure(ctx, objectstore.OpList, prefix, err)
 	}
 	previous := ""
 	return objectstore.IgnoreSkipAll(list(func(object objectstore.ObjectInfo) error {
-		if !Owns(prefix, object.Key) || object.Size == 0 || object.Key <= startAfter {
+		if !strings.HasPrefix(object.Key, prefix) || !c.Lists(object) || object.Key <= startAfter {
 			return nil
 		}
-		if object.Key <= previous {
+		if object.Key <= previous && !c.Foreign {
 			return c.Failure(ctx, objectstore.OpList, prefix,
 				fmt.Errorf("it lists %s after %s: %w", object.Key, previous, objectstore.ErrMisbehaves))
 		}

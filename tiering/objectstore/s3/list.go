@@ -8,9 +8,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// List implements Bucket. It skips objects that firn cannot have written: empty ones, and those with invalid keys.
+// List implements Bucket. It skips the objects that objectstore.Setup.Lists rejects.
 func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(objectstore.ObjectInfo) error) error {
-	if objectstore.CheckPrintable(prefix) != nil || objectstore.CheckPrintable(startAfter) != nil {
+	if s.setup.CheckList(prefix, startAfter) != nil {
 		return s.failure(ctx, objectstore.OpList, prefix, objectstore.ErrInvalidKey)
 	}
 	after, byDirectory := startAfter, s.traffic.product() == seaweedFS
@@ -37,7 +37,7 @@ func (s *S3) List(ctx context.Context, prefix, startAfter string, visit func(obj
 					previous)
 			}
 			previous = object.Key
-			if objectstore.CheckKey(object.Key) != nil || object.Size == 0 {
+			if !s.setup.Lists(object) {
 				continue
 			}
 			if err := visit(object); err != nil {

@@ -133,7 +133,12 @@ func (s *S3) Explain(err error, rights string) error {
 	if err = s.connection.NoteSkew(err, codeOf(err) == codeSkewed, s.place); err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w%s", err, s.advice(err, rights))
+	advice := s.advice(err, rights)
+	if s.setup.Foreign { // the URL does not come from the setting, and a new bucket would have nothing to read
+		advice = strings.NewReplacer(" (firn.object.store)", "", "create the bucket or correct its", "correct the bucket's").
+			Replace(advice)
+	}
+	return fmt.Errorf("%w%s", err, advice)
 }
 
 // advice returns text to append to err that tells the operator what to do, or "". rights describes the required

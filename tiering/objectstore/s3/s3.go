@@ -96,7 +96,7 @@ func (s *S3) statusOf(err error) int {
 
 // Get implements Bucket.
 func (s *S3) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
-	if err := objectstore.CheckGet(objectstore.OpGet, s.name(), key, offset); err != nil {
+	if err := s.setup.CheckRead(objectstore.OpGet, s.name(), key, offset); err != nil {
 		return 0, err
 	}
 	if len(dst) == 0 {
@@ -134,6 +134,9 @@ func (s *S3) get(ctx context.Context, watch *remote.Progress, key string, offset
 		return 0, err
 	}
 	defer body.Close()
+	if err := objectstore.CheckETag(ctx, s.name(), key, body.etag, body.modified); err != nil {
+		return 0, err
+	}
 	coming := body.size
 	if !body.ranged && (offset > 0 || coming > int64(len(dst))) {
 		return 0, s.misbehaves(objectstore.OpGet, key, "it ignores ranges and sends the whole object")
@@ -164,7 +167,7 @@ func errCut(got, announced int64) error {
 
 // Stat implements Bucket.
 func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, error) {
-	if err := objectstore.CheckGet(objectstore.OpStat, s.name(), key, 0); err != nil {
+	if err := s.setup.CheckRead(objectstore.OpStat, s.name(), key, 0); err != nil {
 		return objectstore.ObjectInfo{}, err
 	}
 	var head objectHead
@@ -187,7 +190,7 @@ func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, erro
 			return objectstore.ObjectInfo{}, err
 		}
 	}
-	return objectstore.ObjectInfo{Key: key, Size: head.size}, nil
+	return objectstore.ObjectInfo{Key: key, Size: head.size, ETag: head.etag}, nil
 }
 
 // maxKeysPerDelete is S3's limit on the keys in one multi-object delete.

@@ -70,13 +70,16 @@ type payload struct {
 // objectBody is the body of a GET response: a whole object or a range of it.
 type objectBody struct {
 	io.ReadCloser
-	size   int64 // length announced by the response
-	ranged bool  // true if the response has a Content-Range header
+	size     int64 // length announced by the response
+	ranged   bool  // true if the response has a Content-Range header
+	etag     string
+	modified time.Time
 }
 
 // objectHead is the metadata of an object.
 type objectHead struct {
 	size      int64
+	etag      string // see objectstore.ObjectInfo
 	upload    string // name of the multipart upload that created the object, or ""; see uploadName
 	encrypted string // the server-side encryption mode: sseS3, sseKMS, sseC or empty
 }

@@ -196,7 +196,7 @@ func (a *awsSDK) getObject(ctx context.Context, key string, first, last int64, s
 		return objectBody{}, err
 	}
 	return objectBody{ReadCloser: output.Body, size: aws.ToInt64(output.ContentLength),
-		ranged: output.ContentRange != nil}, nil
+		ranged: output.ContentRange != nil, etag: aws.ToString(output.ETag), modified: aws.ToTime(output.LastModified)}, nil
 }
 
 func (a *awsSDK) headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error) {
@@ -205,6 +205,7 @@ func (a *awsSDK) headObject(ctx context.Context, key string, sse sseHeaders) (ob
 		return objectHead{}, err
 	}
 	head := objectHead{size: aws.ToInt64(output.ContentLength),
+		etag:      objectstore.ETag(aws.ToString(output.ETag), aws.ToTime(output.LastModified)),
 		encrypted: modeOf(string(output.ServerSideEncryption), aws.ToString(output.SSECustomerAlgorithm))}
 	for name, value := range output.Metadata {
 		if strings.EqualFold(name, uploadName) {
@@ -239,7 +240,8 @@ func (a *awsSDK) listObjects(ctx context.Context, prefix, after, cursor string) 
 		if err != nil {
 			return objectPage{}, err
 		}
-		page.objects = append(page.objects, objectstore.ObjectInfo{Key: key, Size: aws.ToInt64(object.Size)})
+		page.objects = append(page.objects, objectstore.ObjectInfo{Key: key, Size: aws.ToInt64(object.Size),
+			ETag: objectstore.ETag(aws.ToString(object.ETag), aws.ToTime(object.LastModified))})
 	}
 	return page, nil
 }

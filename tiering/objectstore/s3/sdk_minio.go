@@ -232,12 +232,14 @@ func (m *minioSDK) getObject(ctx context.Context, key string, first, last int64,
 	if err != nil {
 		return objectBody{}, err
 	}
-	return objectBody{ReadCloser: body, size: info.Size, ranged: header.Get("Content-Range") != ""}, nil
+	return objectBody{ReadCloser: body, size: info.Size, ranged: header.Get("Content-Range") != "",
+		etag: header.Get("ETag"), modified: info.LastModified}, nil
 }
 
 func (m *minioSDK) headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error) {
 	info, err := m.client.StatObject(ctx, m.bucket, key, minio.StatObjectOptions{ServerSideEncryption: minioSSE(sse)})
 	return objectHead{size: info.Size, upload: info.UserMetadata[uploadName],
+		etag:      objectstore.ETag(info.ETag, info.LastModified),
 		encrypted: modeOf(info.Metadata.Get(sseHeader), info.Metadata.Get(customerAlgorithmHeader))}, err
 }
 
@@ -260,7 +262,8 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 		if object.Err != nil {
 			return objectPage{}, object.Err
 		}
-		page.objects = append(page.objects, objectstore.ObjectInfo{Key: object.Key, Size: object.Size})
+		page.objects = append(page.objects, objectstore.ObjectInfo{Key: object.Key, Size: object.Size,
+			ETag: objectstore.ETag(object.ETag, object.LastModified)})
 		if len(page.objects) == size {
 			page.more, page.cursor = true, object.Key
 			break

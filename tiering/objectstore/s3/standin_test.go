@@ -144,6 +144,8 @@ func (s *standIn) serve(request *http.Request, body []byte) *http.Response {
 // lastModified is when everything was stored; a library will not do without.
 const lastModified = "Mon, 02 Jan 2006 15:04:05 GMT"
 
+func etagOf(object []byte) string { return fmt.Sprintf(`"%08x"`, crc32.ChecksumIEEE(object)) }
+
 func checksumHeader(body []byte) string {
 	crc := crc32.Checksum(body, objectstore.Castagnoli)
 	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))
@@ -175,6 +177,7 @@ func (s *standIn) serveObject(request *http.Request, key string, body []byte) *h
 		maps.Copy(response.Header, s.metadata[key])
 		response.ContentLength = int64(len(object))
 		response.Header.Set("Content-Length", strconv.Itoa(len(object)))
+		response.Header.Set("ETag", etagOf(object))
 		response.Header.Set("Last-Modified", lastModified)
 		return response
 	}
@@ -188,6 +191,7 @@ func (s *standIn) serveObject(request *http.Request, key string, body []byte) *h
 	part := object[first:min(last+1, len(object))]
 	response := answer(http.StatusPartialContent, string(part))
 	response.Header.Set("Content-Length", strconv.Itoa(len(part)))
+	response.Header.Set("ETag", etagOf(object))
 	response.Header.Set("Last-Modified", lastModified)
 	response.Header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", first, first+len(part)-1, len(object)))
 	return response
@@ -230,7 +234,8 @@ func (s *standIn) list(prefix, after string, as spelling) *http.Response {
 			truncated = true
 			break
 		}
-		fmt.Fprintf(&text, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", as.key(key), len(s.objects[key]))
+		fmt.Fprintf(&text, "<Contents><Key>%s</Key><Size>%d</Size><ETag>%s</ETag></Contents>", as.key(key), len(s.objects[key]),
+			etagOf(s.objects[key]))
 		count, last = count+1, key
 	}
 	if truncated {
