@@ -175,6 +175,7 @@ var imports = []importRow{
 		packages: "tiering/objectstore/...", may: "tiering/objectstore tiering/objectstore/remote",
 		testsMay: "tiering/objectstore/...", never: pebbleAndRaft,
 	},
+	{packages: "table/archive", may: "tiering/objectstore tiering/objectstore/open", never: pebbleAndRaft + " " + buckets + " github.com/spf13"},
 	{packages: "table/columns", never: "github.com/parquet-go net os"},
 	{packages: "table/rowfile", may: "table/columns table/typed", never: "net github.com/spf13"},
 	{
