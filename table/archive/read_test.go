@@ -86,8 +86,8 @@ func readColumns(t *testing.T, content Content, data []byte, groupBytes, columns
 			for column := range columns {
 				read(group+column*columnBytes+done, min(pageBytes, columnBytes-100-done))
 			}
+			between()
 		}
-		between()
 	}
 }
 
@@ -107,16 +107,19 @@ func TestReadAtDownloadsInterleavedColumnsAboutOnce(t *testing.T) {
 				defer FetchAhead(t.Context(), files)()
 			}
 			content := opened(t, files[0])
-			before, began, memory := heapBytes(), time.Now(), int64(0)
-			measured := 0
+			began, memory := time.Now(), int64(0)
 			readColumns(t, content, data, shape.groupBytes, shape.columns, shape.pageBytes, func() {
-				if measured++; measured < 4 {
-					memory = max(memory, heapBytes()-before)
+				held := int64(0)
+				for _, e := range content.(*objectContent).cache.extents {
+					if e.download != nil {
+						held += e.size()
+					}
 				}
+				memory = max(memory, held)
 			})
 			speed, usage := megabytesPerSecond(len(data), began), w.TakeUsage()
 			t.Logf("%+v: %d MB/s, %d MiB, %+v", shape, speed, memory/mib, usage)
-			if usage.Bytes > int64(len(data))*11/10 || speed < shape.speed || memory > cacheBytes+4*mib {
+			if usage.Bytes > int64(len(data))*11/10 || speed < shape.speed || memory > cacheBytes {
 				t.Fail()
 			}
 		})
@@ -254,11 +257,11 @@ func TestFetchAheadLeavesNoPauseBetweenObjects(t *testing.T) {
 		on(t, "azure", func(t *testing.T, w world) {
 			files := w.putMany(90*mib/size, make([]byte, size))
 			w.Latency = latency
-			before := heapBytes()
 			defer FetchAhead(t.Context(), files)()
 			time.Sleep(time.Second)
-			if memory := heapBytes() - before; memory > aheadBytes+2*mib {
-				t.Errorf("objects of %d bytes: %d bytes of memory", size, memory)
+			early := w.TakeUsage().Bytes
+			if early > aheadBytes {
+				t.Errorf("objects of %d bytes: %d bytes were fetched ahead", size, early)
 			}
 			var waited time.Duration
 			p := make([]byte, 64<<10)
@@ -273,7 +276,7 @@ func TestFetchAheadLeavesNoPauseBetweenObjects(t *testing.T) {
 				}
 				must(t, content.Close())
 			}
-			if usage := w.TakeUsage(); waited > 0 || usage.Bytes != int64(size*len(files)) {
+			if usage := w.TakeUsage(); waited > 0 || early+usage.Bytes != int64(size*len(files)) {
 				t.Errorf("objects of %d bytes: waited %s, %+v", size, waited, usage)
 			}
 		})
