@@ -39,6 +39,7 @@ func markersOf(request *kmsg.WriteTxnMarkersRequest) (markers []replica.Marker) 
 					TopicPartition: kafka.TopicPartition{Topic: topic.Topic, Partition: partition},
 					ProducerID:     asked.ProducerID, ProducerEpoch: asked.ProducerEpoch, Type: kind,
 					CoordinatorEpoch: asked.CoordinatorEpoch, TransactionVersion: asked.TransactionVersion,
+					RecordTime: wire.RecordTime(&asked.UnknownTags),
 				})
 			}
 		}

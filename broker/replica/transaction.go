@@ -53,6 +53,8 @@ type Marker struct {
 	// the epoch of the transaction's records, so a delayed marker cannot end the producer's next transaction (KIP-890,
 	// KIP-1228).
 	TransactionVersion int8
+	// RecordTime gives the marker the timestamp of storage.Log.MarkerTimestamp instead of the broker's time.
+	RecordTime bool
 }
 
 // WriteMarkers appends transaction markers and waits up to timeout for them to be committed. For each it returns nil or
@@ -128,7 +130,11 @@ func (m *Manager) appendMarker(marker *Marker) (CommitItem, error) {
 	if err := p.checkMarked(state, marker.ProducerID, kafka.ConcurrentTransactions); err != nil {
 		return CommitItem{}, err
 	}
-	batch := record.NewEndMarker(marker.ProducerID, marker.ProducerEpoch, log.NowMs(),
+	timestamp := log.NowMs()
+	if marker.RecordTime {
+		timestamp = min(timestamp, log.MarkerTimestamp(marker.ProducerID))
+	}
+	batch := record.NewEndMarker(marker.ProducerID, marker.ProducerEpoch, timestamp,
 		record.EndMarker{Type: marker.Type, CoordinatorEpoch: marker.CoordinatorEpoch})
 	appended, err := p.appendOwn(log, state, batch, storage.AppendOptions{TransactionVersion: marker.TransactionVersion})
 	return CommitItem{Partition: p, Offset: appended.RequiredOffset, LeaderEpoch: appended.LeaderEpoch}, err

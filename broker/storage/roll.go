@@ -27,6 +27,9 @@ func (l *Log) shouldRoll(pending pendingRun, next noted, now int64) bool {
 	if active.state.Size == 0 {
 		first = pending.firstTimestamp
 	}
+	if first == oldestMarkerTimestamp && active.state.MaxTimestamp <= first && next.maxTimestamp < 0 {
+		return true // a batch without timestamps would expire at once, together with such a marker
+	}
 	if l.config.Linked {
 		first = -1
 	}

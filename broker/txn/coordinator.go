@@ -44,6 +44,8 @@ type Marker struct {
 	// Version is the transaction protocol version. From version 2 on, a marker has a higher producer epoch than the
 	// transaction's records.
 	Version int16
+	// Imported is set if the transactional id belongs to `firn import` or `firn replay`.
+	Imported bool
 }
 
 // Markers writes the markers of a transaction to their partitions.

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -123,6 +124,7 @@ func (j job) markers(partitions []kafka.TopicPartition) []Marker {
 		markers[i] = Marker{
 			Partition: tp, Producer: j.transaction.Producer, Type: kind,
 			CoordinatorEpoch: j.shard.Epoch(), Version: j.transaction.Version,
+			Imported: strings.HasPrefix(j.id, kafka.ImportPrefix),
 		}
 	}
 	return markers

@@ -12,6 +12,8 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/txn"
+	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -77,6 +79,13 @@ func (m markers) Write(ctx context.Context, list []txn.Marker) []error {
 	return errs
 }
 
+// takesRecordTime reports whether a marker takes the timestamp of its producer's records, so that imported history
+// expires by its own time. Other applications may rely on markers to keep old records, as they do in Kafka.
+func (m markers) takesRecordTime(marker *txn.Marker) bool {
+	return marker.Imported && !kafka.IsInternalTopic(marker.Partition.Topic) &&
+		m.metadata.Image().Supports(feature.ImportMarkerTimes)
+}
+
 // writeHere writes the markers at the given indexes to local partitions.
 func (m markers) writeHere(ctx context.Context, list []txn.Marker, indexes []int, errs []error) {
 	converted := make([]replica.Marker, len(indexes))
@@ -86,7 +95,7 @@ func (m markers) writeHere(ctx context.Context, list []txn.Marker, indexes []int
 			TopicPartition: marker.Partition,
 			ProducerID:     marker.Producer.ID, ProducerEpoch: marker.Producer.Epoch,
 			Type: marker.Type, CoordinatorEpoch: int32(marker.CoordinatorEpoch),
-			TransactionVersion: int8(marker.Version),
+			TransactionVersion: int8(marker.Version), RecordTime: m.takesRecordTime(marker),
 		}
 	}
 	for n, err := range m.partitions.WriteMarkers(ctx, converted, markerTimeout) {
@@ -105,6 +114,9 @@ func (m markers) send(ctx context.Context, leader kafka.BrokerID, list []txn.Mar
 		marker.ProducerID, marker.ProducerEpoch = list[i].Producer.ID, list[i].Producer.Epoch
 		marker.Committed = list[i].Type == record.Commit
 		marker.CoordinatorEpoch, marker.TransactionVersion = int32(list[i].CoordinatorEpoch), int8(list[i].Version)
+		if m.takesRecordTime(&list[i]) {
+			wire.SetRecordTime(&marker.UnknownTags)
+		}
 		topic := kmsg.NewWriteTxnMarkersRequestMarkerTopic()
 		topic.Topic, topic.Partitions = list[i].Partition.Topic, []int32{list[i].Partition.Partition}
 		marker.Topics = append(marker.Topics, topic)
