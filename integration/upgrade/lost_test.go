@@ -38,7 +38,11 @@ func testUpgradeAndRestore(_ *testing.T, r *rolling) {
 
 // With the backup, the restore also brings back the records that are in no remote segment, and their commits.
 func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedAndRestoredFromTheBackup(t *testing.T) {
-	r := startRolling(t, *latestBinary, command.Level9)
+	t.Run("0.5", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *level9Binary, command.Level9)) })
+	t.Run("latest", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *latestBinary, command.Level10)) })
+}
+
+func testUpgradeAndBackup(t *testing.T, r *rolling) {
 	r.upgradeTwice()
 	operator := &upgraded{user: r.user, fleet: r.fleet}
 	operator.firn("", "broker config -c firn.backup.interval.ms=5s")

@@ -14,9 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/api/apitest"
+	"github.com/firnlog/firn/internal/feature"
 )
 
-// What the archives of a site have. Each topic has one partition, and all but two began with oldValues.
+// What the archives of a site have. Each topic has one partition, and all but four began with oldValues.
 const (
 	packedTopic    = "packed"    // packed objects, a plain export, a streams group, and an ACL for the user guest
 	hiddenTopic    = "hidden"    // the records below hiddenBelow are deleted, and can be brought back
@@ -28,6 +29,9 @@ const (
 	jobsTopic      = "jobs"      // has allJobs, of which a share group has finished some
 	attachedTopic  = "attached"  // of the source
 	linkedTopic    = "linked"    // of the source, with a committed offset
+	// Release 0.6 has imported these two. Their records are older than retention.ms, and only their markers keep them.
+	importedTopic      = "imported"
+	importedLocalTopic = "imported-local" // untiered
 	// ledgerTopic has the transactions of the other archives.
 
 	hiddenBelow  = 35
@@ -57,6 +61,22 @@ func storedTopics() map[string][]string {
 		topics[topic] = slices.DeleteFunc(oldValues(topic), func(v string) bool { return strings.Contains(v, erasedKey) })
 	}
 	return topics
+}
+
+// importedRows returns the rows of the imported topics, which date from 1971.
+func importedRows() (rows []string) {
+	for n := range 6 {
+		rows = append(rows, fmt.Sprintf(`{"time":"1971-01-%02dT00:00:00Z"}`, 1+n))
+	}
+	return rows
+}
+
+// addContentOf adds what only the archives of some feature levels have.
+func (s *site) addContentOf(level int16) {
+	s.backup = level >= feature.Backup
+	if level == feature.ImportMarkerTimes-1 {
+		s.topics[importedTopic], s.topics[importedLocalTopic] = importedRows(), importedRows()
+	}
 }
 
 func siteArchive(commit, end string) string {

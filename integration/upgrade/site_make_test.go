@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,6 +67,12 @@ func (s *site) fill() {
 	s.guests = true
 	s.start(s.ids())
 	s.awaitVoters(s.size)
+	releases := siteReleases()
+	at := slices.IndexFunc(releases, func(r siteRelease) bool { return r.commit == *releaseCommit })
+	if at < 0 {
+		s.t.Fatalf("add %s to siteReleases first", *releaseCommit)
+	}
+	s.addContentOf(releases[at].level)
 	s.fillAccess()
 	s.stop(s.ids()...)
 	s.guests = false
@@ -76,6 +83,7 @@ func (s *site) fill() {
 		s.writeTopic(topic, "local.retention.ms=1000")
 	}
 	s.writeTopic(compactedTopic, "cleanup.policy=compact")
+	s.fillImported()
 	s.create(ledgerTopic)
 	must(s.t, s.begin("a", "b").EndTransaction(s.t.Context(), kgo.TryCommit))
 	must(s.t, s.begin("c", "d").EndTransaction(s.t.Context(), kgo.TryAbort))
@@ -99,6 +107,9 @@ func (s *site) fill() {
 	s.stop(s.ids()...)
 	s.start(s.ids(), "firn.tier.gc.grace.ms=900000") // which holds up the next erasure
 	s.awaitReplicas()
+	if s.backup {
+		s.alter("firn.backup.interval.ms", "1000")
+	}
 	s.firn(erasedKey+"\n", "erase "+erasingTopic+" --keys -")
 	awaitShown(s, 1, view.PathErasures, "the erasure waits for the old objects", func(all view.Erasures) bool {
 		return all.Erasures[0].State == "collecting"
@@ -107,6 +118,30 @@ func (s *site) fill() {
 	s.awaitInBucket(s.user, 1)
 	s.expectHealthy()
 	s.begin("g", "h")
+	if s.backup { // the newest restore point has the open transaction
+		awaitShown(s, 1, view.PathTier, "the backup has all records", func(status view.TierStatus) bool {
+			return status.Risk != nil && status.Risk.AgeMs == 0
+		})
+	}
+}
+
+// fillImported imports each row in a transaction of its own. With the long segment.ms, the first row shares a segment
+// with its marker.
+func (s *site) fillImported() {
+	if s.topics[importedTopic] == nil {
+		return
+	}
+	dir := s.t.TempDir()
+	for n, row := range importedRows() {
+		must(s.t, os.WriteFile(filepath.Join(dir, fmt.Sprint(n, ".jsonl")), []byte(row+"\n"), 0o644))
+	}
+	s.create(importedTopic, "local.retention.ms=1000")
+	s.create(importedLocalTopic, "remote.storage.enable=false")
+	for _, topic := range []string{importedTopic, importedLocalTopic} {
+		s.firn("", "topic alter "+topic+" -c segment.ms=100y")
+		s.firn("", "import "+topic+" "+dir+" --time time")
+		s.firn("", "topic alter "+topic+" -c retention.ms=50y")
+	}
 }
 
 func (u *user) create(topic string, settings ...string) {

@@ -33,7 +33,7 @@ type siteRelease struct {
 }
 
 func siteReleases() []siteRelease {
-	return []siteRelease{{"1f846b96", command.Level8}, {"15841790", command.Level9}}
+	return []siteRelease{{"1f846b96", command.Level8}, {"15841790", command.Level9}, {"32b577a4", command.Level10}}
 }
 
 // unpackSite unpacks an archive for the binary of this tree, and starts no node.
@@ -51,6 +51,7 @@ func eachSite(t *testing.T, ends []string, test func(s *site, level int16)) {
 		for _, end := range ends {
 			t.Run(release.commit+"-"+end, func(t *testing.T) {
 				s := unpackSite(t, release.commit, end)
+				s.addContentOf(release.level)
 				s.start([]int{sourceID})
 				test(s, release.level)
 			})
@@ -115,6 +116,11 @@ func (s *site) expectStored() {
 	s.t.Helper()
 	s.awaitReplicas()
 	s.expectTopics()
+	if s.backup {
+		awaitShown(s, 1, view.PathTier, "the backup is on", func(status view.TierStatus) bool {
+			return status.Risk != nil && status.Risk.Backup.Enabled
+		})
+	}
 	s.expectTable(peopleTopic, s.topics[peopleTopic])
 	s.expectAccess()
 	s.expectCommitted(groupID, linkedTopic)

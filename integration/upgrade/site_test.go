@@ -46,6 +46,7 @@ type site struct {
 	binary string
 	size   int
 	guests bool // the nodes start with a SASL listener and an authorizer; HTTP then needs a login too
+	backup bool // the continuous backup is on
 	nodes  map[int]*launch.Broker
 
 	topics map[string][]string // the values that a reader gets from each topic
@@ -150,6 +151,7 @@ func (s *site) restore(status int) {
 	for _, id := range s.ids() {
 		must(s.t, os.RemoveAll(strconv.Itoa(id)))
 	}
+	delete(s.topics, importedLocalTopic)
 	args := []string{"restore", "--data-dir", siteDir + "/1/data"}
 	for _, setting := range s.settings(1) {
 		args = append(args, "--set", setting)
