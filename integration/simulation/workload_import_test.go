@@ -48,7 +48,8 @@ type importFile struct {
 	rows  int
 	first time.Time // when a run first had it
 	done  time.Time // when the last run began that has reported it as imported
-	group string    // which is also its transactional id; empty until a run has reported it
+	// The groups that have stored its position, and the transactional ids of the runs that had it.
+	groups, transactions []string
 }
 
 func (f *importFile) key(row int) string { return fmt.Sprint(f.name, ":", row) }
@@ -87,12 +88,18 @@ func imports(a *actor) {
 	})
 }
 
-// step repeats the command for an unfinished file or starts a new one, and sometimes adds a file that is done.
+// step repeats the command for an unfinished file or starts a new one, and sometimes adds a file that is done, or all.
 func (j *importJob) step(a *actor) {
 	if last := len(j.files) - 1; last < 0 || !j.files[last].done.IsZero() && len(j.files) < maxImportFiles {
 		j.addFile(a)
 	}
 	files := slices.Compact([]*importFile{j.files[len(j.files)-1], oneOf(a.random, j.files...)})
+	if j.source == nil && a.random.IntN(4) == 0 {
+		if len(j.files) < maxImportFiles {
+			j.addFile(a)
+		}
+		files = j.files
+	}
 	ctx, interrupt := context.WithCancel(context.Background())
 	defer interrupt()
 	kills := a.random.IntN(2) == 0
@@ -116,9 +123,9 @@ func (j *importJob) finish(a *actor) {
 			defer cancel()
 			err := j.run(ctx, a, []*importFile{f})
 			if named := advice.FindStringSubmatch(fmt.Sprint(err)); named != nil {
-				f.group = named[1]
+				f.groups = append(f.groups, named[1])
 				a.suspectUnless(func() bool { return j.mayStartAgain(f) }, "%s must start again without a loss", f.name)
-				_, _ = admin.DeleteGroup(ctx, f.group) // the next run shows whether it has worked
+				_, _ = admin.DeleteGroup(ctx, named[1]) // the next run shows whether it has worked
 			}
 			return err
 		})
@@ -165,16 +172,22 @@ func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) erro
 			Group   string
 			Earlier int
 		}
+		TransactionalID string `json:"transactional_id"`
 	}
 	invalid := json.Unmarshal(output.Bytes(), &result)
 	if err == nil && (invalid != nil || len(result.Files) != len(files)) {
 		a.failf("the import of %d files has succeeded with the output %q", len(files), &output)
 	}
+	for _, f := range files {
+		if invalid == nil {
+			f.transactions = append(f.transactions, result.TransactionalID)
+		}
+	}
 	for i, reported := range result.Files {
 		if files[i].done.IsZero() && reported.Earlier > 0 {
 			a.reach(importContinued, 1)
 		}
-		if files[i].group = reported.Group; err == nil {
+		if files[i].groups = append(files[i].groups, reported.Group); err == nil {
 			files[i].done = begun
 		}
 	}
@@ -213,15 +226,16 @@ func (j *importJob) lostRows(since time.Time) bool {
 
 // mayBeTorn reports whether a coordinator that has lost its state may have committed the position without the rows.
 func (f *importFile) mayBeTorn(m *model) bool {
-	return m.coordinatorLost(transactionsTopic, f.group, func(l *loss) bool {
-		return !l.fromBucket && l.follows(f.first)
+	return slices.ContainsFunc(f.transactions, func(id string) bool {
+		return m.coordinatorLost(transactionsTopic, id, func(l *loss) bool { return !l.fromBucket && l.follows(f.first) })
 	})
 }
 
 // mayStartAgain reports whether a loss may have separated the position of a file from its rows.
 func (j *importJob) mayStartAgain(f *importFile) bool {
 	m := j.topic.partitions[0].model
-	return j.lostRows(f.first) || f.mayBeTorn(m) || m.lostState(offsetsTopic, f.group, f.first)
+	return j.lostRows(f.first) || f.mayBeTorn(m) ||
+		slices.ContainsFunc(f.groups, func(group string) bool { return m.lostState(offsetsTopic, group, f.first) })
 }
 
 // check requires each row of the files that were reported as imported, once, unless the topic has lost records since.

@@ -27,7 +27,7 @@ func (j *importJob) fillSource(a *actor, source *topic) {
 		return j.run(ctx, a, j.files)
 	})
 	for _, f := range j.files {
-		f.done, f.group = time.Time{}, ""
+		f.done, f.groups, f.transactions = time.Time{}, nil, nil
 	}
 	j.source, j.unread, j.files = source, j.files, nil
 }
@@ -51,7 +51,7 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 		Done    bool
 	}
 	if json.Unmarshal(output.Bytes(), &result) == nil {
-		f.group = result.Group
+		f.groups, f.transactions = []string{result.Group}, []string{result.Group}
 	}
 	a.tracef("replayed %s: %+v, %v", f.name, result, err)
 	if f.done.IsZero() && result.Earlier > 0 {

@@ -316,7 +316,7 @@ var imports = []importRow{
 	},
 	{packages: "cmd/firn/topic", may: "cmd/firn/cli admin/view"},
 	{
-		packages: "cmd/firn/importer", may: "table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
+		packages: "cmd/firn/importer", may: "table/archive table/rowfile cmd/firn/cli cmd/firn/produce cmd/firn/topic",
 		testsMay: ". firntest cmd/firn/consume cmd/firn/group",
 	},
 	{

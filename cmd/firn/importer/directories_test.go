@@ -21,14 +21,14 @@ func TestDirectoriesOfTableFormatsAreRejected(t *testing.T) {
 		"lake": "Delta Lake", "lake/delta": "Delta Lake", "lake/delta/day=1": "Delta Lake", "lake/**/*.parquet": "Delta Lake",
 		"hudi": "Hudi", "iceberg": "Iceberg", "iceberg/data/*": "Iceberg",
 	} {
-		if _, err := findInputs([]string{arg}, nil); err == nil || !strings.Contains(err.Error(), format) {
+		if _, err := find(t, arg); err == nil || !strings.Contains(err.Error(), format) {
 			t.Errorf("%s: %v, want an error with %s", arg, err, format)
 		}
 	}
-	if _, err := findInputs([]string{"lake/delta"}, nil); strings.Count(fmt.Sprint(err), "lake/delta") != 1 {
+	if _, err := find(t, "lake/delta"); strings.Count(fmt.Sprint(err), "lake/delta") != 1 {
 		t.Errorf("the path is not named once: %v", err)
 	}
-	inputs, err := findInputs([]string{"hudi/2013/01/a.parquet", "plain"}, nil)
+	inputs, err := find(t, "hudi/2013/01/a.parquet", "plain")
 	if err != nil || len(inputs) != 3 || !strings.Contains(inputs[0].warning, "Hudi") || inputs[1].warning != "" {
 		t.Errorf("%d inputs, %v", len(inputs), err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/textfile"
+	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -25,6 +26,7 @@ type request struct {
 	encoding, delimiter, decimal string
 	types                        []string
 	noDirectoryFields            bool
+	layout                       layout
 
 	key, value, time, partition string
 	headers                     []string
@@ -42,6 +44,7 @@ type request struct {
 	id               string
 	rejected         string
 	noProgress       bool
+	dryRun           bool
 }
 
 // Command is `firn import`.
@@ -49,18 +52,23 @@ func Command() *cobra.Command {
 	var r request
 	cmd := &cobra.Command{
 		Use:   "import TOPIC FILE…",
-		Short: "Import CSV, JSON or Parquet files into a topic, exactly once",
-		Long: "Import the rows of CSV, TSV, JSON Lines, JSON or Parquet files into a topic. Each row becomes a\n" +
-			"record with a JSON value. Files from firn export restore their keys, values, timestamps, headers and\n" +
-			"partitions. The format is detected from the content, also inside gzip, zstd, bzip2, lz4 or zip. FILE\n" +
-			"may be a directory, a pattern with * and **, or - for standard input. A directory such as year=2013\n" +
-			"adds that field to the rows below it.\n\n" +
+		Short: "Import CSV, JSON, Parquet or Avro files into a topic, exactly once",
+		Long: "Import the rows of CSV, TSV, JSON Lines, JSON, Parquet or Avro files into a topic. Each row becomes a\n" +
+			"record with a JSON value. The format is detected from the content, also inside gzip, zstd, bzip2, lz4\n" +
+			"or zip. FILE may be a directory, a pattern with * and **, the URL of a bucket with a prefix or a\n" +
+			"pattern, or - for standard input. Files are read in natural order, so 9.json precedes 10.json. A\n" +
+			"directory such as year=2013 adds that field to the rows below it.\n\n" +
+			"Archives of topics get their keys, values, timestamps, headers and partitions back, as far as they\n" +
+			"have them. These are the files of firn export, the trees of Kafka Connect's S3 sink (layout connect),\n" +
+			"and the output of firn consume -f json or kcat -J (layout dump).\n\n" +
 			"After a failure, run the same command again: it resumes where it stopped, and read_committed\n" +
-			"consumers see each row once. The cluster recognises a file by its content, for\n" +
-			"offsets.retention.minutes (a week). Imports from standard input or a pipe cannot resume.\n\n" +
+			"consumers see each row once. The cluster recognizes a file by its content, and an object by its key,\n" +
+			"size and ETag, for offsets.retention.minutes (a week) after the last run that named it. Imports from\n" +
+			"standard input or a pipe cannot resume.\n\n" +
 			"Invalid rows go to FILE.rejected with the reason, and the exit status is 3.",
 		Example: "  firn import flights flights.csv.gz --create --key tail --time time\n" +
 			"  firn import sales sales.csv --encoding latin1 --decimal comma --time day --time-format '%d/%m/%Y'\n" +
+			"  firn import orders 's3://archive/topics/orders/' --create --dry-run\n" +
 			"  firn import copy out/ --create                # files of firn export",
 		Args: cli.Takes(cobra.MinimumNArgs(2)),
 	}
@@ -68,6 +76,7 @@ func Command() *cobra.Command {
 	r.addReadingFlags(cmd.Flags())
 	r.addRecordFlags(cmd.Flags())
 	r.addSendingFlags(cmd.Flags())
+	cli.CompleteFlag(cmd, "layout", layoutNames()...)
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
@@ -79,16 +88,22 @@ func Command() *cobra.Command {
 		if err := j.settle(cmd.Flags().Changed); err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
-		inputs, err := findInputs(args[1:], cmd.InOrStdin())
+		var finder archive.Finder
+		defer finder.Close()
+		began := time.Now()
+		inputs, err := findInputs(cmd.Context(), &finder, args[1:], cmd.InOrStdin())
 		if err != nil {
 			return nil, err
 		}
-		j.addDirectoryFields(inputs)
-		return j.run(cmd.Context(), inputs)
+		j.arguments, j.inputs, j.began = args[1:], inputs, began
+		return j.run(cmd.Context())
 	})
 }
 
 func (r *request) addReadingFlags(flags *pflag.FlagSet) {
+	flags.StringVar((*string)(&r.layout), "layout", string(autoLayout),
+		"auto; connect for the tree of Kafka Connect's S3 sink; dump for the output of firn consume -f json or kcat -J; "+
+			"or plain to take each row as a value, and files in byte order")
 	flags.StringVar(&r.reading.Format, "input-format", "", "csv, jsonl or json (default detected from the content)")
 	flags.StringVar(&r.encoding, "encoding", "",
 		"text encoding, such as latin1, windows-1251 or shift-jis (default UTF-8 or UTF-16)")
@@ -117,7 +132,7 @@ func (r *request) addRecordFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&r.headers, "header", "H", nil,
 		"header NAME=FIELD, or FIELD for a header of the same name (repeatable)")
 	flags.StringVar(&r.partition, "partition", "", "field with the partition (default by key, like the Java producer)")
-	flags.BoolVar(&r.repartition, "repartition", false, "partition by key even for files from firn export")
+	flags.BoolVar(&r.repartition, "repartition", false, "partition by key even if the files name partitions")
 	flags.StringVar(&r.time, "time", "", "field with the timestamp (default now)")
 	flags.StringVar(&r.timeFormat, "time-format", "",
 		"format of --time: strftime, such as '%d/%m/%Y %H:%M', or unix, unix-ms, unix-us, unix-ns, excel")
@@ -134,9 +149,11 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 		"import even if the first rows are all invalid, or the topic would delete the records immediately or overwrite "+
 			"their timestamps")
 	flags.StringVar(&r.id, "id", "", "name of this import; use a new name to import the same file again")
-	flags.StringVar(&r.rejected, "rejected", "", "directory for the files of rejected rows (default next to each input)")
+	flags.StringVar(&r.rejected, "rejected", "",
+		"directory for the files of rejected rows (default next to each file, or the working directory)")
 	r.transactionBytes = defaultTransactionBytes
 	flags.Var(&r.transactionBytes, "transaction-size", "commit after about this many bytes, and at least every 5s")
+	flags.BoolVar(&r.dryRun, "dry-run", false, "read the files and report what would be imported, but change nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	r.sending.AddTransactionalFlags(flags)
 	r.sending.BufferBytes = bufferBytes
@@ -164,11 +181,14 @@ func (j *job) settle(given func(flag string) bool) (err error) {
 	if j.mapping, err = j.newMapping(); err != nil {
 		return err
 	}
-	j.reading.Fields = j.mapping.fields
+	j.reading.Fields, j.reading.Cache = j.mapping.fields, new(rowfile.Cache)
 	return j.settleReading()
 }
 
 func (r *request) settleReading() (err error) {
+	if !slices.Contains(layoutNames(), string(r.layout)) {
+		return fmt.Errorf("unknown --layout %q: use auto, plain, connect or dump", r.layout)
+	}
 	if !slices.Contains([]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON}, r.reading.Format) {
 		return fmt.Errorf("unknown --input-format %q: use csv (with any delimiter), jsonl or json", r.reading.Format)
 	}

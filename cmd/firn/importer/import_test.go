@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/topic"
 	"github.com/firnlog/firn/firntest"
+	"github.com/firnlog/firn/table/archive"
 )
 
 // user has a broker and an empty folder.
@@ -47,6 +48,15 @@ func (u *user) Write(p []byte) (int, error) {
 // firn runs a command line that must end with a status and say some things. It returns the standard output.
 func (u *user) firn(line string, status int, says ...string) string {
 	u.Helper()
+	out, said, got := u.try(line)
+	if got != status || slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(said, s) }) {
+		u.Fatalf("firn %s: status %d, want %d and %q:\n%.2000s", line, got, status, says, said)
+	}
+	return out
+}
+
+// try runs a command line, and returns its standard output, all that it has printed, and its exit status.
+func (u *user) try(line string) (stdout, said string, status int) {
 	var out, messages bytes.Buffer
 	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(Command(), topic.Command(), consume.Command())
@@ -55,11 +65,7 @@ func (u *user) firn(line string, status int, says ...string) string {
 	root.SetOut(&out)
 	root.SetErr(io.MultiWriter(&messages, u))
 	err := root.ExecuteContext(u.Context())
-	said := out.String() + messages.String() + cli.ErrorLine(u.Context(), err)
-	if cli.ExitStatus(err) != status || slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(said, s) }) {
-		u.Fatalf("firn %s: status %d, want %d and %q:\n%.2000s", line, cli.ExitStatus(err), status, says, said)
-	}
-	return out.String()
+	return out.String(), out.String() + messages.String() + cli.ErrorLine(u.Context(), err), cli.ExitStatus(err)
 }
 
 func save(t *testing.T, name, content string) {
@@ -210,6 +216,21 @@ func TestTheRightsThatThePageNamesAreEnough(t *testing.T) {
 	u.has("t", "%v", "{}\n")
 }
 
+func find(t *testing.T, args ...string) ([]*input, error) {
+	return findInputs(t.Context(), new(archive.Finder), args, nil)
+}
+
+// oldGroup returns the group in which release 0.6 stores the position of a file without directory fields.
+func oldGroup(t *testing.T, name string, topic target, id string) string {
+	t.Helper()
+	inputs, err := find(t, name)
+	j := &job{request: &request{id: id}, topic: topic, inputs: inputs}
+	if err = cmp.Or(err, j.takeFingerprints(t.Context(), true)); err != nil {
+		t.Fatal(err)
+	}
+	return inputs[0].oldGroups()[0]
+}
+
 func TestFoldersAndPatternsFindFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	early, late := fmt.Sprintf("%032d-0-%020d-%020d.parquet", 1, 0, 5), fmt.Sprintf("%032d-0-%020d-%020d.parquet", 1, 5, 9)
@@ -224,10 +245,14 @@ func TestFoldersAndPatternsFindFiles(t *testing.T) {
 		"d/e/c[1].tsv d/?.*": "[d/e/c[1].tsv][d/a.csv]",
 		"out/":               fmt.Sprintf("[out/day=2/%s][out/day=1/%s out/day=2/%[2]s][out/day=1/%s]", early, late, restored),
 	} {
-		inputs, err := findInputs(strings.Fields(args), nil)
+		inputs, err := find(t, strings.Fields(args)...)
 		var got string
 		for _, in := range inputs {
-			got += fmt.Sprint(in.files)
+			var names []string
+			for _, f := range in.files {
+				names = append(names, f.Name)
+			}
+			got += fmt.Sprint(names)
 		}
 		if got != want {
 			t.Errorf("%s: %s, %v; want %s", args, got, err, want)
@@ -239,16 +264,16 @@ func TestFoldersAndPatternsFindFiles(t *testing.T) {
 func TestThePositionKeepsItsFormat(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a")
 	save(t, name, strings.Repeat("a,b\n", 100_000))
-	group, err := fingerprint(t.Context(), &input{files: []string{name}}, target{name: "flights", id: [16]byte{1}}, "again")
+	group := oldGroup(t, name, target{name: "flights", id: [16]byte{1}}, "again")
 	at := position{row: 9, Version: 1, Records: 7, Rejected: 1, RejectedBytes: 80, Done: true}
 	golden, _ := os.ReadFile("testdata/position-v1.golden")
-	if got := namePrefix + group + "\n" + at.metadata(nil)[0] + "\n"; err != nil || got != string(golden) {
-		t.Errorf("%s%v", got, err)
+	if got := group + "\n" + at.metadata(nil)[0] + "\n"; got != string(golden) {
+		t.Error(got)
 	}
-	if got, err := parsePosition(9, at.metadata(nil)[0]); got != at || err != nil {
+	if got, err := parsePosition(9, at.metadata(nil)[0], singleVersion); got != at || err != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := parsePosition(9, `{"version":2}`); err == nil {
+	if _, err := parsePosition(9, `{"version":2}`, singleVersion); err == nil {
 		t.Error("a later version is taken")
 	}
 }

@@ -1,83 +1,139 @@
 package importer
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// input is a source of rows that is imported as a unit: a file, a stream, or all the per-day files that `firn export`
-// wrote for one offset range.
+// input is a source of rows that is imported as a unit: a file, a stream, a sink's file with its keys and headers, or
+// all the per-day files that `firn export` wrote for one offset range.
 type input struct {
 	name      string
-	files     []string // empty for a stream, which can be read only once
+	argument  int     // the index of the argument that names it; after all others for the files of an export
+	files     []*file // empty for a stream, which can be read only once
 	stream    func() (io.ReadCloser, error)
-	warning   string // a warning for the user if the file belongs to a Delta Lake, Hudi or Iceberg table
+	sink      *sinkFile // nil unless the layout is connect
+	warning   string    // a warning for the user if the file belongs to a Delta Lake, Hudi or Iceberg table
 	constants []rowfile.Constant
+	format    string // empty until the input has been opened
 
-	reader *rowfile.Reader // nil while the input is closed
-	source io.Closer       // the reader's underlying source
+	fingerprint
+	oldName string           // the name under which release 0.6 knows the content; empty if it cannot know it
+	sums    map[int64]uint32 // the results of sumRows, by row
+	placement
+	at, committed progress // after the last row sent, and in the last commit
+	notes         []string // warnings and parsing decisions about this input, for the command's result
+	doubts        []rowfile.Doubt
+
+	reader  *rowfile.Reader // nil while the input is closed
+	sources []io.Closer     // what the reader reads from
 }
 
-// findInputs expands the arguments to inputs, in argument order. Files written by `firn export` come last, sorted by
-// name.
-func findInputs(args []string, stdin io.Reader) ([]*input, error) {
+// file is a local file or an object.
+type file struct {
+	*archive.File
+	kept []byte // the content of a small local file, so that it is read only once; otherwise nil
+}
+
+type keptContent struct{ *bytes.Reader }
+
+func (keptContent) Close() error { return nil }
+
+func (f *file) open(ctx context.Context) (archive.Content, error) {
+	if f.kept != nil {
+		return keptContent{bytes.NewReader(f.kept)}, nil
+	}
+	return f.Open(ctx)
+}
+
+func (in *input) remote() bool { return len(in.files) > 0 && in.files[0].Remote() }
+
+func (in *input) size() (bytes int64) {
+	for _, f := range in.files {
+		bytes += f.Size
+	}
+	return bytes
+}
+
+// fetchAhead starts to download the objects of the inputs in this order.
+func fetchAhead(ctx context.Context, inputs []*input) (stop func()) {
+	var objects []*archive.File
+	for _, in := range inputs {
+		if in.remote() && (len(in.files) == 1 || in.sink != nil) {
+			for _, f := range in.files {
+				objects = append(objects, f.File)
+			}
+		}
+	}
+	return archive.FetchAhead(ctx, objects)
+}
+
+// findInputs expands the arguments to inputs, in argument order and then in byte order. Files written by `firn export`
+// come last, sorted by name.
+func findInputs(ctx context.Context, finder *archive.Finder, args []string, stdin io.Reader) ([]*input, error) {
 	exportedName := regexp.MustCompile(`^[0-9a-f]{32}-\d+-(g\d+-)?\d{20}-\d{20}\.parquet$`)
 	var inputs, exported []*input
 	seen, ranges := map[string]bool{}, map[string]*input{}
-	tables := managedTables{}
-	for _, arg := range args {
+	for n, arg := range args {
 		if stream := streamOf(arg, stdin); stream != nil {
-			if !seen[arg] {
+			if stream.argument = n; !seen[arg] {
 				inputs, seen[arg] = append(inputs, stream), true
 			}
 			continue
 		}
-		names, err := expand(arg)
+		found, warning, err := finder.Find(ctx, arg)
 		if err != nil {
 			return nil, err
 		}
-		warning, err := tables.check(arg, names)
-		if err != nil {
-			return nil, err
-		}
-		for _, name := range names {
-			in := &input{name: name, files: []string{name}, warning: warning}
-			if name, err = filepath.Abs(name); err != nil {
-				return nil, err
+		for _, f := range found {
+			in, path := &input{name: f.Name, argument: n, files: []*file{{File: f}}, warning: warning}, f.Path()
+			if seen[path] {
+				continue
 			}
-			withoutDay := name
-			if folder := filepath.Dir(name); strings.HasPrefix(filepath.Base(folder), "day=") {
-				withoutDay = filepath.Join(filepath.Dir(folder), "day=", filepath.Base(name))
-			}
-			switch same := ranges[withoutDay]; {
-			case seen[name]:
-			case !exportedName.MatchString(filepath.Base(name)):
+			if seen[path] = true; !strings.HasSuffix(path, ".parquet") || !exportedName.MatchString(filepath.Base(path)) {
 				inputs = append(inputs, in)
-			case same != nil:
-				same.files = append(same.files, in.name)
-			default:
-				exported, ranges[withoutDay] = append(exported, in), in
+				continue
 			}
-			seen[name] = true
+			if folder := filepath.Dir(path); strings.HasPrefix(filepath.Base(folder), "day=") {
+				path = filepath.Join(filepath.Dir(folder), "day=", filepath.Base(path))
+			}
+			if same := ranges[path]; same != nil {
+				same.files = append(same.files, in.files...)
+			} else {
+				in.argument, exported, ranges[path] = exportArgument, append(exported, in), in
+			}
 		}
 	}
 	for _, in := range exported {
-		slices.Sort(in.files)
+		slices.SortFunc(in.files, func(a, b *file) int { return strings.Compare(a.Name, b.Name) })
 	}
 	slices.SortStableFunc(exported, func(a, b *input) int {
 		return strings.Compare(filepath.Base(a.name), filepath.Base(b.name))
 	})
 	return append(inputs, exported...), nil
+}
+
+// exportArgument is the argument of the files of `firn export`.
+const exportArgument = 1 << 30
+
+// sortNaturally sorts the files of each argument so that 9.json precedes 10.json. Those of an export keep their order.
+func sortNaturally(inputs []*input) {
+	slices.SortStableFunc(inputs, func(a, b *input) int {
+		if a.argument != b.argument || a.argument == exportArgument {
+			return cmp.Compare(a.argument, b.argument)
+		}
+		return archive.CompareNatural(a.name, b.name)
+	})
 }
 
 // addDirectoryFields sets each input's constant fields from the NAME=VALUE directories in its path, such as year=2013,
@@ -88,7 +144,7 @@ func (r *request) addDirectoryFields(inputs []*input) {
 	}
 	files := make([]string, len(inputs))
 	for i, in := range inputs {
-		if len(in.files) == 1 {
+		if len(in.files) == 1 && in.argument != exportArgument {
 			files[i] = in.name
 		}
 	}
@@ -109,88 +165,48 @@ func streamOf(arg string, stdin io.Reader) *input {
 	return &input{name: arg, stream: func() (io.ReadCloser, error) { return os.Open(arg) }}
 }
 
-// expand lists the files for a file name, directory or glob pattern.
-func expand(arg string) ([]string, error) {
-	root, pattern := arg, []string{"**"}
-	switch info, err := os.Stat(arg); {
-	case err == nil && !info.IsDir():
-		return []string{arg}, nil
-	case err == nil:
-	case strings.Contains(arg, "://"):
-		return nil, errors.New("import reads local files, not URLs: download the files first")
-	case !strings.ContainsAny(arg, "*?["):
-		return nil, err
+// open creates the input's reader, unless it has one.
+func (in *input) open(ctx context.Context, options rowfile.Options) (err error) {
+	var source archive.Content
+	switch options.Constants = in.constants; {
+	case in.reader != nil:
+		return nil
+	case in.sink != nil:
+		in.reader, err = in.openSink(ctx, options)
+	case len(in.files) > 1:
+		in.reader, err = in.openDays(ctx, options)
+	case in.stream != nil:
+		stream := interruptible(ctx, in.stream)
+		in.sources = append(in.sources, stream)
+		in.reader, err = rowfile.Open(stream, options)
 	default:
-		root, _ = filepath.Split(arg[:strings.IndexAny(arg, "*?[")])
-		pattern = strings.Split(filepath.ToSlash(filepath.Clean(arg[len(root):])), "/")
+		if source, err = in.source(ctx, in.files[0]); err == nil {
+			in.reader, err = rowfile.Open(source, options)
+		}
 	}
-	names, err := match(filepath.Clean(root), pattern)
-	if err == nil && len(names) == 0 {
-		return nil, fmt.Errorf("%s: no files found", arg)
+	if err == nil {
+		in.format = in.reader.Format
 	}
-	slices.Sort(names)
-	return names, err
+	return err
 }
 
-// match returns the files below folder that match the pattern's path elements, or are in a matching directory. It skips
-// .rejected files and, like Spark, names that begin with _ or a dot. It does not follow links to directories, which
-// could form a cycle.
-func match(folder string, pattern []string) ([]string, error) {
-	entries, err := os.ReadDir(folder)
+// source opens one of the input's files until the input is closed.
+func (in *input) source(ctx context.Context, f *file) (archive.Content, error) {
+	content, err := f.open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	rest := pattern[1:]
-	switch {
-	case len(rest) == 0:
-		rest = []string{"**"}
-	case pattern[0] == "**":
-		if names, err = match(folder, rest); err != nil {
-			return nil, err
-		}
-		rest = pattern
-	}
-	for _, entry := range entries {
-		fits, err := filepath.Match(pattern[0], entry.Name())
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", pattern[0], err)
-		}
-		switch name := filepath.Join(folder, entry.Name()); {
-		case !fits || strings.ContainsAny(entry.Name()[:1], "_.") || strings.HasSuffix(name, rejectedSuffix):
-		case entry.IsDir():
-			below, err := match(name, rest)
-			if err != nil {
-				return nil, err
-			}
-			names = append(names, below...)
-		case len(pattern) == 1 && entry.Type()&^fs.ModeSymlink == 0:
-			names = append(names, name)
-		}
-	}
-	return names, nil
+	in.sources = append(in.sources, content)
+	return content, nil
 }
 
-func (in *input) open(ctx context.Context, options rowfile.Options) (err error) {
-	var source io.ReadCloser
-	switch {
-	case in.reader != nil:
-		return nil
-	case len(in.files) > 1:
-		in.reader, err = rowfile.OpenDays(in.files, rowfile.OpenFile, options)
-		return err
-	case in.stream != nil:
-		source = interruptible(ctx, in.stream)
-	default:
-		if source, err = os.Open(in.name); err != nil {
-			return err
-		}
+func (in *input) openDays(ctx context.Context, options rowfile.Options) (*rowfile.Reader, error) {
+	names, files := make([]string, len(in.files)), map[string]*file{}
+	for i, f := range in.files {
+		names[i], files[f.Name] = f.Name, f
 	}
-	in.source, options.Constants = source, in.constants
-	if in.reader, err = rowfile.Open(source, options); err == nil && in.reader.Exported {
-		in.constants = nil
-	}
-	return err
+	open := func(name string) (rowfile.RandomAccess, error) { return files[name].open(ctx) }
+	return rowfile.OpenDays(names, open, options)
 }
 
 // interruptible returns a reader for a stream whose reads fail once ctx ends. A blocking read of the stream itself
@@ -212,8 +228,8 @@ func interruptible(ctx context.Context, open func() (io.ReadCloser, error)) io.R
 
 // interrupt aborts a pending read by closing the source.
 func (in *input) interrupt() {
-	if in.source != nil {
-		in.source.Close()
+	for _, source := range in.sources {
+		source.Close()
 	}
 }
 
@@ -222,5 +238,5 @@ func (in *input) close() {
 		in.reader.Close()
 	}
 	in.interrupt()
-	in.reader, in.source = nil, nil
+	in.reader, in.sources = nil, nil
 }

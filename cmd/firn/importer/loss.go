@@ -29,58 +29,63 @@ type loss struct {
 	doubt bool   // true if the stored import position has too little detail to rule out a loss in an unclean election
 }
 
-// checkPosition verifies that the topic still has the records that earlier runs imported from an input. If all of them
-// are lost, it resets the position so that the input is imported again. A partial loss is an error.
-func (j *job) checkPosition(in *input, p *producer) error {
-	if p.committed.Records == 0 || breakage.ImportTrustsPosition {
-		return nil
-	}
-	var found loss
-	err := p.ask("compare the position with the log", func() (err error) {
-		found, err = p.findLoss(j.topic.partitions)
-		return err
-	})
-	switch {
-	case err != nil:
-		return err
-	case found.whole:
-		j.note(fmt.Sprintf("%s: the topic has lost all %d records of earlier runs, so they are sent again", in.name,
-			p.committed.Records))
-		p.committed, p.marks = position{}, nil
-	case found.cause != "":
-		return fmt.Errorf("%s. To send all rows again, which repeats those that the topic has kept, run "+
-			"`firn group delete %s` and repeat this command. Otherwise omit the file, or import into a new topic",
-			found.cause, p.group)
-	case found.doubt:
-		j.noteOnce("the position of an earlier release does not show whether an unclean election has lost its records")
-	}
-	return nil
+// audit compares positions with the log. It remembers the brokers' responses, so that a thousand positions cost about as
+// many requests as one. It must therefore be created after the positions were read.
+type audit struct {
+	*producer
+	ends map[auditQuestion]epochs.End
 }
 
-func (p *producer) findLoss(partitions int32) (loss, error) {
-	if p.incomplete {
+// auditQuestion asks for the end of a leader epoch in a partition, or with the epoch -1 for the end of its log.
+type auditQuestion struct {
+	partition int32
+	epoch     kafka.LeaderEpoch
+}
+
+func (p *producer) newAudit() *audit { return &audit{p, map[auditQuestion]epochs.End{}} }
+
+// logEnds is producer.logEnds without repeated requests.
+func (a *audit) logEnds(partitions []int32) (map[int32]epochs.End, error) {
+	logs, err := a.producer.logEnds(slices.DeleteFunc(slices.Clone(partitions), func(partition int32) bool {
+		_, known := a.ends[auditQuestion{partition, -1}]
+		return known
+	}))
+	if err != nil {
+		return nil, err
+	}
+	for partition, log := range logs {
+		a.ends[auditQuestion{partition, -1}] = log
+	}
+	for _, partition := range partitions {
+		logs[partition] = a.ends[auditQuestion{partition, -1}]
+	}
+	return logs, nil
+}
+
+func (a *audit) findLoss(l *ledger, partitions int32) (loss, error) {
+	if l.incomplete {
 		return loss{cause: "a part of the position is lost, so the topic may lack records of earlier runs"}, nil
 	}
 	var found loss
-	unmarked := p.committed.Marked < p.committed.Records
+	unmarked := l.committed.Marked < l.committed.Records
 	if unmarked {
 		var err error
-		if found, err = p.judgeUnmarked(partitions); err != nil || found.cause != "" {
+		if found, err = a.judgeUnmarked(l.committed.Records, partitions); err != nil || found.cause != "" {
 			return found, err
 		}
 	}
-	existing := maps.Clone(p.marks)
+	existing := maps.Clone(l.marks)
 	maps.DeleteFunc(existing, func(partition int32, _ mark) bool { return partition >= partitions })
-	kept, err := p.keptEnds(existing)
+	kept, err := a.keptEnds(existing)
 	if err != nil {
 		return loss{}, err
 	}
-	if found.cause = p.marks.lost(kept); found.cause == "" {
-		found.cause, err = p.findAborted(kept)
+	if found.cause = l.marks.lost(kept); found.cause == "" {
+		found.cause, err = a.findAborted(l.marks, kept)
 		return found, err
 	}
 	found.whole = !unmarked
-	for partition, m := range p.marks {
+	for partition, m := range l.marks {
 		found.whole = found.whole && kept[partition].EndOffset <= m.first
 	}
 	return found, nil
@@ -88,12 +93,8 @@ func (p *producer) findLoss(partitions int32) (loss, error) {
 
 // judgeUnmarked looks for lost records when the position was written by an earlier release. Such a position has only a
 // record count, and no offset ranges (marks).
-func (p *producer) judgeUnmarked(partitions int32) (found loss, err error) {
-	all := make([]int32, partitions)
-	for i := range all {
-		all[i] = int32(i)
-	}
-	logs, err := p.logEnds(all)
+func (a *audit) judgeUnmarked(sent int64, partitions int32) (found loss, err error) {
+	logs, err := a.logEnds(allPartitions(partitions))
 	if err != nil {
 		return loss{}, err
 	}
@@ -103,9 +104,9 @@ func (p *producer) judgeUnmarked(partitions int32) (found loss, err error) {
 		offsets, epoch = offsets+log.EndOffset, max(epoch, log.Epoch)
 	}
 	switch found.whole, found.doubt = offsets == 0, epoch > 0; {
-	case offsets < p.committed.Records:
+	case offsets < sent:
 		found.cause = fmt.Sprintf("the topic has lost rows: earlier runs have sent %d, but it has only %d offsets",
-			p.committed.Records, offsets)
+			sent, offsets)
 	case epoch >= epochs.Margin:
 		found.cause = "the topic may have lost rows of earlier runs: it was restored, and the position of an earlier " +
 			"release does not show whether that was after the import"
@@ -121,18 +122,26 @@ func (p *producer) epochEnds() records.EpochEnds {
 
 // keptEnds looks up, for each partition, the leader epoch in which its last imported record was written, and returns
 // the offset at which that epoch now ends (KIP-320). If the epoch is unknown, it returns the log end offset.
-func (p *producer) keptEnds(of marks) (map[int32]epochs.End, error) {
-	asked := map[int32]int32{}
+func (a *audit) keptEnds(of marks) (map[int32]epochs.End, error) {
+	asked, remembered := map[int32]int32{}, map[int32]epochs.End{}
 	for partition, m := range of {
-		if m.epoch >= 0 {
+		switch end, known := a.ends[auditQuestion{partition, m.epoch}]; {
+		case m.epoch < 0:
+		case known:
+			remembered[partition] = end
+		default:
 			asked[partition] = int32(m.epoch)
 		}
 	}
-	kept, err := p.epochEnds()(p.client.Ctx, asked)
+	kept, err := a.epochEnds()(a.client.Ctx, asked)
 	if err != nil {
 		return nil, err
 	}
-	logs, err := p.logEnds(slices.DeleteFunc(slices.Collect(maps.Keys(of)), func(partition int32) bool {
+	for partition, end := range kept {
+		a.ends[auditQuestion{partition, of[partition].epoch}] = end
+	}
+	maps.Copy(kept, remembered)
+	logs, err := a.logEnds(slices.DeleteFunc(slices.Collect(maps.Keys(of)), func(partition int32) bool {
 		_, known := kept[partition]
 		return known
 	}))
@@ -140,7 +149,7 @@ func (p *producer) keptEnds(of marks) (map[int32]epochs.End, error) {
 		return nil, err
 	}
 	maps.Copy(kept, logs)
-	return kept, p.checkLeaders(of, logs)
+	return kept, a.checkLeaders(of, logs)
 }
 
 // checkLeaders returns a retriable error if a leader's epoch is below that of the last imported record. Such a leader
@@ -175,20 +184,20 @@ func (m marks) lost(kept map[int32]epochs.End) string {
 
 // findAborted returns a message about the first partition that has kept its last imported record but lost the commit
 // marker, or "" if there is none.
-func (p *producer) findAborted(kept map[int32]epochs.End) (string, error) {
-	near := slices.DeleteFunc(slices.Sorted(maps.Keys(p.marks)), func(partition int32) bool {
-		return kept[partition].EndOffset-p.marks[partition].end > markerOffsets
+func (a *audit) findAborted(of marks, kept map[int32]epochs.End) (string, error) {
+	near := slices.DeleteFunc(slices.Sorted(maps.Keys(of)), func(partition int32) bool {
+		return kept[partition].EndOffset-of[partition].end > markerOffsets
 	})
-	logs, err := p.logEnds(near)
+	logs, err := a.logEnds(near)
 	if err != nil {
 		return "", err
 	}
 	for _, partition := range near {
-		m := p.marks[partition]
+		m := of[partition]
 		if logs[partition].Epoch == m.epoch {
 			continue
 		}
-		switch aborted, err := p.isAborted(partition, m.end-1); {
+		switch aborted, err := a.isAborted(partition, m.end-1); {
 		case err != nil:
 			return "", fmt.Errorf("offset %d of partition %d: %w", m.end-1, partition, err)
 		case aborted:
@@ -224,8 +233,8 @@ func (p *producer) checkMarks() error {
 	if breakage.ImportTrustsPosition {
 		return nil
 	}
-	kept, err := p.keptEnds(p.marks)
-	if cause := p.marks.lost(kept); err == nil && cause != "" {
+	kept, err := p.newAudit().keptEnds(p.written)
+	if cause := p.written.lost(kept); err == nil && cause != "" {
 		return errors.New(cause + "; run the command again")
 	}
 	return err

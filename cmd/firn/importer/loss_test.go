@@ -87,13 +87,26 @@ func (s *site) imports(line string) string {
 	return done.Files[0].Group
 }
 
+// importsAsBefore imports a file, and returns the group that release 0.6 would have used. The file has no position then.
+func (s *site) importsAsBefore(topic, name string) string {
+	_, err := s.admin.DeleteGroup(s.Context(), s.imports(topic+" "+name))
+	s.must(err)
+	return s.oldGroup(topic, name)
+}
+
+func (s *site) oldGroup(topic, name string) string {
+	topics, err := s.admin.ListTopics(s.Context(), topic)
+	s.must(err)
+	return oldGroup(s.T, name, target{name: topic, id: topics[topic].ID}, "")
+}
+
 func (s *site) setPosition(group, topic, metadata string) {
 	s.must(s.admin.CommitAllOffsets(s.Context(), group, kadm.Offsets{topic: {0: {Topic: topic, At: 2, LeaderEpoch: -1, Metadata: metadata}}}))
 }
 
 // importAborted leaves a position whose last record was aborted, as after the loss of its commit marker.
 func (s *site) importAborted(topic string) {
-	group, producer := s.imports(topic+" a"), s.connect(kgo.TransactionalID("x"))
+	group, producer := s.importsAsBefore(topic, "a"), s.connect(kgo.TransactionalID("x"))
 	s.must(producer.BeginTransaction())
 	s.must(producer.ProduceSync(s.Context(), &kgo.Record{Topic: topic}).FirstErr())
 	s.must(producer.EndTransaction(s.Context(), kgo.TryAbort))
@@ -103,6 +116,16 @@ func (s *site) importAborted(topic string) {
 	})
 	s.setPosition(group, topic, position{Records: 3, Marked: 3, Done: true}.metadata(marks{0: {end: 4}})[0])
 	s.upload(topic, 1)
+}
+
+// importAroundUpload imports the files first and second into one page. Only the records of first are uploaded.
+func (s *site) importAroundUpload(topic string) (group string) {
+	save(s.T, "first", `{"n":1}`)
+	save(s.T, "second", "["+strings.Repeat(`{"n":2},`, 300_000))
+	s.firn("import "+topic+" first second", 1, "second: ")
+	s.upload(topic, 1)
+	save(s.T, "second", "["+strings.Repeat(`{"n":2},`, 300_000)+`{"n":3}]`)
+	return s.imports(topic + " first second")
 }
 
 func (s *site) restore() {
@@ -144,7 +167,7 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	save(t, "b", b)
 	save(t, "wide", wide.String())
 	for _, topic := range []string{
-		"tail", "empty", "deleted", "old", "aborted", fmt.Sprint("wide -p ", partitions),
+		"tail", "empty", "pages", "torn", "deleted", "old", "aborted", fmt.Sprint("wide -p ", partitions),
 		"compacted -c cleanup.policy=compact -c min.cleanable.dirty.ratio=0",
 	} {
 		s.firn("topic create "+topic+" -c remote.storage.enable=true -c segment.ms=60000", 0)
@@ -154,6 +177,14 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	s.upload("tail", 1)
 	s.imports("tail b")
 	s.imports("empty a")
+	for n := range pageFiles + 2 {
+		if save(t, fmt.Sprint("many/", n), fmt.Sprintf(`{"n":%d}`, n)); n == pageFiles-1 {
+			s.imports("pages many")
+			s.upload("pages", 1)
+		}
+	}
+	s.imports("pages many")
+	tornGroup := s.importAroundUpload("torn")
 	wideGroup := s.imports("wide wide --partition p")
 	s.upload("wide", partitions-1)
 	s.imports("deleted a")
@@ -162,7 +193,7 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	s.imports("compacted b --key k")
 	s.upload("compacted", 1)
 
-	old := s.imports("old a")
+	old := s.importsAsBefore("old", "a")
 	s.setPosition(old, "old", `{"version":1,"records":4,"done":true}`)
 	s.firn("import old a", 1, "have sent 4, but it has only 3 offsets")
 	s.setPosition(old, "old", `{"version":1,"records":2,"done":true}`)
@@ -180,6 +211,9 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 
 	s.firn("import empty a", 0, "imported 2 records")
 	s.has("empty", "%v", a)
+
+	s.firn("import pages many", 0, "many/60, many/61: the topic has lost all 2 records", "imported 2 records", "60 in earlier")
+	s.firn("import torn first second", 1, "first, second: the topic has lost committed", "`firn group delete "+tornGroup+"`")
 
 	for range 2 {
 		s.firn("import wide wide --partition p", 1, fmt.Sprint("partition ", partitions-1, " no longer has"), "firn group delete "+wideGroup)
@@ -240,24 +274,22 @@ func TestALeaderBelowTheEpochOfAMarkIsNoLossUnlessTheTopicWasRecreated(t *testin
 	save(t, "a", "{}\n")
 	s.firn("topic create t", 0)
 	later := marks{0: {first: 10, end: 12, epoch: 5}}
-	s.setPosition(s.imports("t a"), "t", position{Records: 2, Marked: 2, Done: true}.metadata(later)[0])
+	s.setPosition(s.importsAsBefore("t", "a"), "t", position{Records: 2, Marked: 2, Done: true}.metadata(later)[0])
 	s.firn("import t a --timeout 1s", 1, "compare the position with the log")
 	s.has("t", "%v", "{}\n")
 
 	topics, err := s.admin.ListTopics(t.Context(), "t")
 	s.must(err)
-	p := &producer{
-		client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t", topicID: topics["t"].ID,
-		marks: later, sent: []mark{later[0]},
-	}
-	if _, err := p.findLoss(1); !kerr.IsRetriable(err) {
+	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t", topicID: topics["t"].ID}
+	l := &ledger{marks: later, sent: []mark{later[0]}}
+	if _, err := p.newAudit().findLoss(l, 1); !kerr.IsRetriable(err) {
 		t.Errorf("the comparison is not repeated: %v", err)
 	}
-	if next, err := p.nextMarks(); !kerr.IsRetriable(err) {
-		t.Errorf("a leader that lacks the records gives the marks %v: %v", next, err)
+	if err := p.markSent([]*ledger{l}); !kerr.IsRetriable(err) {
+		t.Errorf("a leader that lacks the records gives the marks %v: %v", l.nextMarks, err)
 	}
 	p.topicID[0]++
-	if found, err := p.findLoss(1); err != nil || !found.whole {
+	if found, err := p.newAudit().findLoss(l, 1); err != nil || !found.whole {
 		t.Errorf("in a recreated topic the loss is %+v: %v", found, err)
 	}
 }

@@ -63,7 +63,7 @@ func (m *mapping) add(field string) int {
 }
 
 // apply fills a record from a row, or returns why the row is invalid. The timestamp stays zero if the row has none.
-func (m *mapping) apply(row *rowfile.Row, record *kgo.Record) (err error) {
+func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err error) {
 	if row.Err != nil {
 		return row.Err
 	}
@@ -73,6 +73,9 @@ func (m *mapping) apply(row *rowfile.Row, record *kgo.Record) (err error) {
 		if !m.repartition {
 			record.Partition = was.Partition
 		}
+	}
+	if in.sink != nil && !m.repartition {
+		record.Partition = in.sink.partition
 	}
 	if m.key != noField {
 		record.Key = row.Fields[m.key]
@@ -91,7 +94,7 @@ func (m *mapping) apply(row *rowfile.Row, record *kgo.Record) (err error) {
 		record.Partition = int32(partition)
 	}
 	switch {
-	case m.time == noField && row.Record == nil:
+	case m.time == noField && record.Timestamp.IsZero():
 		return nil
 	case m.time == noField:
 	case len(row.Fields[m.time]) == 0:

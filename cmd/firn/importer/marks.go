@@ -20,31 +20,47 @@ import (
 // take about 1 KB, a quarter of the default offset.metadata.max.bytes.
 const pageMarks = 16
 
-// mark is the offset range of an input's imported records in one partition.
+// mark is the offset range of a position's records in one partition.
 type mark struct {
 	first, end int64             // end is exclusive, and 0 if there are no records
 	epoch      kafka.LeaderEpoch // leader epoch of the last record, or -1
 }
 
-// marks maps each partition to the offset range of an input's imported records. It omits partitions without any.
+// marks maps each partition to the offset range of a position's records. It omits partitions without any.
 type marks map[int32]mark
 
-// page is the JSON form of up to pageMarks imported offset ranges, each as [partition, first, end, epoch]. Page N is
-// stored in the metadata of the group's committed offset for partition N.
-type page struct {
-	Marks [][4]int64 `json:"marks,omitempty"`
-	More  int32      `json:"more_pages,omitempty"` // number of further pages; set only in page 0
+// join extends m by the ranges of other, and returns it. m may be nil.
+func (m marks) join(other marks) marks {
+	if m == nil {
+		m = marks{}
+	}
+	for partition, one := range other {
+		if known, found := m[partition]; found {
+			if one.first = min(one.first, known.first); known.end > one.end {
+				one.end, one.epoch = known.end, known.epoch
+			}
+		}
+		m[partition] = one
+	}
+	return m
 }
 
-// pages splits m into pages that each fit one committed offset's metadata. It returns at least one page.
-func (m marks) pages() []page {
-	pages := make([]page, 1+max(len(m)-1, 0)/pageMarks)
+// markList is the JSON form of up to pageMarks imported offset ranges, each as [partition, first, end, epoch]. List N is
+// stored in the metadata of the group's committed offset for partition N.
+type markList struct {
+	Marks [][4]int64 `json:"marks,omitempty"`
+	More  int32      `json:"more_pages,omitempty"` // number of further lists; set only in list 0
+}
+
+// lists splits m into lists that each fit one committed offset's metadata. It returns at least one list.
+func (m marks) lists() []markList {
+	lists := make([]markList, 1+max(len(m)-1, 0)/pageMarks)
 	for i, partition := range slices.Sorted(maps.Keys(m)) {
-		to, one := &pages[i/pageMarks], m[partition]
+		to, one := &lists[i/pageMarks], m[partition]
 		to.Marks = append(to.Marks, [4]int64{int64(partition), one.first, one.end, int64(one.epoch)})
 	}
-	pages[0].More = int32(len(pages) - 1)
-	return pages
+	lists[0].More = int32(len(lists) - 1)
+	return lists
 }
 
 // parseMarks decodes the imported offset ranges from the metadata of a group's committed offsets. incomplete is true if
@@ -52,7 +68,7 @@ func (m marks) pages() []page {
 func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool) {
 	found := marks{}
 	for n, last := int32(0), int32(0); n <= last; n++ {
-		var one page
+		var one markList
 		if json.Unmarshal([]byte(offsets[n].Metadata), &one) != nil {
 			return found, true
 		}
@@ -65,56 +81,72 @@ func parseMarks(offsets map[int32]kadm.OffsetResponse) (_ marks, incomplete bool
 }
 
 // noteSent extends the open transaction's offset range in a partition to include an acknowledged record.
-func (p *producer) noteSent(record *kgo.Record) {
-	for int(record.Partition) >= len(p.sent) {
-		p.sent = append(p.sent, mark{})
+func (l *ledger) noteSent(record *kgo.Record) {
+	for int(record.Partition) >= len(l.sent) {
+		l.sent = append(l.sent, mark{})
 	}
-	sent := &p.sent[record.Partition]
+	sent := &l.sent[record.Partition]
 	if sent.end == 0 {
 		sent.first = record.Offset
 	}
 	sent.end = max(sent.end, record.Offset+1)
 }
 
-// nextMarks returns the committed offset ranges (p.marks), extended by the open transaction's records. All of those
-// records must already be acknowledged.
-func (p *producer) nextMarks() (marks, error) {
-	next, written := marks{}, []int32{}
-	maps.Copy(next, p.marks)
-	for i, sent := range p.sent {
-		if sent.end == 0 {
-			continue
+// markSent sets each ledger's nextMarks to its committed offset ranges, extended by the open transaction's records. All
+// of those records must already be acknowledged.
+func (p *producer) markSent(ledgers []*ledger) error {
+	var all marks
+	for _, l := range ledgers {
+		for i, sent := range l.sent {
+			if sent.end > 0 {
+				all = all.join(marks{int32(i): sent})
+			}
 		}
-		if before, known := next[int32(i)]; known {
-			sent.first = before.first
-		}
-		sent.epoch = -1
-		next[int32(i)], written = sent, append(written, int32(i))
 	}
-	logs, err := p.logEnds(written)
+	traced, err := p.traceEpochs(all)
+	if err != nil {
+		return err
+	}
+	for _, l := range ledgers {
+		l.nextMarks = marks{}.join(l.marks)
+		for i, sent := range l.sent {
+			if sent.end == 0 {
+				continue
+			}
+			if before, known := l.marks[int32(i)]; known {
+				sent.first = before.first
+			}
+			sent.epoch = -1
+			for n, start := range traced[int32(i)] {
+				if n == 0 || start.StartOffset < sent.end {
+					sent.epoch = start.Epoch
+				}
+			}
+			l.nextMarks[int32(i)] = sent
+		}
+	}
+	return nil
+}
+
+// traceEpochs returns the leader epochs in which the given ranges were written: an election may have happened since.
+func (p *producer) traceEpochs(sent marks) (map[int32]epochs.History, error) {
+	logs, err := p.logEnds(slices.Sorted(maps.Keys(sent)))
 	if err != nil {
 		return nil, err
 	}
 	newest := map[int32]int32{}
 	for partition, log := range logs {
-		if log.EndOffset < next[partition].end { // a stale leader, whose epoch would make the records look lost
+		if log.EndOffset < sent[partition].end { // a stale leader, whose epoch would make the records look lost
 			return nil, fmt.Errorf("the leader of partition %d lacks the acknowledged record at offset %d; run the "+
-				"command again: %w", partition, next[partition].end-1, kerr.OffsetNotAvailable)
+				"command again: %w", partition, sent[partition].end-1, kerr.OffsetNotAvailable)
 		}
 		if log.Epoch >= 0 {
 			newest[partition] = int32(log.Epoch)
 		}
 	}
-	// Find the epoch of each last record: a leader election may have happened since it was written.
-	traced, err := p.epochEnds().Trace(p.client.Ctx, newest, func(partition int32, traced epochs.History) bool {
-		return traced[0].StartOffset < next[partition].end
+	return p.epochEnds().Trace(p.client.Ctx, newest, func(partition int32, traced epochs.History) bool {
+		return traced[0].StartOffset <= sent[partition].first
 	})
-	for partition, history := range traced {
-		one := next[partition]
-		one.epoch = history[0].Epoch
-		next[partition] = one
-	}
-	return next, err
 }
 
 // logEnds returns the leader epoch and end offset of each of the given partitions.
@@ -123,8 +155,21 @@ func (p *producer) logEnds(partitions []int32) (map[int32]epochs.End, error) {
 	return p.listOffsets(partitions, latest)
 }
 
-// listOffsets sends a ListOffsets request for a timestamp, and returns each partition's offset and leader epoch. The
-// offset is -1 if no record is at or after the timestamp.
+// logStarts returns the log start offset of each of the given partitions, as its EndOffset.
+func (p *producer) logStarts(partitions []int32) (map[int32]epochs.End, error) {
+	const earliest = -2
+	return p.listOffsets(partitions, earliest)
+}
+
+func allPartitions(count int32) []int32 {
+	all := make([]int32, count)
+	for i := range all {
+		all[i] = int32(i)
+	}
+	return all
+}
+
+// listOffsets sends a ListOffsets request, and returns each partition's offset and leader epoch.
 func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]epochs.End, error) {
 	ends := map[int32]epochs.End{}
 	if len(partitions) == 0 {

@@ -27,7 +27,7 @@ func TestThePositionOfAnImportHasNoLag(t *testing.T) {
 		}
 		return out.String()
 	}
-	name := regexp.MustCompile(namePrefix + `\w+`).FindString(run("list"))
+	name := regexp.MustCompile(namePrefix + `[\w-]+`).FindString(run("list"))
 	if described := run("describe", name); !strings.Contains(described, "lag 0\n") {
 		t.Error(described)
 	}

@@ -35,43 +35,42 @@ const (
 	longestPause = 500 * time.Millisecond
 )
 
-// producer writes the transactions of one input. Each input has its own transactional id, so the producer fences an
-// earlier run of the same input but not imports of other inputs.
+// identity is a transactional id with the producer id and epoch that the coordinator has given it.
+type identity struct {
+	name  string
+	id    int64
+	epoch int16
+}
+
+// producer writes transactions of records and positions. One without a transactional id only reads positions.
 type producer struct {
+	identity
 	client    *cli.Session
 	topic     string
 	topicID   kadm.TopicID
-	name      string // the transactional id
-	group     string // the group that stores the position; empty for a stream
-	id        int64
-	epoch     int16
 	timeout   time.Duration
 	stalled   *time.Timer // enforces --timeout; reset by each call to wait and each acknowledged batch
 	waiting   atomic.Bool // true while the import waits for the cluster rather than for input
 	unwatch   func()
 	failure   atomic.Pointer[error] // the error of the first record that failed
 	producing bool                  // kgo has a transaction open
-	sent      []mark                // the open transaction's offsets, by partition and without epochs
-
-	committed  position
-	marks      marks // offset ranges of the committed records
-	incomplete bool  // true if a part of the stored offset ranges or of a Writer's state is missing or invalid
+	written   marks                 // offset ranges of the records that the next commit builds on
 }
 
-// connect creates an input's transactional producer, which aborts any transaction left by an earlier run. Unless the
-// input is a stream, it then reads the committed import position.
-func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*producer, error) {
-	p := &producer{topic: j.topic.name, topicID: j.topic.id, name: namePrefix + fingerprint, timeout: j.sending.Timeout}
-	if in.stream == nil {
-		p.group = p.name
+// connect creates a client. If name is not empty, it initializes that transactional id, which fences its earlier
+// producer and aborts any transaction that it has left.
+func (j *job) connect(ctx context.Context, name string) (*producer, error) {
+	p := &producer{topic: j.topic.name, topicID: j.topic.id, identity: identity{name: name}, timeout: j.sending.Timeout}
+	var options []kgo.Opt
+	if name != "" {
+		options = append(slices.Clip(j.clientOptions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes),
+			kgo.TransactionalID(name), kgo.ConcurrentTransactionsBackoff(firstPause),
+			kgo.TransactionTimeout(p.transactionTimeout()))
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), explicitVersion)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), explicitVersion)
-	client, release, err := j.brokers.ConnectBeyond(ctx, append(slices.Clip(j.clientOptions),
-		kgo.MaxVersions(versions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes), kgo.TransactionalID(p.name),
-		kgo.ConcurrentTransactionsBackoff(firstPause),
-		kgo.TransactionTimeout(min(max(2*p.timeout, time.Minute), maxTransactionTimeout)))...)
+	client, release, err := j.brokers.ConnectBeyond(ctx, append(options, kgo.MaxVersions(versions))...)
 	if err != nil {
 		return nil, err
 	}
@@ -84,13 +83,13 @@ func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*prod
 				p.timeout))
 		}
 	})
+	if name == "" {
+		return p, nil
+	}
 	err = p.ask("begin a transaction of "+p.name, func() (err error) {
 		p.id, p.epoch, err = client.ProducerID(client.Ctx)
 		return err
 	})
-	if err == nil && p.group != "" {
-		err = p.ask("read the position in group "+p.group, p.readPosition)
-	}
 	if err != nil {
 		p.close()
 		return nil, err
@@ -98,44 +97,29 @@ func (j *job) connect(ctx context.Context, fingerprint string, in *input) (*prod
 	return p, nil
 }
 
-func (p *producer) fetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	return cli.RetryCoordinator(p.client, func() (kadm.OffsetResponses, error) {
-		return p.client.Admin.FetchOffsets(ctx, group)
-	})
+func (p *producer) transactionTimeout() time.Duration {
+	return min(max(2*p.timeout, time.Minute), maxTransactionTimeout)
 }
 
-func (p *producer) readPosition() error {
-	offsets, err := p.fetchOffsets(kadm.RequireStable(p.client.Ctx), p.group)
-	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil
-	}
-	offset, found := offsets.Lookup(p.topic, 0)
-	if err = cmp.Or(err, offset.Err); err == nil && found && offset.At >= 0 {
-		p.committed, err = parsePosition(offset.At, offset.Metadata)
-		p.marks, p.incomplete = parseMarks(offsets[p.topic])
-	}
-	if err != nil {
-		return err
-	}
-	return p.readState()
-}
-
-// hasPosition reports whether the given group has a committed import position for the topic.
-func (p *producer) hasPosition(group string) (found bool, err error) {
-	err = p.ask("read the position in group "+group, func() error {
-		offsets, err := p.fetchOffsets(p.client.Ctx, group)
-		if errors.Is(err, kerr.GroupIDNotFound) {
-			return nil
+// fence takes over another transactional id. When it returns, the earlier producer's last transaction is complete, and
+// that producer can commit no other.
+func (p *producer) fence(name string) (taken identity, err error) {
+	request := kmsg.NewPtrInitProducerIDRequest()
+	request.TransactionalID, request.TransactionTimeoutMillis = &name, int32(p.transactionTimeout().Milliseconds())
+	err = p.ask("begin a transaction of "+name, func() error {
+		response, err := request.RequestWith(p.client.Ctx, p.client)
+		if err != nil {
+			return err
 		}
-		offset, listed := offsets.Lookup(p.topic, 0)
-		found = listed && offset.At >= 0
-		return cmp.Or(err, offset.Err)
+		taken = identity{name, response.ProducerID, response.ProducerEpoch}
+		return kerr.ErrorForCode(response.ErrorCode)
 	})
-	return found, err
+	return taken, err
 }
 
-// produce adds records to the transaction. It calls done once all are acknowledged, so that their memory can be reused.
-func (p *producer) produce(batch []kgo.Record, done func()) error {
+// produce adds records to the transaction, and their offsets to l unless that is nil. It calls done once all are
+// acknowledged, so that their memory can be reused.
+func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 	if len(batch) == 0 {
 		done()
 		return nil
@@ -153,7 +137,9 @@ func (p *producer) produce(batch []kgo.Record, done func()) error {
 				p.failure.CompareAndSwap(nil, new(err))
 				return
 			}
-			p.noteSent(record)
+			if l != nil {
+				l.noteSent(record)
+			}
 			if left--; left == 0 {
 				p.stalled.Reset(p.timeout)
 				done()
@@ -173,77 +159,41 @@ func (p *producer) failed() error {
 	return nil
 }
 
-// commit commits the open transaction. Unless the input is a stream, it first adds the given import position to the
-// transaction.
-func (p *producer) commit(at position) error {
+// commit commits the open transaction together with the next position of each ledger. If last is true, it also waits
+// until consumers can read the records.
+func (p *producer) commit(ledgers []*ledger, last bool) error {
 	ctx := p.client.Ctx
 	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
-	var next marks
-	if err == nil && p.group != "" {
-		err = p.ask("find the records in the log", func() (err error) {
-			if next, err = p.nextMarks(); err != nil {
-				return err
-			}
-			return p.checkMarks()
-		})
+	if err == nil && len(ledgers) > 0 {
+		err = p.ask("find the records in the log", func() error { return cmp.Or(p.markSent(ledgers), p.checkMarks()) })
 	}
-	if err == nil && p.group != "" {
-		err = p.ask("write the position to group "+p.group, func() error { return p.writePosition(at, next) })
+	if err == nil {
+		err = p.writePositions(p.identity, ledgers)
 	}
 	switch {
 	case err != nil:
 	case p.producing:
 		err = p.wait("commit", func() error { return p.client.EndTransaction(ctx, kgo.TryCommit) })
-	case p.group != "": // the transaction has only offsets, so kgo is unaware of it and cannot end it
-		err = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
+	case len(ledgers) > 0: // the transaction has only offsets, so kgo is unaware of it and cannot end it
+		err = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })
 	}
 	if err != nil {
 		return err
 	}
-	clear(p.sent)
-	if p.committed, p.marks, p.producing = at, next, false; at.Done && at.Records > 0 {
+	for _, l := range ledgers {
+		l.committed, l.marks, l.sent = l.next, l.nextMarks, nil
+		p.written = p.written.join(l.marks)
+	}
+	if p.producing = false; last {
 		// EndTxn returns before the commit is visible to consumers, but a repeated EndTxn succeeds only once it is. Repeat
 		// it, so that all records are readable when the import exits.
-		_ = p.ask("commit", func() error { return p.end(ctx, kgo.TryCommit) })
+		_ = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })
 	}
 	return nil
 }
 
-// writeOffsets adds a group's offset commits to the transaction. Each partition n gets the row number as its offset,
-// and pages[n] as its metadata. writeOffsets uses the producer epoch under which the position was read, so it fails if
-// another run of the same import has started since.
-func (p *producer) writeOffsets(group string, row int64, pages []string) error {
-	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group}
-	added, err := add.RequestWith(p.client.Ctx, p.client)
-	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(added.ErrorCode); err != nil {
-		return err
-	}
-	commit := kmsg.NewTxnOffsetCommitRequest()
-	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group = p.name, p.id, p.epoch, group
-	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.topic}}
-	for n, metadata := range pages {
-		offset := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		offset.Partition, offset.Offset, offset.Metadata = int32(n), row, &metadata
-		commit.Topics[0].Partitions = append(commit.Topics[0].Partitions, offset)
-	}
-	answer, err := commit.RequestWith(p.client.Ctx, p.client)
-	if err != nil {
-		return err
-	}
-	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != len(commit.Topics[0].Partitions) {
-		return cli.ErrIncompleteResponse
-	}
-	for _, partition := range answer.Topics[0].Partitions {
-		err = cmp.Or(err, kerr.ErrorForCode(partition.ErrorCode))
-	}
-	return err
-}
-
-func (p *producer) end(ctx context.Context, how kgo.TransactionEndTry) error {
-	end := kmsg.EndTxnRequest{TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: bool(how)}
+func (p *producer) end(ctx context.Context, as identity, how kgo.TransactionEndTry) error {
+	end := kmsg.EndTxnRequest{TransactionalID: as.name, ProducerID: as.id, ProducerEpoch: as.epoch, Commit: bool(how)}
 	answer, err := end.RequestWith(ctx, p.client)
 	if err != nil {
 		return err
@@ -259,7 +209,7 @@ func (p *producer) close() {
 		defer cancel()
 		if p.client.AbortBufferedRecords(ctx) == nil {
 			// Send EndTxn directly: kgo's abort could bump the producer epoch and fence a newer import.
-			_ = p.end(ctx, kgo.TryAbort)
+			_ = p.end(ctx, p.identity, kgo.TryAbort)
 		}
 	}
 	p.unwatch()
@@ -284,10 +234,14 @@ func (p *producer) wait(doing string, do func() error) error {
 
 // ask is like wait, but retries the request after retriable errors.
 func (p *producer) ask(doing string, do func() error) error {
+	return p.wait(doing, func() error { return p.retry(p.client.Ctx, do) })
+}
+
+func (p *producer) retry(ctx context.Context, do func() error) error {
 	policy := untilReady(p.timeout)
 	notReady := policy.Retriable
 	policy.Retriable = func(err error) bool { return notReady(err) || p.client.Retriable(err) }
-	return p.wait(doing, func() error { return retry.Do(p.client.Ctx, policy, do) })
+	return retry.Do(ctx, policy, do)
 }
 
 // untilReady returns a policy that retries retriable Kafka errors and CONCURRENT_TRANSACTIONS for up to timeout.

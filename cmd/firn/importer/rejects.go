@@ -7,10 +7,9 @@ import (
 	"path/filepath"
 	"unicode/utf8"
 
+	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
-
-const rejectedSuffix = ".rejected"
 
 // rejectedRow is one JSON line of a .rejected file: an input row that could not be imported, and the reason.
 type rejectedRow struct {
@@ -39,40 +38,44 @@ type rejects struct {
 	name string
 	file *os.File
 	size int64
+	// cutSum is the checksum of the last row while progress.cut leaves that out.
+	cutSum uint32
 }
 
-func newRejects(in *input, folder, fingerprint string) *rejects {
+// rejectedName returns the name of the file for an input's rejected rows. folder is that of --rejected.
+func rejectedName(in *input, folder string) string {
 	own, name := filepath.Split(in.name)
 	switch {
-	case folder != "" || in.stream != nil:
-		name += "." + fingerprint[:8] // several inputs with the same name may write their rejected rows to this directory
-	case in.reader.Format == rowfile.Parquet:
+	case folder != "" || in.stream != nil || in.remote():
+		name += "." + in.tag() // several inputs with the same name may write their rejected rows to this directory
+	case in.format == rowfile.Parquet:
 		folder, name = own, "_"+name // tools that read a directory of Parquet files skip names that start with an underscore
 	default:
 		folder = own
 	}
-	return &rejects{name: filepath.Join(folder, name+rejectedSuffix)}
+	return filepath.Join(folder, name+archive.RejectedSuffix)
 }
 
-// write appends rows and returns the file's new size. The first call discards everything after the first keep bytes,
-// which removes rows that a crashed run wrote but did not commit.
-func (r *rejects) write(rows []rejectedRow, keep int64) (int64, error) {
+// write appends rows, and returns the file's size before and after the last of them. The first call discards everything
+// after the first keep bytes, which removes rows that a crashed run wrote but did not commit.
+func (r *rejects) write(rows []rejectedRow, keep int64) (before, after int64, err error) {
 	if r.file == nil {
 		if err := r.open(keep); err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 	}
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
 	encoder.SetEscapeHTML(false)
 	for _, row := range rows {
+		before = r.size + int64(lines.Len())
 		if err := encoder.Encode(row); err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 	}
 	n, err := r.file.WriteAt(lines.Bytes(), r.size)
 	r.size += int64(n)
-	return r.size, err
+	return before, r.size, err
 }
 
 func (r *rejects) open(keep int64) (err error) {
@@ -101,5 +104,6 @@ func (r *rejects) sync() error {
 func (r *rejects) close() {
 	if r.file != nil {
 		r.file.Close()
+		r.file = nil
 	}
 }

@@ -1,18 +1,22 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/table/rowfile"
 )
+
+// namedSkips is the number of skipped files of one kind that get a note of their own.
+const namedSkips = 3
 
 // job holds the state of one run of `firn import`.
 type job struct {
@@ -24,175 +28,192 @@ type job struct {
 	topic         target
 	messages      io.Writer
 	progress      *cli.Progress
-	result        imported
-	samples       rowfile.Samples
 	noted         map[string]bool
-	resumed       map[string]bool // the content fingerprints that inputs of this run have used
+	began         time.Time
 
-	restores map[int32]epochs.Start // by partition, the first leader epoch after the latest restore; nil until needed
+	arguments []string
+	inputs    []*input
+	runName   string             // the transactional id; empty until the topic exists
+	singles   map[*input]*ledger // the positions of release 0.6
+	counted   []marks            // the offset ranges of all positions that the run has read
+
+	found       layout // the layout in which the inputs are read; empty while that is open
+	example     *input // the input that has decided between plain and dump
+	warnOfPlain bool   // the layout is plain only because of the topic's earlier records
+	dumpTopic   atomic.Pointer[string]
+	samples     rowfile.Samples
+
+	sent tally // of the records that this run has committed
 }
 
-// imported is the result of `firn import`.
-type imported struct {
-	Topic    string         `json:"topic"`
-	Records  int64          `json:"records"`  // committed by this run
-	Bytes    int64          `json:"bytes"`    // size of the keys, values and headers that this run committed
-	Earlier  int64          `json:"earlier"`  // records of these files that earlier runs have committed
-	Rejected int64          `json:"rejected"` // number of rows rejected in all runs
-	Seconds  float64        `json:"seconds"`
-	Files    []importedFile `json:"files"`
-}
-
-type importedFile struct {
-	File         string `json:"file"`
-	Format       string `json:"format"`
-	Group        string `json:"group"` // consumer group that stores the import position; empty for a stream
-	Records      int64  `json:"records"`
-	Earlier      int64  `json:"earlier"`
-	Rejected     int64  `json:"rejected"`
-	RejectedFile string `json:"rejected_file,omitempty"`
-	Done         bool   `json:"done"`
-	// Notes lists warnings and the reader's decisions on how to parse the file. Doubts counts the values or rows that may
-	// have been misread. Both cover only this run.
-	Notes  []string        `json:"notes"`
-	Doubts []rowfile.Doubt `json:"doubts"`
-}
-
-func (i *imported) WriteText(w io.Writer) error {
-	text := fmt.Sprintf("imported %s (%s) to %s in %.2f s", human.Count(int(i.Records), "record"), human.Bytes(i.Bytes),
-		i.Topic, i.Seconds)
-	if i.Earlier > 0 {
-		text += fmt.Sprintf(", %d in earlier runs", i.Earlier)
-	}
-	if i.Rejected > 0 {
-		text += fmt.Sprintf(", %d rejected", i.Rejected)
-	}
-	_, err := fmt.Fprintln(w, text)
-	return err
-}
-
-func (j *job) run(ctx context.Context, inputs []*input) (*imported, error) {
-	began := time.Now()
+func (j *job) run(ctx context.Context) (*imported, error) {
 	defer func() {
-		for _, in := range inputs {
+		for _, in := range j.inputs {
 			in.close()
 		}
 	}()
-	found, err := j.survey(ctx, inputs)
+	j.noted = map[string]bool{}
+	j.addDirectoryFields(j.inputs)
+	p, err := j.start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := j.prepareTopic(ctx, found); err != nil {
-		return nil, err
+	if p != nil {
+		defer p.close()
 	}
+	j.noteSkipped()
 	if !j.noProgress {
-		j.progress = cli.NewProgress(j.messages, began)
+		j.progress = cli.NewProgress(j.messages, j.began)
 	}
-	j.result = imported{Topic: j.topic.name, Files: []importedFile{}}
-	defer func() {
-		j.progress.End()
-		j.result.Seconds = time.Since(began).Seconds()
-	}()
-	for _, in := range inputs {
-		if err := j.send(ctx, in); err != nil {
-			return &j.result, fmt.Errorf("%s: %w", in.name, err)
-		}
-		in.close()
+	err = j.sendAll(ctx, p)
+	j.progress.End()
+	j.warnOfOverlap()
+	result := j.result(err == nil)
+	if err != nil {
+		return result, err
 	}
-	for _, file := range j.result.Files {
-		if file.Rejected > 0 {
-			return &j.result, cli.Partial(fmt.Errorf("%s rejected: see %s for the first, with the reason",
-				human.Count(int(j.result.Rejected), "row"), file.RejectedFile))
-		}
-	}
-	return &j.result, nil
+	return result, result.rejectedError()
 }
 
-// send imports the rows of one input that earlier runs have not committed.
-func (j *job) send(ctx context.Context, in *input) error {
+// start decides what to send, prepares the topic, and returns the run's producer. That is nil in a dry run.
+func (j *job) start(ctx context.Context) (p *producer, err error) {
+	reader, err := j.connect(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer reader.close()
+	exists, err := j.findTopic(reader.client)
+	if err != nil {
+		return nil, err
+	}
+	h, found, err := j.examine(ctx, reader, exists)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.prepareTopic(reader, found, exists); err != nil {
+		return nil, err
+	}
+	switch {
+	case j.dryRun:
+		err = j.settleProgress(ctx, reader, h.pages, h.used)
+	case slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
+		p, err = j.claim(ctx, reader)
+	default:
+		p, err = j.connect(ctx, j.runName)
+	}
+	if err == nil && len(j.topic.restoredEpochs) > 0 && len(j.pending()) > 0 {
+		if err = j.warnOfRestore(reader, j.counted); err != nil && p != nil {
+			p.close()
+		}
+	}
+	return p, err
+}
+
+// examine reads the positions and the first rows. It changes nothing, and another run may still move the positions.
+func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h history, found survey, err error) {
+	if err := j.takeFingerprints(ctx, exists); err != nil {
+		return h, found, err
+	}
+	if exists {
+		reader.topicID, j.runName = j.topic.id, j.nameRun()
+		if h, err = j.readHistory(reader); err != nil {
+			return h, found, err
+		}
+	}
+	if err := j.chooseLayout(h); err != nil {
+		return h, found, err
+	}
+	h.used = j.match(h.pages)
+	if found, err = j.survey(ctx, !exists && j.partitions == -1); err != nil {
+		return h, found, err
+	}
+	if j.found == "" { // no file with rows was read
+		if j.found = plainLayout; len(h.used) > 0 && h.used[0].layout == dumpLayout {
+			j.found = dumpLayout
+		}
+	}
+	j.noteLayout()
+	return h, found, nil
+}
+
+// prepareTopic creates the topic if necessary, and checks its settings against the first rows.
+func (j *job) prepareTopic(reader *producer, found survey, exists bool) error {
+	if !exists {
+		if err := j.createTopic(reader.client, found); err != nil {
+			return err
+		}
+		reader.topicID, j.runName = j.topic.id, j.nameRun()
+	}
+	var bytes int64
+	for _, in := range j.pending() {
+		bytes += in.size()
+	}
+	first := kgo.Record{Timestamp: found.oldest, Partition: found.partition}
+	if err := cmp.Or(j.topic.checkTopic(&first, time.Now()), j.topic.rejectSize(bytes)); err != nil {
+		return err
+	}
+	if !found.oldest.IsZero() {
+		for _, text := range j.topic.expiry.notes(!exists) {
+			j.note(text)
+		}
+	}
+	return nil
+}
+
+// sendAll first finishes the files that an earlier release has begun, and then sends the others.
+func (j *job) sendAll(ctx context.Context, p *producer) error {
+	var others []*input
+	for _, in := range j.pending() {
+		if j.dryRun || in.page == nil || !in.page.single {
+			others = append(others, in)
+		} else if err := j.finishSingle(ctx, in); err != nil {
+			return err
+		}
+	}
+	return j.send(ctx, p, others)
+}
+
+// open opens an input for reading its records.
+func (j *job) open(ctx context.Context, in *input) error {
 	if err := in.open(ctx, j.reading); err != nil {
 		return err
 	}
 	j.samples.Apply(in.reader)
-	name, producer, err := j.resume(ctx, in)
-	if err != nil {
-		return err
-	}
-	defer producer.close()
-	warning, err := j.staleWarning(in, producer)
-	if err != nil {
-		return err
-	}
-	if err := j.checkPosition(in, producer); err != nil {
-		return err
-	}
-	start := producer.committed
-	s := &sender{job: j, in: in, producer: producer, at: start, rejects: newRejects(in, j.rejected, name)}
-	defer s.rejects.close()
-	defer s.report(start)
-	if warning != "" {
-		j.note(in.name + ": " + warning)
-		s.notes = append(s.notes, warning)
-	}
-	switch {
-	case start.Done:
-		j.note(in.name + ": this content is already imported; --id NAME imports it again")
-		return nil
-	case start.row > 0:
-		j.note(fmt.Sprintf("%s: resuming after %s %d", in.name, in.reader.Unit(), start.row))
-	case in.stream != nil:
-		j.note(in.name + " is not a file, so this import cannot resume after a failure")
-	}
-	if err = s.Run(ctx); err == nil && s.at.row == 0 {
-		j.note(in.name + ": it has no rows")
-	}
-	if err != nil && in.stream == nil && producer.committed.row > 0 {
-		j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if the file is unchanged",
-			in.name, in.reader.Unit(), producer.committed.row))
-	}
-	return err
+	return nil
 }
 
-// resume connects the producer of an input, and returns the fingerprint under which its position is stored. The
-// fingerprint covers the content and any fields taken from the path, such as day=1. If an earlier run imported the
-// content without those fields, the first file with that content resumes from that run's position.
-func (j *job) resume(ctx context.Context, in *input) (name string, p *producer, err error) {
-	if name, err = fingerprint(ctx, in, j.topic, j.id); err != nil {
-		return "", nil, err
-	}
-	if len(in.constants) > 0 {
-		own := withConstants(name, in.constants)
-		if p, err = j.connect(ctx, own, in); err != nil || p.committed != (position{}) || j.resumed[name] {
-			return own, p, err
+func (j *job) noteSkipped() {
+	var done []*input
+	twins := 0
+	for _, in := range j.inputs {
+		switch {
+		case in.twin != nil:
+			if twins++; twins <= namedSkips {
+				j.note(fmt.Sprintf("%s: skipped, because this content is already imported from %s; a separate command with "+
+					"--id NAME imports it again", in.name, in.twin.name))
+			}
+		case in.start.done:
+			done = append(done, in)
 		}
-		switch started, err := p.hasPosition(namePrefix + name); {
-		case err != nil:
-			p.close()
-			return "", nil, err
-		case !started:
-			return own, p, nil
-		}
-		p.close()
-		j.note(in.name + ": an earlier run has sent rows of this content without the fields of its directories")
 	}
-	if j.resumed == nil {
-		j.resumed = map[string]bool{}
+	if twins > namedSkips {
+		j.note(fmt.Sprintf("%d files in total are skipped, because they have the content of another", twins))
 	}
-	j.resumed[name] = true
-	p, err = j.connect(ctx, name, in)
-	return name, p, err
+	if len(done) > namedSkips {
+		j.note(fmt.Sprintf("%d files are already imported; --id NAME imports them again", len(done)))
+		return
+	}
+	for _, in := range done {
+		j.note(in.name + ": this content is already imported; --id NAME imports it again")
+	}
 }
 
 // noteOnce prints a note, unless it is empty or was already printed.
 func (j *job) noteOnce(text string) {
-	if text == "" || j.noted[text] {
-		return
+	if text != "" && !j.noted[text] {
+		j.noted[text] = true
+		j.note(text)
 	}
-	if j.noted == nil {
-		j.noted = map[string]bool{}
-	}
-	j.noted[text] = true
-	j.note(text)
 }
 
 func (j *job) note(text string) {

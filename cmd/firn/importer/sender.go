@@ -11,12 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
-	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
@@ -30,209 +26,260 @@ const (
 	spareChunks = 128
 )
 
-// sender imports one input. One goroutine splits the input into chunks, several decode the chunks in parallel, and one
-// sends their records in input order.
+// sender imports inputs in transactions that span them. One goroutine splits the inputs into chunks, several decode the
+// chunks in parallel, and one sends their records in input order.
 type sender struct {
 	*job
-	in       *input
-	producer *producer
-	rejects  *rejects
+	producer *producer // nil in a dry run
 	spare    chan *chunk
 
-	at      position // position after the last row sent
+	current *input // the input of the last chunk taken
+	number  int    // of the current input among those to send, from 1
+	rejects rejects
+	moved   []*input // the inputs whose progress the open transaction commits
 	pending int64    // bytes of the open transaction
-	notes   []string // warnings and parsing decisions about this input, for the command's result
+	wrote   bool     // the run has produced a record
 }
 
-// chunk is a piece of the input with its records. It is reused once they are all acknowledged.
-type chunk struct {
-	piece    rowfile.Piece
-	decoded  chan struct{} // closed when the fields below are set
-	records  []kgo.Record
-	bytes    int64
-	rejected []rejectedRow
-	err      error // if set, the import stops without sending this chunk; io.EOF at the end of the input
+func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
+	j.sent.ByPartition = map[int32]int64{}
+	if len(inputs) == 0 {
+		return nil
+	}
+	for _, in := range inputs {
+		if in.at = in.start.reopened(); in.stream != nil {
+			j.samples.Apply(in.reader)
+		}
+		if p != nil && in.start.records > 0 {
+			p.written = p.written.join(in.page.marks)
+		}
+	}
+	s := &sender{job: j, producer: p, spare: make(chan *chunk, spareChunks)}
+	defer s.rejects.close()
+	err := s.Run(ctx, inputs)
+	if err == nil {
+		return nil
+	}
+	in := cmp.Or(s.current, inputs[0])
+	if in.reader != nil {
+		s.reportDoubts(in)
+		if in.stream == nil && in.committed.row > 0 && !j.dryRun {
+			j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if the rows up to it are "+
+				"unchanged", in.name, in.reader.Unit(), in.committed.row))
+		}
+	}
+	return fmt.Errorf("%s: %w", in.name, err)
 }
 
-// Run sends and commits all rows after s.at. If interrupt is canceled, it commits the rows sent so far and returns an
-// error.
-func (s *sender) Run(interrupt context.Context) error {
+// Run sends and commits the remaining rows of the inputs. If interrupt is canceled, it commits the rows sent so far and
+// returns an error.
+func (s *sender) Run(interrupt context.Context, inputs []*input) error {
 	ctx, cancel := context.WithCancel(interrupt)
 	var running sync.WaitGroup
+	defer fetchAhead(ctx, inputs)()
 	defer func() {
 		cancel()
-		s.in.interrupt()
-		running.Wait()
-	}()
-	s.spare = make(chan *chunk, spareChunks)
-	chunks, after := make(chan *chunk, min(runtime.GOMAXPROCS(0), maxDecoders)), s.at.row
-	running.Go(func() {
-		for more := true; more; {
-			c := s.cut(ctx, after)
-			more = c.err == nil
-			running.Go(func() { s.decode(c, after) })
-			select {
-			case chunks <- c:
-			case <-ctx.Done():
-				return
+		for _, in := range inputs {
+			if in.stream != nil {
+				in.interrupt()
 			}
 		}
-	})
+		running.Wait()
+	}()
+	chunks := make(chan *chunk, 2*min(runtime.GOMAXPROCS(0), maxDecoders))
+	running.Go(func() { s.cutInputs(ctx, inputs, chunks, &running) })
 	due := time.NewTicker(transactionInterval)
 	defer due.Stop()
 	var err error
-	for err == nil && !s.at.Done {
+	for last := inputs[len(inputs)-1]; err == nil && !last.at.done; {
 		select {
 		case c := <-chunks:
-			<-c.decoded
+			c.decoded.Wait()
 			err = s.take(c)
 		case <-due.C:
-			err = s.commit()
+			err = s.commit(false)
 		case <-ctx.Done():
-			err = cmp.Or(s.commit(), ctx.Err())
+			err = cmp.Or(s.commit(false), ctx.Err())
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return s.commit(s.wrote)
 }
 
-// cut reads the next piece of the input into a chunk. The argument after is the number of the last row that an earlier
-// run has imported; pieces that end at or before that row are skipped.
-func (s *sender) cut(ctx context.Context, after int64) (c *chunk) {
-	select {
-	case c = <-s.spare:
-	default:
-		c = new(chunk)
-	}
-	c.decoded, c.records, c.rejected, c.bytes = make(chan struct{}), c.records[:0], nil, 0
-	for {
-		if c.err = cmp.Or(ctx.Err(), s.in.reader.Next(&c.piece)); c.err != nil || c.piece.Last() > after {
-			return c
-		}
-	}
-}
-
-func (s *sender) decode(c *chunk, after int64) {
-	defer close(c.decoded)
-	if c.err != nil {
-		return
-	}
-	m, now, reader := s.mapping, time.Now(), s.in.reader
-	c.records = slices.Grow(c.records, c.piece.Len())
-	c.err = reader.Decode(&c.piece, func(row *rowfile.Row) error {
-		if row.Number <= after {
-			return nil
-		}
-		with := c.records[:len(c.records)+1]
-		record := &with[len(c.records)]
-		err := m.apply(row, record)
-		if err == nil {
-			err = s.topic.reject(record, now)
-		}
-		if err != nil {
-			c.rejected = append(c.rejected, newRejectedRow(reader, row, err))
-			return nil
-		}
-		if err := s.topic.checkTopic(record, now); err != nil {
-			return fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err)
-		}
-		if record.Topic = s.topic.name; record.Timestamp.IsZero() {
-			record.Timestamp = now
-		}
-		c.records, c.bytes = with, c.bytes+records.Size(record)
-		return nil
-	})
-}
-
-// take saves a chunk's rejected rows and sends its records. It commits when the transaction reaches its size limit or
-// the input ends.
+// take saves a chunk's rejected rows and sends its records. It commits when the transaction reaches its size limit, and
+// before it returns an error of the input.
 func (s *sender) take(c *chunk) error {
-	for _, text := range s.in.reader.Notes() {
-		s.note(s.in.name + ": " + text)
-		s.notes = append(s.notes, text)
+	in := c.in
+	at, err := s.advance(c)
+	if err != nil {
+		return errors.Join(err, s.commit(false))
+	}
+	if in.at = at; len(s.moved) == 0 || s.moved[len(s.moved)-1] != in {
+		s.moved = append(s.moved, in)
+	}
+	if at.done {
+		s.recycle(c)
+		return nil
+	}
+	s.pending += c.bytes
+	if err := s.produce(c); err != nil {
+		return err
+	}
+	s.progress.Tick(time.Now(), func(elapsed time.Duration) string {
+		sent, verb := s.sent.bytes+s.pending, "sent"
+		if s.dryRun {
+			verb = "read"
+		}
+		return fmt.Sprintf("file %d, %s %d: %s %s, %s", s.number, in.reader.Unit(), at.row, human.Bytes(sent), verb,
+			cli.PerSecond(sent, elapsed))
+	})
+	if s.pending < int64(s.transactionBytes) {
+		return nil
+	}
+	return s.commit(false)
+}
+
+// advance returns the progress of a chunk's input after that chunk.
+func (s *sender) advance(c *chunk) (progress, error) {
+	in, at := c.in, c.in.at
+	if in != s.current {
+		s.current, s.number = in, s.number+1
+		if in.reader == nil { // it could not be opened
+			return at, c.err
+		}
+		if err := s.enter(in, c.err == nil); err != nil {
+			return at, err
+		}
+	}
+	for _, text := range in.reader.Notes() {
+		s.note(in.name + ": " + text)
+		in.notes = append(in.notes, text)
 	}
 	if c.err == io.EOF {
-		s.at.Done = true
-		return s.commit()
+		at.done = true
+		return at, s.leave(in)
 	}
-	if err := cmp.Or(c.err, s.topic.rejectSize(s.result.Bytes+s.pending+c.bytes)); err != nil {
-		return errors.Join(err, s.commit())
+	if err := cmp.Or(c.err, s.topic.rejectSize(s.sent.bytes+s.pending+c.bytes)); err != nil {
+		return at, err
 	}
-	if err := s.setAside(c); err != nil {
-		return err
+	if at.cut { // the row was not the last after all
+		at.sum, at.rejectedBytes = at.sum+s.rejects.cutSum, s.rejects.size
 	}
-	s.at.row, s.at.Records, s.pending = c.piece.Last(), s.at.Records+int64(len(c.records)), s.pending+c.bytes
-	s.at.Marked += int64(len(c.records))
-	err := s.producer.produce(c.records, func() {
-		select {
-		case s.spare <- c:
-		default:
-		}
-	})
-	s.progress.Tick(time.Now(), func(elapsed time.Duration) string {
-		sent := s.result.Bytes + s.pending
-		return fmt.Sprintf("file %d, %s %d: %s sent, %s", len(s.result.Files)+1, s.in.reader.Unit(), s.at.row,
-			human.Bytes(sent), cli.PerSecond(sent, elapsed))
-	})
-	if err != nil || s.pending < int64(s.transactionBytes) {
-		return err
-	}
-	return s.commit()
-}
-
-func (s *sender) setAside(c *chunk) (err error) {
+	at.row, at.sum, at.records, at.cut = c.piece.Last(), at.sum+c.sum, at.records+int64(len(c.records)), false
 	if len(c.rejected) == 0 {
-		return nil
+		return at, nil
 	}
-	first := fmt.Sprintf("%s %d: %s", s.in.reader.Unit(), c.rejected[0].number(), c.rejected[0].Reason)
-	if s.at.row == 0 && len(c.records) == 0 && !s.force {
-		return errors.New("the topic accepts none of the first rows; " + first)
-	}
-	if s.at.Rejected == 0 {
-		s.note(s.in.name + ": rejected " + first)
-	}
-	s.at.Rejected += int64(len(c.rejected))
-	if s.at.RejectedBytes, err = s.rejects.write(c.rejected, s.at.RejectedBytes); err != nil {
-		return fmt.Errorf("save a rejected row: %w; use --rejected to choose another directory", err)
-	}
-	return nil
+	return s.setAside(c, at)
 }
 
-// commit commits the transaction with the current position. It first syncs the file of rejected rows, because a resumed
-// import does not process the rows before that position again.
-func (s *sender) commit() error {
-	if s.at == s.producer.committed {
+// enter begins an input.
+func (s *sender) enter(in *input, hasRows bool) error {
+	s.rejects = rejects{}
+	switch {
+	case in.start.row > 0:
+		s.note(fmt.Sprintf("%s: resuming after %s %d", in.name, in.reader.Unit(), in.start.row))
+	case in.stream != nil && !s.dryRun:
+		s.note(in.name + " is not a file, so this import cannot resume after a failure")
+	}
+	if !hasRows {
 		return nil
 	}
-	if err := s.rejects.sync(); err != nil {
-		return err
-	}
-	if err := s.producer.commit(s.at); err != nil {
-		return err
-	}
-	s.result.Bytes, s.pending = s.result.Bytes+s.pending, 0
-	return nil
+	return s.checkLayout(in)
 }
 
-// report adds this input's committed counts and its warnings to the job's result. start is the position at which this
-// run began.
-func (s *sender) report(start position) {
-	end := s.producer.committed
-	file := importedFile{File: s.in.name, Format: s.in.reader.Format, Group: s.producer.group,
-		Records: end.Records - start.Records, Earlier: start.Records, Rejected: end.Rejected, Done: end.Done}
-	file.Notes, file.Doubts = append([]string{}, s.notes...), []rowfile.Doubt{}
-	if !start.Done {
-		file.Doubts = s.in.reader.Doubts()
+// leave ends an input. It syncs the file of rejected rows, because the commit that follows relies on it.
+func (s *sender) leave(in *input) error {
+	if in.at.row == 0 && in.at.rejected == 0 {
+		s.note(in.name + ": it has no rows")
 	}
-	for _, doubt := range file.Doubts {
+	s.reportDoubts(in)
+	in.close()
+	for _, f := range in.files {
+		f.kept = nil
+	}
+	defer s.rejects.close()
+	return s.rejects.sync()
+}
+
+func (s *sender) reportDoubts(in *input) {
+	in.doubts = in.reader.Doubts()
+	for _, doubt := range in.doubts {
 		if doubt.Count > 1 { // the first occurrence was already reported
-			s.note(fmt.Sprintf("%s: %d times in total: %s", s.in.name, doubt.Count, doubt.Reason))
+			s.note(fmt.Sprintf("%s: %d times in total: %s", in.name, doubt.Count, doubt.Reason))
 		}
 	}
-	if file.Rejected > 0 {
-		file.RejectedFile = s.rejects.name
+}
+
+// setAside saves a chunk's rejected rows, and adds them to the progress at.
+func (s *sender) setAside(c *chunk, at progress) (_ progress, err error) {
+	in := c.in
+	first := fmt.Sprintf("%s %d: %s", in.reader.Unit(), c.rejected[0].number(), c.rejected[0].Reason)
+	if at.records == 0 && in.at.row == 0 && !s.force {
+		return at, errors.New("the topic accepts none of the first rows; " + first)
 	}
-	s.result.Records += file.Records
-	s.result.Earlier += file.Earlier
-	s.result.Rejected += file.Rejected
-	s.result.Files = append(s.result.Files, file)
+	if at.rejected == 0 {
+		s.note(in.name + ": rejected " + first)
+	}
+	at.rejected += int64(len(c.rejected))
+	var beforeLast int64
+	if !s.dryRun {
+		s.rejects.name = rejectedName(in, s.rejected)
+		if beforeLast, at.rejectedBytes, err = s.rejects.write(c.rejected, at.rejectedBytes); err != nil {
+			return at, fmt.Errorf("save a rejected row: %w; use --rejected to choose another directory", err)
+		}
+	}
+	if c.rejected[len(c.rejected)-1].number() == at.row && (in.page == nil || !in.page.single) {
+		at.cut, at.row, at.sum, at.rejectedBytes, s.rejects.cutSum = true, at.row-1, at.sum-c.lastSum, beforeLast, c.lastSum
+	}
+	return at, nil
+}
+
+func (s *sender) produce(c *chunk) error {
+	if s.dryRun {
+		for i := range c.records {
+			s.sent.add(&c.records[i])
+		}
+		s.recycle(c)
+		return nil
+	}
+	var l *ledger
+	if s.wrote = s.wrote || len(c.records) > 0; c.in.page != nil {
+		l = c.in.page.ledger
+	}
+	return s.producer.produce(l, c.records, func() { s.recycle(c) })
+}
+
+// commit commits the transaction with the progress of its inputs. It first syncs the file of rejected rows, because a
+// resumed import does not process the rows before that progress again.
+func (s *sender) commit(last bool) error {
+	if len(s.moved) == 0 && !last {
+		return nil
+	}
+	var pages []*page
+	for _, in := range s.moved {
+		if in.page != nil {
+			if in.entry.progress = in.at; !slices.Contains(pages, in.page) {
+				pages = append(pages, in.page)
+			}
+		}
+	}
+	if !s.dryRun {
+		ledgers := make([]*ledger, len(pages))
+		for i, g := range pages {
+			ledgers[i] = g.prepare(s.runName)
+		}
+		if err := s.rejects.sync(); err != nil {
+			return err
+		}
+		if err := s.producer.commit(ledgers, last); err != nil {
+			return err
+		}
+	}
+	for _, in := range s.moved {
+		in.committed = in.at
+	}
+	s.sent.bytes, s.pending, s.moved = s.sent.bytes+s.pending, 0, s.moved[:0]
+	return nil
 }

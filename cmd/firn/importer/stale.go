@@ -3,17 +3,12 @@ package importer
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/firnlog/firn/internal/epochs"
 )
-
-// clockSkew is how far the brokers' clocks may be behind the clock that set a file's modification time.
-const clockSkew = time.Minute
 
 // restoredEpochs returns the current leader epochs that are at least epochs.Margin, by partition. A restore or a quorum
 // recovery raises epochs by that margin, so these partitions may have been through one.
@@ -27,52 +22,40 @@ func restoredEpochs(partitions kadm.PartitionDetails) map[int32]int32 {
 	return restored
 }
 
-// staleWarning returns a warning if rows of a file may be imported twice because of a restore, and otherwise "". A
-// restore takes the import position from the last metadata checkpoint but records from the last upload, so it can keep
-// records beyond the position. This is only a suspicion, because records do not identify their file.
-func (j *job) staleWarning(in *input, p *producer) (string, error) {
-	if in.stream != nil || p.committed.Done || len(j.topic.restoredEpochs) == 0 {
-		return "", nil
-	}
-	var modified time.Time
-	for _, name := range in.files {
-		info, err := os.Stat(name)
-		if err != nil {
-			return "", err
-		}
-		if info.ModTime().After(modified) {
-			modified = info.ModTime()
-		}
-	}
-	var suspected, ifCopied bool
+// warnOfRestore warns if rows may be imported twice because of a restore. A restore takes the positions from the last
+// metadata checkpoint but records from the last upload, so it can keep records that no position counts. This is only a
+// suspicion, because records do not identify their file. counted has the offset ranges of all positions.
+func (j *job) warnOfRestore(p *producer, counted []marks) error {
+	var restored restores
 	err := p.ask("look for records from before a restore", func() (err error) {
-		if j.restores == nil {
-			if j.restores, err = p.lastRestores(j.topic.restoredEpochs); err != nil {
-				return err
-			}
-		}
-		suspected, err = p.hasUncounted(j.restores, modified.Add(-clockSkew))
-		// Copying a file resets its modification time, so check again without that time.
-		if err == nil && !suspected && len(p.marks) == 0 {
-			ifCopied, err = p.hasUncounted(j.restores, time.Time{})
-		}
+		restored, err = p.lastRestores(j.topic.restoredEpochs)
 		return err
 	})
-	if ifCopied {
-		j.noteOnce(fmt.Sprintf("topic %s has records from before a restore: if a file is a new copy of one that was "+
-			"imported after the checkpoint time in the restore's report, its rows are repeated", j.topic.name))
+	if err != nil || !restored.keptMoreThan(counted...) {
+		return err
 	}
-	if err != nil || !suspected {
-		return "", err
+	warning := fmt.Sprintf("rows may be duplicated: a restore of topic %s has kept records that no import accounts for. "+
+		"If these files were imported after the checkpoint time in the restore's report, remove the duplicates "+
+		"downstream or import into a new topic", j.topic.name)
+	first := true
+	for _, in := range j.pending() {
+		if in.stream != nil || in.start.records > 0 && restored.precede(in.page.marks) {
+			continue
+		}
+		if in.notes = append(in.notes, warning); first {
+			j.note(in.name + ": " + warning)
+		}
+		first = false
 	}
-	return fmt.Sprintf("rows may be duplicated: topic %s was restored after this file was written, and a restore can "+
-		"keep rows but lose their position. If an import of this file ran after the checkpoint time in the restore's "+
-		"report, remove the duplicates downstream or import into a new topic", j.topic.name), nil
+	return nil
 }
 
-// lastRestores returns the first leader epoch after the latest restore, and its start offset, for each partition that
-// has records from before that restore. newest maps the partitions to check to their current leader epochs.
-func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start, error) {
+// restores has the first leader epoch after the latest restore, and its start offset, for each partition that still has
+// records from before that restore.
+type restores map[int32]epochs.Start
+
+// lastRestores finds the restores of the partitions in newest, which has their current leader epochs.
+func (p *producer) lastRestores(newest map[int32]int32) (restores, error) {
 	jumps := func(_ int32, traced epochs.History) bool {
 		return len(traced) > 1 && epochs.SkipsMargin(traced[0].Epoch, traced[1].Epoch)
 	}
@@ -80,38 +63,38 @@ func (p *producer) lastRestores(newest map[int32]int32) (map[int32]epochs.Start,
 	if err != nil {
 		return nil, err
 	}
-	restores := map[int32]epochs.Start{}
+	starts, err := p.logStarts(slices.Sorted(maps.Keys(traced)))
+	if err != nil {
+		return nil, err
+	}
+	found := restores{}
 	for partition, history := range traced {
-		if jumps(partition, history) {
-			restores[partition] = history[1]
+		if jumps(partition, history) && starts[partition].EndOffset < history[1].StartOffset {
+			found[partition] = history[1]
 		}
 	}
-	return restores, nil
+	return found, nil
 }
 
-// hasUncounted reports whether a restore may have kept imported records that the import position does not count. That
-// requires a partition with restored records beyond the position. If the position has no offset ranges yet, a restored
-// record or marker must also have a timestamp at or after since. This works even for rows with old timestamps, because
-// commit markers carry the broker's time.
-func (p *producer) hasUncounted(restores map[int32]epochs.Start, since time.Time) (bool, error) {
-	if len(p.marks) > 0 { // the import has begun, so the file's modification time is irrelevant
-		since = time.Time{}
-	}
-	beyond := maps.Clone(restores)
-	for partition, restore := range restores {
-		switch m, marked := p.marks[partition]; {
-		case !marked:
-		case m.epoch >= restore.Epoch: // the position was committed after the restore
-			return false, nil
-		case restore.StartOffset <= m.end+1: // only the commit marker follows the last imported record
-			delete(beyond, partition)
+// precede reports whether a position with these offset ranges was committed after the restore.
+func (r restores) precede(m marks) bool {
+	for partition, restore := range r {
+		if one, marked := m[partition]; marked && one.epoch >= restore.Epoch {
+			return true
 		}
 	}
-	written, err := p.listOffsets(slices.Collect(maps.Keys(beyond)), max(since.UnixMilli(), 0))
-	for partition, first := range written {
-		if first.EndOffset >= 0 && first.EndOffset < beyond[partition].StartOffset {
-			return true, nil
+	return false
+}
+
+// keptMoreThan reports whether the restore has kept records after those of all the given positions in some partition.
+func (r restores) keptMoreThan(counted ...marks) bool {
+	for partition, restore := range r {
+		if !slices.ContainsFunc(counted, func(m marks) bool {
+			one, marked := m[partition]
+			return marked && one.epoch < restore.Epoch && one.end+1 >= restore.StartOffset // the commit marker follows
+		}) {
+			return true
 		}
 	}
-	return false, err
+	return false
 }

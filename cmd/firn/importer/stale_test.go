@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/epochs"
 )
 
 // Without the backup, full segments are uploaded at once, and a position reaches the bucket only with the next periodic
@@ -50,20 +48,22 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 	if said := s.firn("import dated dated --time at -f json", 0); !strings.Contains(said, warning) {
 		t.Errorf("no warning for rows with their own timestamps: %s", said)
 	}
-	save(t, "new", `{"n":2}`+"\n")
-	s.must(os.Chtimes("new", time.Time{}, time.Now().Add(2*clockSkew)))
-	if said := s.firn("import t a new -f json", 0); strings.Contains(said, warning) {
-		t.Errorf("a warning for a finished or a new file: %s", said)
+	if said := s.firn("import t a -f json", 0); strings.Contains(said, warning) {
+		t.Errorf("a warning for a finished file: %s", said)
 	}
-	s.must(os.Chtimes("copied", time.Time{}, time.Now().Add(2*clockSkew)))
-	s.firn("import t copied", 0, "if a file is a new copy", "imported 1 record")
+	// A copy has a new modification time, so that does not tell whether a file is new.
+	s.must(os.Chtimes("copied", time.Time{}, time.Now().Add(time.Hour)))
+	s.firn("import t copied", 0, "copied: "+warning, "imported 1 record")
+}
 
-	p := &producer{client: &cli.Session{Client: s.client, Admin: s.admin, Ctx: t.Context()}, topic: "t"}
-	copied := time.Now().Add(24 * time.Hour) // a mark shows that the file is older
-	for m, want := range map[mark]bool{{end: 1}: true, {end: 9}: false, {end: 1, epoch: 1000}: false} {
-		p.marks = marks{0: m}
-		if got, err := p.hasUncounted(map[int32]epochs.Start{0: {Epoch: 1000, StartOffset: 10}}, copied); got != want || err != nil {
-			t.Errorf("uncounted records after the mark %+v: %v, %v", m, got, err)
+func TestARestoreIsAccountedForByPositionsThatReachItsEnd(t *testing.T) {
+	restored := restores{0: {Epoch: 1000, StartOffset: 10}}
+	for m, want := range map[mark]bool{{end: 1}: true, {end: 9}: false, {first: 10, end: 11, epoch: 1000}: true} {
+		if got := restored.keptMoreThan(marks{0: {end: 1}}, marks{0: m}); got != want {
+			t.Errorf("uncounted records after the mark %+v: %v", m, got)
+		}
+		if got := restored.precede(marks{0: m}); got != (m.epoch == 1000) {
+			t.Errorf("the restore precedes the mark %+v: %v", m, got)
 		}
 	}
 }

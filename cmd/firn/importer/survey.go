@@ -6,97 +6,201 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"runtime"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// survey summarizes the first rows of all inputs, so that a wrong flag fails before any record is sent.
+// surveyedObjects is the number of objects whose first rows are checked before any record is sent. Each is then
+// downloaded again. All local files are checked.
+const surveyedObjects = 8
+
+// survey summarizes the first rows of the inputs, so that a wrong flag fails before any record is sent.
 type survey struct {
 	oldest    time.Time // the oldest row timestamp; zero if the rows have none
 	partition int32     // the highest partition that a row names, or records.AnyPartition
-	bytes     int64     // total size of the files
-	lenient   bool      // --force: continue even if the first rows look invalid
+	hasRows   bool
 }
 
-func (j *job) survey(ctx context.Context, inputs []*input) (survey, error) {
-	found := survey{partition: records.AnyPartition, lenient: j.force}
-	for _, in := range inputs {
+func (s *survey) add(timestamp time.Time, partition int32) {
+	s.partition = max(s.partition, partition)
+	if records.HasTimestamp(timestamp) && (s.oldest.IsZero() || timestamp.Before(s.oldest)) {
+		s.oldest = timestamp
+	}
+}
+
+// survey checks the first rows, and decides the layout. sizing is true if the partitions that the rows name decide
+// those of a new topic.
+func (j *job) survey(ctx context.Context, sizing bool) (survey, error) {
+	found := survey{partition: records.AnyPartition}
+	var first, others []*input
+	objects := 0
+	for _, in := range j.inputs {
+		switch {
+		case in.twin != nil, in.remote() && in.start.done:
+		case !in.remote():
+			first = append(first, in) // also a finished one, so that CSV columns keep their types from run to run
+		case objects < surveyedObjects && in.size() > 0:
+			first, objects = append(first, in), objects+1
+		default:
+			others = append(others, in)
+		}
+		if in.sink != nil && !j.repartition && j.partition == "" {
+			found.partition = max(found.partition, in.sink.partition)
+		}
+	}
+	err := j.surveyInputs(ctx, first, false, &found)
+	switch {
+	case err != nil || !sizing || found.partition == records.AnyPartition:
+	case j.found == dumpLayout: // any row may be the first of its partition
+		files := slices.DeleteFunc(j.pending(), func(in *input) bool { return in.stream != nil })
+		err = j.surveyInputs(ctx, files, true, &found)
+	case j.found != connectLayout || j.partition != "":
+		err = j.surveyInputs(ctx, others, false, &found)
+	}
+	return found, err
+}
+
+// surveyInputs reads several inputs at a time: their first rows, or all if whole is true.
+func (j *job) surveyInputs(ctx context.Context, inputs []*input, whole bool, found *survey) error {
+	defer fetchAhead(ctx, inputs)()
+	type result struct {
+		in *input
+		survey
+	}
+	work := func(_ context.Context, in *input) (result, error) {
+		one := result{in, survey{partition: records.AnyPartition}}
+		// The reader of a stream outlives the survey, so it gets the command's context.
 		err := cmp.Or(ctx.Err(), in.open(ctx, j.reading))
 		if err == nil {
-			j.samples.Add(in.reader)
-			err = found.add(in, j.mapping)
+			err = j.surveyRows(ctx, in, whole, &one.survey)
+		}
+		return one, err
+	}
+	// A stream is read alone, because a failure elsewhere could not interrupt it.
+	window := limit.Window[*input]{Items: min(runtime.GOMAXPROCS(0), maxDecoders) + 1}
+	if slices.ContainsFunc(inputs, func(in *input) bool { return in.stream != nil }) {
+		window.Items = 1
+	}
+	for one, err := range limit.Ordered(ctx, window, limit.Each(inputs), work) {
+		in := one.in
+		if one.hasRows {
+			if err := j.checkLayout(in); err != nil {
+				return err
+			}
 		}
 		if err != nil {
-			return found, fmt.Errorf("%s: %w", in.name, err)
+			return fmt.Errorf("%s: %w", in.name, err)
 		}
+		j.samples.Add(in.reader)
+		found.add(one.oldest, one.partition)
 		j.noteOnce(in.warning)
 		for _, c := range in.constants {
-			j.noteOnce(fmt.Sprintf("the directories %s=… add the field %[1]s to their rows; --no-directory-fields omits it",
-				c.Name))
-		}
-		for _, name := range in.files {
-			if info, err := os.Stat(name); err == nil {
-				found.bytes += info.Size()
+			if !in.reader.Exported && !j.noted["="+c.Name] {
+				j.noted["="+c.Name] = true
+				j.note(fmt.Sprintf("the directories %s=… add the field %[1]s to their rows; --no-directory-fields omits it",
+					c.Name))
 			}
 		}
 		if in.stream == nil { // do not keep thousands of files open
 			in.close()
 		}
 	}
-	return found, nil
+	return nil
 }
 
-func (s *survey) add(in *input, m mapping) error {
-	reader := in.reader
-	piece, err := reader.Peek()
+var errEnough = errors.New("the remaining rows cannot change the survey")
+
+func (j *job) surveyRows(ctx context.Context, in *input, whole bool, found *survey) error {
+	piece, err := in.reader.Peek()
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if err != nil {
+	if found.hasRows = err == nil; err != nil || in.start.done {
 		return err
 	}
+	if !whole {
+		return j.surveyFirstRows(in, piece, found)
+	}
+	m := j.mapping
+	for err = in.reader.Next(piece); err == nil; err = cmp.Or(err, ctx.Err(), in.reader.Next(piece)) {
+		var record kgo.Record
+		err = in.reader.Decode(piece, func(row *rowfile.Row) error {
+			if m.apply(in, row, &record) == nil {
+				found.add(record.Timestamp, record.Partition)
+			}
+			return j.checkDumpTopic(in, row)
+		})
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) error {
 	var (
-		record  kgo.Record
-		good    int
-		fault   error
-		example []byte
-		present = make([]bool, len(m.fields))
+		m, reader = j.mapping, in.reader
+		record    kgo.Record
+		good      int
+		fault     error
+		example   []byte
+		present   = make([]bool, len(m.fields))
 	)
 	// A field taken from a directory name, such as day=1, counts as present even if it is null.
 	for i, field := range m.fields {
-		present[i] = slices.ContainsFunc(in.constants, func(c rowfile.Constant) bool { return c.Name == field })
+		present[i] = !reader.Exported &&
+			slices.ContainsFunc(in.constants, func(c rowfile.Constant) bool { return c.Name == field })
 	}
-	_ = reader.Decode(piece, func(row *rowfile.Row) error {
+	alike := m.time == noField && m.partition == noField && (in.sink != nil || !reader.Exported)
+	err := reader.Decode(piece, func(row *rowfile.Row) error {
 		for i, field := range row.Fields {
 			present[i] = present[i] || field != nil
 		}
 		if example == nil && row.Err == nil {
 			example = row.Value
 		}
-		if err := m.apply(row, &record); err != nil {
+		if err := m.apply(in, row, &record); err != nil {
 			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
 			return nil
 		}
 		good++
-		s.partition = max(s.partition, record.Partition)
-		if records.HasTimestamp(record.Timestamp) && (s.oldest.IsZero() || record.Timestamp.Before(s.oldest)) {
-			s.oldest = record.Timestamp
+		if found.add(record.Timestamp, record.Partition); alike && !slices.Contains(present, false) {
+			return errEnough
 		}
-		return nil
+		return j.checkDumpTopic(in, row)
 	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
 	// CSV is exempt from this check, because its header has already shown that the fields exist.
-	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !s.lenient {
+	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !j.force {
 		return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
 			m.fields[at], example)
 	}
-	if good == 0 && !s.lenient {
+	if good == 0 && !j.force {
 		return fmt.Errorf("none of the first rows can be imported; %w", fault)
+	}
+	return nil
+}
+
+// checkDumpTopic fails if a row of a dump names another topic than the first row that any goroutine has checked.
+func (j *job) checkDumpTopic(in *input, row *rowfile.Row) error {
+	if !in.reader.Dump || row.Err != nil || row.Record.Topic == "" {
+		return nil
+	}
+	if j.dumpTopic.Load() == nil {
+		j.dumpTopic.CompareAndSwap(nil, new(row.Record.Topic))
+	}
+	if first := *j.dumpTopic.Load(); first != row.Record.Topic {
+		return fmt.Errorf("%s %d: the dump has several topics, such as %.250q and %.250q: select the rows of one, for "+
+			"example with jq -c 'select(.topic == \"NAME\")'", in.reader.Unit(), row.Number, first, row.Record.Topic)
 	}
 	return nil
 }

@@ -2,10 +2,10 @@ package importer
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,6 +24,8 @@ const (
 	// header.
 	recordOverhead = records.BatchOverhead + 24
 	headerOverhead = 8
+	// defaultMaxMessageBytes is Kafka's default of max.message.bytes.
+	defaultMaxMessageBytes = 1048588
 )
 
 // target is the destination topic, with the settings that could reject or delete records.
@@ -33,32 +35,21 @@ type target struct {
 	partitions int32
 	batchBytes int32
 	records.TopicRules
+	expiry expiry
 
 	restoredEpochs map[int32]int32 // by partition, the current leader epoch if it is high enough to indicate a restore
 }
 
-// prepareTopic finds or creates the topic, and checks its settings against the first rows.
-func (j *job) prepareTopic(ctx context.Context, found survey) error {
-	client, err := j.brokers.Connect(ctx)
-	if err != nil {
-		return err
+// findTopic describes the topic if it exists.
+func (j *job) findTopic(client *cli.Session) (exists bool, err error) {
+	switch err = j.describeTopic(client); {
+	case !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return err == nil, err
+	case !j.create:
+		return false, fmt.Errorf("there is no topic %s: --create creates it, with settings that keep old records",
+			j.topic.name)
 	}
-	defer client.Close()
-	err = j.describeTopic(client)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		if !j.create {
-			return fmt.Errorf("there is no topic %s: --create creates it, with settings that keep old records", j.topic.name)
-		}
-		if err := j.createTopic(client, found); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return err
-		}
-		err = retry.Do(client.Ctx, untilReady(j.sending.Timeout), func() error { return j.describeTopic(client) })
-	}
-	if err != nil {
-		return err
-	}
-	return cmp.Or(j.topic.checkTopic(&kgo.Record{Timestamp: found.oldest, Partition: found.partition}, time.Now()),
-		j.topic.rejectSize(found.bytes))
+	return false, nil
 }
 
 // HistoryConfigs returns the topic settings for keeping old records indefinitely, overridden by the settings in chosen.
@@ -74,16 +65,43 @@ func HistoryConfigs(ownTimestamps bool, chosen map[string]string) map[string]str
 	return configs
 }
 
+// createTopic creates and describes the topic. A dry run only asks the cluster which settings it would have.
 func (j *job) createTopic(client *cli.Session, found survey) error {
 	configs := HistoryConfigs(!found.oldest.IsZero(), j.configs)
 	partitions := j.partitions
 	if partitions == -1 && found.partition != records.AnyPartition {
 		partitions = found.partition + 1
 	}
-	if err := topic.Create(client, j.topic.name, partitions, j.replicas, configs); err != nil {
+	if j.dryRun {
+		return j.validateTopic(client, partitions, configs)
+	}
+	if err := topic.Create(client, j.topic.name, partitions, j.replicas, configs); err == nil {
+		j.note(fmt.Sprintf("created topic %s with retention.ms=%s", j.topic.name, configs["retention.ms"]))
+	} else if !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
-	j.note(fmt.Sprintf("created topic %s with retention.ms=%s", j.topic.name, configs["retention.ms"]))
+	return retry.Do(client.Ctx, untilReady(j.sending.Timeout), func() error { return j.describeTopic(client) })
+}
+
+func (j *job) validateTopic(client *cli.Session, partitions int32, configs map[string]string) error {
+	t, given := &j.topic, map[string]*string{}
+	for key, value := range configs {
+		given[key] = &value
+	}
+	responses, err := client.Admin.ValidateCreateTopics(client.Ctx, partitions, j.replicas, given, t.name)
+	response, missing := responses.On(t.name, nil)
+	if err = cmp.Or(err, missing, cli.KafkaError(response.Err, response.ErrMessage)); err != nil {
+		return fmt.Errorf("topic %s cannot be created: %w", t.name, err)
+	}
+	j.note(fmt.Sprintf("would create topic %s with retention.ms=%s", t.name, configs["retention.ms"]))
+	settings := slices.Collect(maps.Values(response.Configs))
+	for key, value := range given { // an old broker returns none
+		if _, returned := response.Configs[key]; !returned {
+			settings = append(settings, kadm.Config{Key: key, Value: value})
+		}
+	}
+	t.partitions = max(response.NumPartitions, partitions, 1)
+	j.adoptSettings(client, settings, int32(cmp.Or(numberIn(settings, "max.message.bytes"), defaultMaxMessageBytes)))
 	return nil
 }
 
@@ -99,17 +117,24 @@ func (j *job) describeTopic(client *cli.Session) error {
 	}
 	t.id, t.partitions = details[t.name].ID, limit.Partitions
 	t.restoredEpochs = restoredEpochs(details[t.name].Partitions)
-	t.batchBytes = min(cmp.Or(int32(j.sending.BatchBytes), limit.MaxBytes), limit.MaxBytes, bufferBytes)
 
 	described, err := client.Admin.DescribeTopicConfigs(client.Ctx, t.name)
 	resource, missing := described.On(t.name, nil)
 	if err = cmp.Or(err, missing, resource.Err); err != nil && !j.force {
 		return fmt.Errorf("read the retention of topic %s (--force skips this check): %w", t.name, cli.BrokerFailure(err))
 	}
-	if t.TopicRules = records.RulesOf(resource.Configs); j.force {
+	j.adoptSettings(client, resource.Configs, limit.MaxBytes)
+	return nil
+}
+
+func (j *job) adoptSettings(client *cli.Session, settings []kadm.Config, maxMessageBytes int32) {
+	t := &j.topic
+	t.batchBytes = min(cmp.Or(int32(j.sending.BatchBytes), maxMessageBytes), maxMessageBytes, bufferBytes)
+	t.TopicRules = records.RulesOf(settings)
+	t.expiry = expiryOf(client, settings, t.TopicRules)
+	if j.force {
 		t.RetentionMs, t.RetentionBytes, t.AppendTime = records.Unlimited, records.Unlimited, false
 	}
-	return nil
 }
 
 // checkTopic returns an error if the record's partition does not exist, or if the topic would overwrite its timestamp

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -55,6 +54,10 @@ func FindTarget(client *cli.Session, o TargetOptions) (_ *Target, err error) {
 	return &Target{TopicRules: j.topic.TopicRules, ID: j.topic.id, Partitions: j.topic.partitions, job: j}, nil
 }
 
+// ExpiryNotes returns what delays the expiry of records that keep old timestamps. created is true if the command has
+// just created the topic.
+func (t *Target) ExpiryNotes(created bool) []string { return t.job.topic.expiry.notes(created) }
+
 // CheckBatch returns an error if a record is too large for a batch of the target topic.
 func (t *Target) CheckBatch(record *kgo.Record) error { return t.job.topic.checkBatch(record) }
 
@@ -70,65 +73,64 @@ type Writer struct {
 	MayRepeat bool
 
 	producer *producer
-	at       position
+	ledger   *ledger
 }
 
 // Open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
 // It fails if the topic has lost some, but not all, of their records.
 func (t *Target) Open(ctx context.Context, name string) (*Writer, error) {
-	p, err := t.job.connect(ctx, name, &input{})
+	p, l, err := t.job.takeOver(ctx, namePrefix+name)
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{Group: p.group, State: p.committed.State, producer: p}
+	w := &Writer{Group: l.group, State: l.committed.State, producer: p, ledger: l}
 	err = p.ask("compare the position with the log", func() error { return w.checkPosition(&t.job.topic) })
 	if err != nil {
 		p.close()
 		return nil, err
 	}
-	w.at = p.committed
+	l.next, p.written = l.committed, marks{}.join(l.marks)
 	return w, nil
 }
 
 func (w *Writer) checkPosition(topic *target) error {
-	p := w.producer
-	switch found, err := p.findLoss(topic.partitions); {
+	p, l := w.producer, w.ledger
+	switch found, err := p.newAudit().findLoss(l, topic.partitions); {
 	case err != nil:
 		return err
 	case found.whole:
-		w.Lost, p.committed, p.marks = true, position{row: p.committed.row}, nil
+		w.Lost, l.committed, l.marks = true, position{row: l.committed.row}, nil
 	case found.cause != "":
 		return fmt.Errorf("%s. To send all records again, which repeats those that the topic has kept, run "+
-			"`firn group delete %s` and repeat this command. Otherwise use a new topic", found.cause, p.group)
+			"`firn group delete %s` and repeat this command. Otherwise use a new topic", found.cause, l.group)
 	}
-	if p.committed.Done {
+	if l.committed.Done {
 		return nil
 	}
 	restores, err := p.lastRestores(topic.restoredEpochs)
-	if err == nil {
-		w.MayRepeat, err = p.hasUncounted(restores, time.Time{})
-	}
+	w.MayRepeat = !restores.precede(l.marks) && restores.keptMoreThan(l.marks)
 	return err
 }
 
 // Committed returns the number of records that all runs have committed, and whether the last commit marked the work as
 // done.
 func (w *Writer) Committed() (count int64, done bool) {
-	return w.producer.committed.Records, w.producer.committed.Done
+	return w.ledger.committed.Records, w.ledger.committed.Done
 }
 
 // Produce adds records to the transaction. It calls done once all are acknowledged, so that their memory can be reused.
 // If a record fails, done is not called.
 func (w *Writer) Produce(batch []kgo.Record, done func()) error {
-	w.at.Records += int64(len(batch))
-	return w.producer.produce(batch, done)
+	w.ledger.next.Records += int64(len(batch))
+	return w.producer.produce(w.ledger, batch, done)
 }
 
 // Commit commits the transaction together with state, which is ASCII text of any length. done marks the work as
 // finished.
 func (w *Writer) Commit(state string, done bool) error {
-	w.at.row, w.at.Marked, w.at.State, w.at.Done = w.at.row+1, w.at.Records, state, done
-	return w.producer.commit(w.at)
+	at := &w.ledger.next
+	at.row, at.Marked, at.State, at.Done = at.row+1, at.Records, state, done
+	return w.producer.commit([]*ledger{w.ledger}, done && at.Records > 0)
 }
 
 // Close tries to abort the transaction of any uncommitted records, and closes the Writer's client.

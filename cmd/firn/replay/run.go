@@ -34,6 +34,8 @@ type job struct {
 	plan     plan
 	progress *cli.Progress
 	result   replayed
+
+	expiryNotes []string // what delays the expiry of the records in the target
 }
 
 // replayed is the result of `firn replay`.
@@ -91,6 +93,7 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 		return j.replay()
 	}
 	if err = j.begin(); err == nil {
+		j.noteExpiry()
 		j.result.Records, j.result.Bytes, err = j.preview()
 	}
 	if err != nil {
@@ -120,6 +123,7 @@ func (j *job) replay() (*replayed, error) {
 		return nil, err
 	}
 	if !j.result.Done {
+		j.noteExpiry()
 		j.restartProgress()
 		if err := j.send(writer); err != nil {
 			j.note("the replay is not finished: the same command continues it")
@@ -189,6 +193,12 @@ func (j *job) note(text string) {
 	j.progress.End()
 	j.result.Notes = append(j.result.Notes, text)
 	fmt.Fprintf(j.cmd.ErrOrStderr(), "firn: %s\n", text)
+}
+
+func (j *job) noteExpiry() {
+	for _, text := range j.expiryNotes {
+		j.note(text)
+	}
 }
 
 func (j *job) restartProgress() {

@@ -44,6 +44,9 @@ func (j *job) findTarget() error {
 		options.Await = true
 		j.target, err = importer.FindTarget(client, options)
 	}
+	if err == nil && !j.newTimestamps {
+		j.expiryNotes = j.target.ExpiryNotes(options.Await)
+	}
 	if err != nil || j.to != j.source.Topic || kafka.TopicID(j.target.ID) != j.source.TopicID {
 		return err
 	}

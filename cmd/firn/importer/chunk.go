@@ -1,0 +1,109 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/table/rowfile"
+)
+
+// chunk is a piece of an input with its records. It is reused once they are all acknowledged.
+type chunk struct {
+	in       *input
+	piece    rowfile.Piece
+	decoded  sync.WaitGroup // done when the fields below are set
+	records  []kgo.Record
+	bytes    int64
+	rejected []rejectedRow
+	// sum is the checksum of the rows, and lastSum that of the last one.
+	sum, lastSum uint32
+	err          error // if set, this chunk is not sent; io.EOF at the end of the input
+}
+
+// cutInputs splits the inputs into chunks in their order, and starts to decode each. It stops after an error.
+func (s *sender) cutInputs(ctx context.Context, inputs []*input, chunks chan<- *chunk, running *sync.WaitGroup) {
+	for _, in := range inputs {
+		for err := error(nil); err != io.EOF; {
+			c := s.cut(ctx, in)
+			if err = c.err; err == nil {
+				c.decoded.Add(1)
+				running.Go(func() { s.decode(c) })
+			}
+			select {
+			case chunks <- c:
+			case <-ctx.Done():
+				return
+			}
+			if err != nil && err != io.EOF {
+				return
+			}
+		}
+	}
+}
+
+// cut reads the next piece of an input into a chunk. It skips the pieces that an earlier run has imported.
+func (s *sender) cut(ctx context.Context, in *input) (c *chunk) {
+	select {
+	case c = <-s.spare:
+	default:
+		c = new(chunk)
+	}
+	c.in, c.records, c.rejected, c.bytes, c.sum, c.err = in, c.records[:0], nil, 0, 0, nil
+	if in.reader == nil {
+		c.err = s.open(ctx, in)
+	}
+	for c.err == nil {
+		if c.err = cmp.Or(ctx.Err(), in.reader.Next(&c.piece)); c.err == nil && c.piece.Last() > in.start.row {
+			break
+		}
+	}
+	return c
+}
+
+func (s *sender) decode(c *chunk) {
+	defer c.decoded.Done()
+	m, now, in, castagnoli := s.mapping, time.Now(), c.in, crc32.MakeTable(crc32.Castagnoli)
+	c.records = slices.Grow(c.records, c.piece.Len())
+	c.err = in.reader.Decode(&c.piece, func(row *rowfile.Row) error {
+		if row.Number <= in.start.row {
+			return nil
+		}
+		c.lastSum = rowSum(castagnoli, row)
+		c.sum += c.lastSum
+		with := c.records[:len(c.records)+1]
+		record := &with[len(c.records)]
+		err := m.apply(in, row, record)
+		if err == nil {
+			err = s.topic.reject(record, now)
+		}
+		if err != nil {
+			c.rejected = append(c.rejected, newRejectedRow(in.reader, row, err))
+			return nil
+		}
+		if err := s.topic.checkTopic(record, now); err != nil {
+			return fmt.Errorf("%s %d: %w", in.reader.Unit(), row.Number, err)
+		}
+		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun {
+			record.Timestamp = now
+		}
+		c.records, c.bytes = with, c.bytes+records.Size(record)
+		return s.checkDumpTopic(in, row)
+	})
+}
+
+// recycle offers a chunk for reuse.
+func (s *sender) recycle(c *chunk) {
+	select {
+	case s.spare <- c:
+	default:
+	}
+}

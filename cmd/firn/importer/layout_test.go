@@ -1,0 +1,156 @@
+//go:build integration
+
+package importer
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/firntest"
+)
+
+// newSite is newUser with a client of the broker.
+func newSite(t *testing.T, settings ...string) *site {
+	t.Chdir(t.TempDir())
+	s := &site{user: &user{T: t}}
+	s.use(firntest.Start(t, settings...))
+	return s
+}
+
+// result runs an import with JSON output.
+func (u *user) result(line string, status int, says ...string) (result imported) {
+	u.Helper()
+	if err := json.Unmarshal([]byte(u.firn("import "+line+" -f json", status, says...)), &result); err != nil {
+		u.Fatal(err)
+	}
+	return result
+}
+
+func TestOrderIsNaturalWithinAnArgumentUnlessTheLayoutIsPlain(t *testing.T) {
+	u := newUser(t)
+	for _, name := range []string{"z", "d/9/b", "d/10/a", "d/4999", "d/14999"} {
+		save(t, name+".json", fmt.Sprintf(`{"f":%q}`, name))
+	}
+	u.firn("import natural z.json d --create --value f", 0, "layout plain: 5 files in natural order")
+	u.has("natural", "%v", "z\nd/9/b\nd/10/a\nd/4999\nd/14999\n")
+	u.firn("import bytes z.json d --create --value f --layout plain", 0, "in byte order")
+	u.has("bytes", "%v", "z\nd/10/a\nd/14999\nd/4999\nd/9/b\n")
+	u.firn("import bytes d --layout tree", 2, "auto, plain, connect or dump")
+}
+
+func sinkName(folder string, partition, offset int, ending string) string {
+	return fmt.Sprintf("topics/orders/%s/orders+%d+%010d%s", folder, partition, offset, ending)
+}
+
+func TestLayoutConnectKeepsPartitionsOrderAndEqualFiles(t *testing.T) {
+	u := newUser(t)
+	const beat = `{"beat": true}` + "\n"
+	save(t, sinkName("hour=23", 2, 0, ".json"), `{"n":1}`+"\n")
+	save(t, sinkName("hour=0", 2, 1, ".json"), beat)
+	save(t, sinkName("hour=1", 2, 2, ".json"), beat)
+	for offset, key := range []string{"a", "b", "c"} {
+		save(t, sinkName([]string{"hour=23", "hour=0", "hour=1"}[offset], 2, offset, ".keys.json"), `{"id":"`+key+`"}`+"\n")
+	}
+	const want = `2|{"id":"a"}|{"n":1}` + "\n" + `2|{"id":"b"}|` + beat + `2|{"id":"c"}|` + beat
+	u.firn("import t topics --create", 0, "layout connect: 3 files", "topic orders", "no timestamps", "imported 3 records")
+	u.firn("import t topics/orders/*", 0, "imported 0 records", "3 in earlier runs")
+	u.has("t", "%p|%k|%v", want)
+
+	here, _ := os.Getwd()
+	u.firn("import bucket file://"+here+"/topics/orders/ --create", 0, "layout connect")
+	u.has("bucket", "%p|%k|%v", want)
+
+	save(t, sinkName("tombstone", 2, 3, ".keys.json"), `{"id":"a"}`+"\n")
+	u.firn("import bucket file://"+here+"/topics/orders/", 0, "tombstones apart", "imported 1 record")
+	u.firn("consume bucket -p 2 -o -2:end -f json", 0, `"value":null`)
+
+	u.firn("topic create narrow -p 2", 0)
+	u.firn("import narrow topics", 1, "partition 2 does not exist")
+	u.firn("import narrow topics --repartition", 0, "imported 4 records")
+}
+
+func TestLayoutConnectReportsAnAmbiguousTree(t *testing.T) {
+	u := newUser(t)
+	save(t, sinkName("a", 0, 0, ".json"), "1\n2\n")
+	save(t, sinkName("a", 0, 0, ".keys.json"), "1\n2\n")
+	for name, says := range map[string]string{
+		"topics/other/other+0+0000000000.json": "several topics",
+		"topics/orders/notes.txt":              "notes.txt: it is not named like",
+		sinkName("a", 0, 5, ".keys.json"):      "values is missing",
+		sinkName("a", 0, 5, ".json"):           "lacks a .keys or .headers file",
+		sinkName("a", 0, 0, ".avro"):           "same offset",
+	} {
+		save(t, name, "3\n")
+		u.firn("import t topics --create", 1, says)
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	u.firn("import t topics", 1, "there is no topic t")
+	save(t, sinkName("b", 0, 1, ".json"), "3\n")
+	save(t, sinkName("b", 0, 1, ".keys.json"), "3\n")
+	u.firn("import t topics --create", 0, "offsets of", "overlap")
+}
+
+func TestLayoutDumpRestoresRecords(t *testing.T) {
+	s := newSite(t)
+	s.firn("topic create t -p 4 -c retention.ms=-1", 0)
+	day := time.Date(2019, 3, 1, 0, 0, 0, 0, time.UTC)
+	var all []*kgo.Record
+	for n := range 20_000 { // more than the first rows, so that only the end of the dump shows partition 3
+		all = append(all, &kgo.Record{Topic: "t", Key: fmt.Append(nil, n), Value: []byte(`{"n": 1}`), Timestamp: day})
+	}
+	s.must(s.client.ProduceSync(t.Context(), append(all,
+		&kgo.Record{Topic: "t", Partition: 3, Key: []byte{0xff, 0}, Timestamp: day.Add(time.Hour)},
+		&kgo.Record{Topic: "t", Partition: 3, Value: []byte{0xfe}, Timestamp: day, Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}}},
+	)...).FirstErr())
+	dump := func(topic string) string {
+		read := "consume " + topic + " -o :end --isolation read_committed -f json -p "
+		return s.firn(read+"0", 0) + s.firn(read+"3", 0)
+	}
+	original := dump("t")
+	save(t, "t.json", original)
+	s.firn("import copy t.json --create", 0, "layout dump", "imported 20002 records", "segment.ms")
+	if got := strings.ReplaceAll(dump("copy"), `"topic":"copy"`, `"topic":"t"`); got != original {
+		t.Errorf("the copy ends with\n%s\nwant\n%s", got[len(got)-500:], original[len(original)-500:])
+	}
+
+	save(t, "two.json", original+strings.Replace(original[:strings.Index(original, "\n")+1], `"topic":"t"`, `"topic":"u"`, 1))
+	s.firn("import two two.json --create", 1, "line 20003", "several topics")
+	save(t, "rows.json", `{"n":1}`)
+	s.firn("import two t.json rows.json --create", 1, "t.json is a dump of a topic, but rows.json is not")
+	s.firn("import two rows.json --create --layout dump", 1, "rows.json: ")
+	s.firn("import two rows.json", 1, "there is no topic")
+}
+
+// A topic that an earlier release has filled with envelopes must not get records between them.
+func TestLayoutStaysPlainForATopicWithUnknownRecords(t *testing.T) {
+	s := newSite(t)
+	line := func(n int) string {
+		return fmt.Sprintf(`{"topic":"t","partition":0,"offset":%d,"tstype":"create","ts":%d,"broker":1,"key":null,"payload":"v%[1]d"}`+"\n",
+			n, time.Now().UnixMilli())
+	}
+	lines := []string{line(0), line(1), line(2), line(3), line(4)}
+	for n, text := range lines {
+		save(t, fmt.Sprint(n), text)
+	}
+	s.firn("topic create t", 0)
+	s.must(s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(strings.TrimSpace(lines[0]))}).FirstErr())
+	for _, args := range []string{"1", "2", "3 --id tonight"} {
+		s.firn("import t "+args, 0, "read as plain rows", "--layout dump")
+	}
+	s.firn("import t 4 --layout dump", 0, "layout dump")
+	s.has("t", "%v", strings.Join(lines[:4], "")+"v4\n")
+
+	s.firn("import new 0 --create", 0, "layout dump")
+	s.firn("import new 1", 0, "layout dump")
+	s.firn("import new 2 --id tonight", 0, "layout dump")
+	s.firn("import new 3 --value offset", 0)
+	s.has("new", "%v", "v0\nv1\nv2\n3\n")
+}

@@ -1,0 +1,246 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/firnlog/firn/internal/breakage"
+	"github.com/firnlog/firn/internal/human"
+)
+
+// placement says where the progress of an input is stored.
+type placement struct {
+	page  *page  // nil for a stream or a twin, and for a new file until the run has claimed it
+	entry *entry // in page
+	twin  *input // an earlier input of this run with the same content, which stands for this one
+	// changed is true if the entry is that of other content, of which the input may be a repaired or grown version.
+	changed bool
+	start   progress // where this run takes the input up
+}
+
+// begin starts the input at its entry's progress.
+func (in *input) begin() {
+	if in.start = (progress{}); in.entry != nil && (!in.changed || !in.entry.done) {
+		in.start = in.entry.progress
+	}
+	in.at, in.committed = in.start, in.start
+}
+
+// pending returns the inputs that have rows to send.
+func (j *job) pending() (inputs []*input) {
+	for _, in := range j.inputs {
+		if in.twin == nil && !in.start.done {
+			inputs = append(inputs, in)
+		}
+	}
+	return inputs
+}
+
+type storedEntry struct {
+	page *page
+	*entry
+}
+
+// match finds the inputs' entries in pages that have just been read, and returns the pages that this run uses, in the
+// order of the inputs.
+func (j *job) match(pages []*page) (used []*page) {
+	// Each entry is indexed by its content with its variant, its content with its path, and its path alone.
+	index := map[fingerprint]storedEntry{}
+	var orphans []storedEntry
+	for _, g := range pages {
+		for _, e := range g.entries {
+			index[fingerprint{content: e.content, variant: e.variant}] = storedEntry{g, e}
+			if e.path == [5]byte{} { // another file has taken its place
+				continue
+			}
+			index[fingerprint{content: e.content, path: e.path}] = storedEntry{g, e}
+			if known := index[fingerprint{path: e.path}]; known.entry == nil || known.done && (!e.done || e.cut) {
+				index[fingerprint{path: e.path}] = storedEntry{g, e}
+			}
+			if g.committed.Owner == j.runName && !e.done && e.records > 0 {
+				orphans = append(orphans, storedEntry{g, e})
+			}
+		}
+	}
+	unknown := j.matchContent(index)
+	for _, in := range unknown {
+		// As in release 0.6, a file that has changed after its whole import is a new file.
+		known := index[fingerprint{path: in.path}]
+		if known.entry != nil && (!known.done || known.cut || in.remote() || in.sink != nil) && in.take(known) {
+			in.changed = true
+		}
+	}
+	// The repair of a file may also have renamed it. It is then the first file that this command does not know.
+	for _, in := range unknown {
+		if in.entry == nil {
+			for _, orphan := range orphans {
+				in.changed = in.changed || in.take(orphan)
+			}
+			break
+		}
+	}
+	seen := map[*page]bool{}
+	for _, in := range j.inputs {
+		if in.begin(); in.page != nil && !seen[in.page] {
+			used, seen[in.page] = append(used, in.page), true
+		}
+	}
+	return used
+}
+
+// matchContent finds the entries of the inputs that have not changed, and returns the other inputs.
+func (j *job) matchContent(index map[fingerprint]storedEntry) (unknown []*input) {
+	first := map[fingerprint]*input{}
+	var rest []*input
+	for _, in := range j.inputs {
+		key := fingerprint{content: in.content, variant: in.variant}
+		if in.placement = (placement{twin: first[key]}); in.stream != nil || in.twin != nil {
+			continue
+		}
+		first[key] = in
+		switch known, single := index[key], j.singles[in]; {
+		case single != nil && (known.entry == nil || !known.done):
+			in.placeSingle(*single)
+		case in.take(known):
+			in.entry.path = in.path // the file may have moved
+		default:
+			rest = append(rest, in)
+		}
+	}
+	for _, in := range rest {
+		// An earlier run may have read the file without its directory fields, or in another layout.
+		if !in.take(index[fingerprint{content: in.content, path: in.path}]) &&
+			(in.sink != nil || !in.take(index[fingerprint{content: in.content}])) {
+			unknown = append(unknown, in)
+		} else if len(in.constants) > 0 && in.entry.variant == [4]byte{} {
+			j.noteWithoutFields(in)
+		}
+	}
+	return unknown
+}
+
+// take gives an entry to the input, unless there is none or another input has it.
+func (in *input) take(known storedEntry) bool {
+	if known.entry == nil || known.user != nil {
+		return false
+	}
+	in.page, in.entry, known.user = known.page, known.entry, in
+	return true
+}
+
+// compareChanged lets a changed file continue if the rows that were committed are the same. Otherwise it is a new file,
+// or an error if its import had not finished.
+func (j *job) compareChanged(ctx context.Context) error {
+	var changed []*input
+	for _, in := range j.inputs {
+		if in.changed && in.entry.records > 0 && in.sums == nil {
+			changed = append(changed, in)
+		}
+	}
+	defer fetchAhead(ctx, changed)()
+	for _, in := range j.inputs {
+		if !in.changed {
+			continue
+		}
+		e := in.entry
+		if e.records == 0 {
+			e.progress = progress{}
+		} else if sum, err := j.sumRows(ctx, in, e.row); err != nil {
+			return fmt.Errorf("%s: %w", in.name, err)
+		} else if sum != e.sum {
+			if err := j.separate(in); err != nil {
+				return err
+			}
+			continue
+		}
+		e.fingerprint, e.progress, in.changed = in.fingerprint, e.reopened(), false
+		in.begin()
+	}
+	return nil
+}
+
+// separate makes a new file of an input whose rows are not those of its entry.
+func (j *job) separate(in *input) error {
+	switch e := in.entry; {
+	case e.path != in.path:
+		j.noteOnce("an earlier run of this command has sent " + human.Count(int(e.records), "row") +
+			" of a file that is now missing; if that file has been changed and renamed, they are sent again")
+	case !e.done:
+		return fmt.Errorf("%s: it has changed within the %s that an earlier run has committed, up to line or row %d. "+
+			"Put those rows back as they were, and repeat the command. To import it from its first row instead, give it "+
+			"another name", in.name, human.Count(int(e.records), "record"), e.row)
+	default:
+		e.path = [5]byte{}
+		j.noteOnce(in.name + ": it has changed since it was imported, so it counts as a new file")
+	}
+	in.entry.user, in.placement = nil, placement{}
+	in.begin()
+	return nil
+}
+
+// checkLosses verifies that the topic still has the records of the pages. If all records of a page are lost, it resets
+// the page so that its files are imported again. A partial loss is an error.
+func (j *job) checkLosses(p *producer, pages []*page) error {
+	losses := make([]loss, len(pages))
+	err := p.ask("compare the position with the log", func() (err error) {
+		a := p.newAudit()
+		for i, g := range pages {
+			if g.committed.Records > 0 && !breakage.ImportTrustsPosition {
+				if losses[i], err = a.findLoss(g.ledger, j.topic.partitions); err != nil {
+					return err
+				}
+				p.stalled.Reset(p.timeout)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	var cause string
+	var groups []string
+	var torn []*input
+	for i, g := range pages {
+		switch found := losses[i]; {
+		case found.whole:
+			j.noteOnce(fmt.Sprintf("%s: the topic has lost all %d records of earlier runs, so they are sent again",
+				namesOf(g.users(), 3), g.committed.Records))
+			g.reset()
+		case found.cause != "":
+			cause, groups, torn = found.cause, append(groups, g.group), append(torn, g.users()...)
+		case found.doubt:
+			j.noteOnce("the position of an earlier release does not show whether an unclean election has lost its records")
+		}
+	}
+	if cause == "" {
+		return nil
+	}
+	return fmt.Errorf("%s: %s. To send all their rows again, which repeats those that the topic has kept, run "+
+		"`firn group delete %s` and repeat this command. Otherwise omit these files, or import into a new topic",
+		namesOf(torn, pageFiles), cause, strings.Join(groups, " "))
+}
+
+// reset forgets the progress of all files in the page.
+func (g *page) reset() {
+	g.committed, g.marks = position{}, nil
+	for _, e := range g.entries {
+		if e.progress = (progress{}); e.user != nil {
+			e.user.begin()
+		}
+	}
+}
+
+// namesOf lists up to limit inputs: the first ones and the last.
+func namesOf(inputs []*input, limit int) string {
+	var names []string
+	for i, in := range inputs {
+		switch {
+		case i < limit-1 || i == len(inputs)-1:
+			names = append(names, in.name)
+		case i == limit-1:
+			names = append(names, fmt.Sprintf("%d more", len(inputs)-limit))
+		}
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,168 @@
+//go:build integration
+
+package importer
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// manyRows returns more rows than the survey reads.
+func manyRows(text string) string {
+	var rows strings.Builder
+	for n := range 30_000 {
+		fmt.Fprintf(&rows, `{"n":%d,"text":"%s","filler":"%060d"}`+"\n", n, text, n*n)
+	}
+	return rows.String()
+}
+
+func zipped(text string) string {
+	var packed bytes.Buffer
+	writer := gzip.NewWriter(&packed)
+	writer.Write([]byte(text))
+	writer.Close()
+	return packed.String()
+}
+
+func TestRepairedFileContinuesWithoutRepeatingARow(t *testing.T) {
+	u := newUser(t)
+	rows, last := manyRows("a"), `{"last":true}`+"\n"
+	whole := zipped(rows)
+	for topic, repair := range map[string]func(){
+		"same":    func() { save(t, "same/1.gz", whole) },
+		"renamed": func() { os.Remove("renamed/1.gz"); save(t, "renamed/1.json", rows) },
+	} {
+		save(t, topic+"/0.json", "{}\n")
+		save(t, topic+"/1.gz", whole[:len(whole)*3/4])
+		save(t, topic+"/2.json", last)
+		line := fmt.Sprintf("%s %[1]s --create", topic)
+		if result := u.result(line, 1, topic+"/1.gz: ", "truncated", "imported up to line"); len(result.Files) != 2 || result.Records < 10_000 {
+			t.Errorf("%+v", result)
+		}
+		u.firn("import "+line, 1, "imported 0 records")
+		repair()
+		u.firn("import "+line, 0, "resuming after line")
+		u.firn("import "+line, 0, "imported 0 records")
+		u.has(topic, "%v", "{}\n"+rows+last)
+	}
+}
+
+func TestRepairedFileWithOtherRowsStopsTheRun(t *testing.T) {
+	u := newUser(t)
+	whole := zipped(manyRows("a"))
+	save(t, "f.gz", whole[:len(whole)*3/4])
+	before := u.result("t f.gz --create", 1, "truncated").Records
+	lines := strings.SplitAfter(manyRows("a"), "\n")
+	lines[5], lines[6] = lines[6], lines[5]
+	for _, rows := range []string{manyRows("b"), strings.Join(lines, ""), lines[0]} {
+		save(t, "f.gz", zipped(rows))
+		u.firn("import t f.gz", 1, "f.gz: it has changed within the", "another name")
+	}
+	save(t, "f.gz", whole)
+	if result := u.result("t f.gz", 0); result.Earlier != before || result.Records != 30_000-before {
+		t.Errorf("%+v", result)
+	}
+}
+
+// A CSV file that is cut off within a line looks like one whose last row is malformed.
+func TestRepairedLastRowIsImportedAlone(t *testing.T) {
+	u := newUser(t)
+	const lines = `{"n":1}` + "\n" + `{"n":2}` + "\n"
+	save(t, "j", lines[:12])
+	u.firn("import j j --create", 1, "j: line 2: the file is truncated")
+	save(t, "j", lines)
+	u.firn("import j j", 0, "imported 1 record")
+	u.has("j", "%v", lines)
+
+	const rows = "n,m\n1,a\nbad\n2,b\n3,c\n"
+	save(t, "f", rows[:len(rows)-7])
+	const line = "import t f --create --value n --header-line 1"
+	u.firn(line, 3, "2 rows rejected")
+	u.firn(line, 3, "already imported", "2 rows rejected")
+	save(t, "f", rows+"worse\n")
+	u.firn(line, 3, "imported 2 records", "2 rows rejected")
+	u.has("t", "%v", "1\n2\n3\n")
+	if rejected, _ := os.ReadFile("f.rejected"); strings.Count(string(rejected), "\n") != 2 || !strings.Contains(string(rejected), "worse") {
+		t.Errorf("rejected:\n%s", rejected)
+	}
+}
+
+func TestChangedFileIsNewAfterItsWholeImport(t *testing.T) {
+	u := newUser(t)
+	save(t, "today", "n\n1\n")
+	u.firn("import t today --create --value n", 0)
+	save(t, "today", "n\n1\n2\n")
+	u.firn("import t today --value n", 0)
+	u.has("t", "%v", "1\n1\n2\n")
+}
+
+func TestChangedObjectAddsOnlyRowsThatAreNew(t *testing.T) {
+	u := newUser(t)
+	bucket := t.TempDir()
+	line := "import t file://" + bucket + "/in/ --create --value n --header-line 1"
+	for i, step := range []struct{ content, says string }{
+		{"n\n1\n", "imported 1 record"}, {"n\n1\n", "imported 0 records"}, {"n\n1\n2\n", "imported 1 record"},
+		{"n\n3\n4,5\n6\n", "counts as a new file"},
+	} {
+		save(t, bucket+"/in/a.csv", step.content)
+		if err := os.Chtimes(bucket+"/in/a.csv", time.Time{}, time.Unix(int64(1e9+i), 0)); err != nil {
+			t.Fatal(err)
+		}
+		u.firn(line, 3*(i/3), step.says)
+	}
+	u.has("t", "%v", "1\n2\n3\n6\n")
+	here, _ := os.ReadDir(".")
+	if there, _ := os.ReadDir(bucket + "/in"); len(here) != 1 || !strings.HasSuffix(here[0].Name(), ".rejected") || len(there) != 1 {
+		t.Errorf("the working directory has %v, and the bucket %v", here, there)
+	}
+}
+
+// begunBefore leaves what release 0.6 does when it has committed some rows of a file, and is killed while it sends more.
+func (s *site) begunBefore(name string, committed, open []string, done bool) {
+	group := s.oldGroup("t", name)
+	old := s.connect(kgo.TransactionalID(group))
+	send := func(values []string) (last *kgo.Record) {
+		s.must(old.BeginTransaction())
+		for _, value := range values {
+			last = &kgo.Record{Topic: "t", Value: []byte(value)}
+			s.must(old.ProduceSync(s.Context(), last).FirstErr())
+		}
+		return last
+	}
+	if n := int64(len(committed)); n > 0 {
+		last := send(committed)
+		s.must(old.EndTransaction(s.Context(), kgo.TryCommit))
+		sent := marks{0: {first: last.Offset + 1 - n, end: last.Offset + 1}}
+		s.setPosition(group, "t", position{Records: n, Marked: n, Done: done}.metadata(sent)[0]) // at row 2
+	}
+	if len(open) > 0 {
+		send(open)
+	}
+}
+
+func TestImportOfAnEarlierReleaseIsFinishedAsItBegan(t *testing.T) {
+	for _, committed := range [][]string{{"[3]", "[4]"}, nil} {
+		s := newSite(t)
+		s.firn("topic create t", 0)
+		save(t, "d/t+0+1.json", "[1]\n[2]\n")
+		save(t, "d/t+0+5.json", "[3]\n[4]\n[5]\n")
+		save(t, "d/t+0+10.json", "[6]\n")
+		save(t, "d/t+0+9.json", "[7]\n")
+		s.begunBefore("d/t+0+1.json", []string{"[1]", "[2]"}, nil, true)
+		s.begunBefore("d/t+0+5.json", committed, []string{"[aborted]"}, false)
+		const line = "t d --input-format jsonl"
+		result := s.result(line, 0, "an earlier release has begun", "byte order")
+		if result.Layout != plainLayout || result.Earlier != int64(2+len(committed)) || result.Files[2].Group != s.oldGroup("t", "d/t+0+5.json") {
+			t.Errorf("%+v", result)
+		}
+		s.firn("import "+line, 0, "imported 0 records", "7 in earlier runs")
+		s.has("t", "%v", "[1]\n[2]\n[3]\n[4]\n[5]\n[6]\n[7]\n")
+	}
+}

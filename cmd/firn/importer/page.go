@@ -1,0 +1,221 @@
+package importer
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+const (
+	// pageFiles is the number of files in a page. Their entries take 2 to 3 KB, which leaves space for one list of offset
+	// ranges within the default offset.metadata.max.bytes.
+	pageFiles = 60
+	// pageBytes is the size of the files after which a run starts another page. It limits what must be sent again after a
+	// loss within a page.
+	pageBytes = 1 << 30
+	// probedPages is how many numbers beyond the last known page are read. A listing of groups can miss those whose
+	// coordinator is moving or offline, but a request for one of them fails or waits.
+	probedPages = 16
+)
+
+// progress is how far one input has been imported.
+type progress struct {
+	row               int64  // the number of the last row that was sent or rejected
+	sum               uint32 // the checksum of the rows up to it
+	records, rejected int64
+	rejectedBytes     int64 // the size of the file of rejected rows
+	// cut is true if the last row read was rejected. It may be the beginning of a row in a truncated file, so it counts
+	// only in rejected, and is read again whenever the input is continued.
+	cut  bool
+	done bool
+}
+
+// reopened returns the progress from which the input is continued.
+func (at progress) reopened() progress {
+	if at.cut {
+		at.rejected--
+	}
+	at.cut, at.done = false, false
+	return at
+}
+
+// entry is the progress of one input in a page.
+type entry struct {
+	fingerprint
+	progress
+	user *input // the input of this run that has the entry, or nil
+}
+
+// page is a ledger with the entries of several inputs. Only the run that its position names as the owner may write to
+// it, or any run that is starting (see claim).
+type page struct {
+	*ledger
+	entries []*entry
+	layout  layout
+	single  bool // the ledger is the position of one file, as release 0.6 stores it
+}
+
+// users returns the inputs of this run that have an entry in the page.
+func (g *page) users() (inputs []*input) {
+	for _, e := range g.entries {
+		if e.user != nil {
+			inputs = append(inputs, e.user)
+		}
+	}
+	return inputs
+}
+
+// prepare sets the ledger's next position from the entries. run owns the page as long as it has a file to finish there.
+func (g *page) prepare(run string) *ledger {
+	if g.single {
+		at := g.entries[0].progress
+		g.next = position{row: at.row, Records: at.records, Rejected: at.rejected, RejectedBytes: at.rejectedBytes,
+			Done: at.done, Marked: g.committed.Marked + at.records - g.committed.Records}
+		return g.ledger
+	}
+	next := position{Version: pageVersion, Layout: g.layout, Done: true}
+	var files []byte
+	for _, e := range g.entries {
+		if !e.done && e.user != nil {
+			next.Owner = run
+		}
+		next.Records, next.Rejected, next.Done = next.Records+e.records, next.Rejected+e.rejected, next.Done && e.done
+		files = e.append(files)
+	}
+	next.row, next.Marked, next.Files = next.Records, next.Records, base64.RawStdEncoding.EncodeToString(files)
+	g.next = next
+	return g.ledger
+}
+
+// The flags in the first byte of an entry.
+const (
+	entryDone = 1 << iota
+	entryCut
+	entryHasVariant
+	entryHasRejected
+)
+
+func (e *entry) append(to []byte) []byte {
+	var flags byte
+	for bit, set := range []bool{e.done, e.cut, e.variant != [4]byte{}, e.rejected > 0} {
+		if set {
+			flags |= 1 << bit
+		}
+	}
+	to = append(append(append(to, flags), e.content[:]...), e.path[:]...)
+	if to = binary.BigEndian.AppendUint32(to, e.sum); flags&entryHasVariant != 0 {
+		to = append(to, e.variant[:]...)
+	}
+	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(e.records)), uint64(e.row-e.records))
+	if flags&entryHasRejected != 0 {
+		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(e.rejected)), uint64(e.rejectedBytes))
+	}
+	return to
+}
+
+var errInvalidPage = errors.New("its list of files is invalid: --id NAME starts from the first row")
+
+func parseEntries(text string) (entries []*entry, err error) {
+	rest, err := base64.RawStdEncoding.DecodeString(text)
+	valid := err == nil
+	take := func(to []byte) {
+		n := copy(to, rest)
+		rest, valid = rest[n:], valid && n == len(to)
+	}
+	number := func() int64 {
+		value, n := binary.Uvarint(rest)
+		rest, valid = rest[max(n, 0):], valid && n > 0
+		return int64(value)
+	}
+	for valid && len(rest) > 0 {
+		flags := rest[0]
+		e, sum := &entry{progress: progress{done: flags&entryDone != 0, cut: flags&entryCut != 0}}, [4]byte{}
+		rest = rest[1:]
+		take(e.content[:])
+		take(e.path[:])
+		if take(sum[:]); flags&entryHasVariant != 0 {
+			take(e.variant[:])
+		}
+		e.sum, e.records = binary.BigEndian.Uint32(sum[:]), number()
+		if e.row = e.records + number(); flags&entryHasRejected != 0 {
+			e.rejected, e.rejectedBytes = number(), number()
+		}
+		entries = append(entries, e)
+	}
+	if !valid {
+		return nil, errInvalidPage
+	}
+	return entries, nil
+}
+
+// topicPrefix begins the names of all pages of the topic, and scope those with this --id.
+func (j *job) topicPrefix() string {
+	return fmt.Sprintf("%s%x-", namePrefix, hashOf(j.topic.name, fmt.Sprintf("%x", j.topic.id[:]))[:6])
+}
+
+func (j *job) scope() string { return fmt.Sprintf("%s%x", j.topicPrefix(), hashOf(j.id)[:6]) }
+
+func pageGroup(scope string, n int) string { return scope + "-" + strconv.Itoa(n) }
+
+// listGroups returns the sorted names of the groups of all imports.
+func (p *producer) listGroups() (names []string, err error) {
+	err = p.ask("list the groups of earlier runs", func() error {
+		listed, err := p.client.Admin.ListGroups(p.client.Ctx)
+		if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+			return shards.Errs[0].Err
+		}
+		names = slices.DeleteFunc(listed.Groups(), func(name string) bool { return !strings.HasPrefix(name, namePrefix) })
+		return err
+	})
+	return names, err
+}
+
+// readPages returns the pages of a scope by their number, including free numbers, of which there are some at the end.
+// listed has the names of the groups that are known to exist.
+func (p *producer) readPages(scope string, listed []string) (pages []*page, err error) {
+	end := probedPages
+	for _, name := range listed {
+		if n, err := strconv.ParseUint(strings.TrimPrefix(name, scope+"-"), 10, 24); err == nil {
+			end = max(end, int(n)+1+probedPages)
+		}
+	}
+	for len(pages) < end {
+		var groups []string
+		for n := len(pages); n < end; n++ {
+			groups = append(groups, pageGroup(scope, n))
+		}
+		more, err := p.readPagesOf(groups)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range more {
+			if pages = append(pages, g); g.found {
+				end = max(end, len(pages)+probedPages)
+			}
+		}
+	}
+	return pages, nil
+}
+
+// readPagesOf does not wait for open transactions, because a run that was killed leaves one. Only a page's owner can
+// have one, and it is fenced before the page is relied on.
+func (p *producer) readPagesOf(groups []string) ([]*page, error) {
+	ledgers, err := p.readLedgers(p.client.Ctx, groups, pageVersion)
+	if err != nil {
+		return nil, err
+	}
+	pages := make([]*page, len(ledgers))
+	for i, l := range ledgers {
+		pages[i] = &page{ledger: l, layout: l.committed.Layout}
+		if pages[i].entries, err = parseEntries(l.committed.Files); err != nil {
+			return nil, fmt.Errorf("read the position in group %s: %w", l.group, err)
+		}
+	}
+	return pages, nil
+}
