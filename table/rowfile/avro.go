@@ -19,8 +19,9 @@ const (
 	// maxAvroBlockBytes limits a block, both compressed and decompressed, because it is held in memory. Writers usually
 	// end a block at 64 KB or less.
 	maxAvroBlockBytes = 64 << 20
-	// maxEmptyAvroRows limits by how much a block's rows may outnumber its bytes. Only a row without data takes no byte.
-	maxEmptyAvroRows = 1 << 16
+	// A block may have this many rows, fields and elements for each of its bytes, and spareAvroValues more. Only nulls
+	// outside unions and the records around other values take no byte.
+	avroValuesPerByte, spareAvroValues = 32, 1 << 20
 )
 
 // avroFile is a cursor over the rows of an Avro container file. It reads the container itself, because package ocf
@@ -159,14 +160,16 @@ func (f *avroFile) readBlock() error {
 // check decodes the whole block before any of its rows is used. Most codecs have no checksum, and damage can turn
 // several rows into plausible nonsense before it shows.
 func (f *avroFile) check(count int64) error {
-	if count > int64(len(f.plain))+maxEmptyAvroRows {
-		return fmt.Errorf("the file is corrupt: %d rows do not fit into %d bytes", count, len(f.plain))
-	}
+	allowed := avroValuesPerByte*len(f.plain) + spareAvroValues
 	f.block.Reset(f.plain)
 	for row := range count {
 		start := f.block.Position()
-		if _, err := f.block.Next(f.schema, MaxRowBytes); err != nil {
+		tree, err := f.block.Next(f.schema, MaxRowBytes)
+		if err != nil {
 			return fmt.Errorf("its row %d cannot be decoded: %w", row+1, err)
+		}
+		if allowed -= len(tree.Data); allowed < 0 {
+			return fmt.Errorf("the file is corrupt: the block has too many values for its %d bytes", len(f.plain))
 		}
 		if f.block.Position()-start > MaxRowBytes {
 			return fmt.Errorf("its row %d is larger than %d MiB", row+1, MaxRowBytes>>20)

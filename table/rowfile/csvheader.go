@@ -53,6 +53,9 @@ func (s sample) announcedDelimiter() byte {
 func (s sample) delimiter(from int64, options *Options) byte {
 	best, bestWidth, bestCount := byte(','), 0, 0
 	for _, delimiter := range []byte("\t;|,\x01") { // \x01 is Hive's delimiter
+		if bytes.IndexByte(s.text, delimiter) < 0 {
+			continue
+		}
 		rows := s.rows(s.dialect(delimiter, options), from, shapeRows)
 		width, count := usualWidth(rows)
 		if width > 1 && (count > bestCount || count == bestCount && width > bestWidth) {

@@ -2,12 +2,17 @@ package rowfile
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"github.com/parquet-go/parquet-go"
 	"github.com/pierrec/lz4/v4"
 )
 
@@ -56,6 +61,72 @@ func TestBytesThatAnEncodingLacksRejectTheirRow(t *testing.T) {
 		"utf-16le":  {content: encoded("utf-16le", "a,b\n1,\ufffd\n"), rows: `{"a":1,"b":"` + replacement + `"}`},
 	} {
 		c.options.Encoding = named(name)
+		t.Run(name, c.run)
+	}
+}
+
+func TestDamageFollowsTheRowsOfTheRepairedFile(t *testing.T) {
+	random, rows, table := rand.NewChaCha8([32]byte{}), make([]string, 2500), "n,text\n"
+	var cells []string
+	for i := range rows {
+		text := noise(random, 1000)
+		rows[i], cells = fmt.Sprintf(`{"n":%d,"text":%q}`, i, text), append(cells, fmt.Sprintf("%d,%s\n", i, text))
+	}
+	lines, table := strings.Join(rows, "\n")+"\n", table+strings.Join(cells, "")
+	smallBlocks := func(w io.Writer) *lz4.Writer {
+		writer := lz4.NewWriter(w)
+		writer.Apply(lz4.BlockSizeOption(lz4.Block64Kb))
+		return writer
+	}
+	place := regexp.MustCompile(`(line|row) \d+.*truncated`)
+	for name, file := range map[string]string{
+		"JSON Lines": lines, "joined": strings.Join(rows, ""), "an array": "[" + strings.Join(rows, ",") + "]",
+		"gzip": packed(gzip.NewWriter, lines), "CSV in gzip": packed(gzip.NewWriter, table),
+		"zstd": packed(zstdWriter, lines), "lz4": packed(smallBlocks, lines),
+	} {
+		all, err := numberedRows(file, Options{})
+		if err != nil || len(all) != len(rows) {
+			t.Fatalf("%s: %d rows, %v", name, len(all), err)
+		}
+		for _, size := range []int{len(file) / 10, len(file) * 3 / 4, len(file) - 2} {
+			got, err := numberedRows(file[:size-3], Options{})
+			if !place.MatchString(fmt.Sprint(err)) || !slices.Equal(got, all[:len(got)]) || size > len(file)/2 && len(got) < len(all)/2 {
+				t.Errorf("%s, %d bytes: %d rows, %v", name, size, len(got), err)
+			}
+		}
+	}
+}
+
+func TestDamageAtTheEndOfJSONIsNotAMalformedRow(t *testing.T) {
+	for content, want := range map[string][2]string{
+		`[{"a":1},23`:            {`1 {"a":1}`, "row 2: the file is truncated"},
+		"{\"a\":1}\n{\"a\":2":    {`1 {"a":1}`, "line 2: the file is truncated"},
+		"{\"a\":1}\n{\"a\":2\n":  {`1 {"a":1}` + "\nbad 2: it is not JSON", ""},
+		"{\"a\":1}\n{\"a\":2,,}": {`1 {"a":1}` + "\nbad 2: it is not JSON", ""},
+	} {
+		rows, err := numberedRows(content, Options{})
+		expectRows(t, rows, err, want[0], want[1])
+	}
+}
+
+func TestDamageInParquetFollowsTheEarlierRowGroups(t *testing.T) {
+	type row struct {
+		City string `parquet:"city,plain"`
+	}
+	file := parquetOf(t, []row{{"Oslo"}, {"Rome"}, {"Bern"}}, parquet.MaxRowsPerRowGroup(2))
+	rows, err := numberedRows(with(file, "Bern", "Bonn"), Options{})
+	expectRows(t, rows, err, `1 {"city":"Oslo"}`+"\n"+`2 {"city":"Rome"}`, "after row 2: the Parquet file is corrupt")
+}
+
+func TestFirehoseObjectsAndMembersAreJoined(t *testing.T) {
+	joined := with(asJSON, "\n", "")
+	member := packed(gzip.NewWriter, joined)
+	for name, c := range map[string]textCase{
+		"objects":              {content: joined, rows: asJSON},
+		"members":              {content: member + member, rows: asJSON + asJSON},
+		"members in gzip":      {content: packed(gzip.NewWriter, member+member), rows: asJSON + asJSON},
+		"a member that is cut": {content: member + member[:5], told: "line 1, after 166 bytes of content: the file is truncated"},
+	} {
 		t.Run(name, c.run)
 	}
 }

@@ -52,7 +52,7 @@ func newReader(options Options) *Reader {
 }
 
 func (r *Reader) open(in io.Reader) error {
-	for range maxPackings + 1 {
+	for layer := range maxPackings + 1 {
 		buffered := bufio.NewReader(in)
 		head, err := buffered.Peek(tarMagicAt + len(tarMagic) + 1)
 		if err != nil && err != io.EOF {
@@ -60,6 +60,8 @@ func (r *Reader) open(in io.Reader) error {
 		}
 		begins := func(magic string) bool { return strings.HasPrefix(string(head), magic) }
 		switch {
+		case layer > 0 && r.sink != nil && r.sink.text == Bytes: // the first value may start like anything
+			return r.openSinkLines(buffered)
 		case begins("\x1f\x8b"):
 			in, err = r.unpackGzip(buffered)
 		case begins("\x28\xb5\x2f\xfd"), begins("\x50\x2a\x4d\x18"):
@@ -82,7 +84,7 @@ func (r *Reader) open(in io.Reader) error {
 
 // openUnpacked opens in, whose start has been read into buffered and begins with head.
 func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string) error {
-	switch detect := r.options.Format == "" && (r.sink == nil || r.sink.text != Bytes || r.sink.unnamed); {
+	switch detect := r.options.Format == ""; {
 	case detect && strings.HasPrefix(head, "PAR1"):
 		file, err := r.seekable(in, buffered)
 		if err != nil {
@@ -91,6 +93,8 @@ func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string)
 		return r.openParquet(file)
 	case detect && strings.HasPrefix(head, avroMagic):
 		return r.openAvro(buffered)
+	case r.sink != nil && r.sink.binary, r.sink != nil && r.sink.compressed && head == "" && len(r.closers) == 0:
+		return errors.New("the file is truncated or corrupt at byte 0: it does not start as its extension requires")
 	case r.sink != nil:
 		return r.openSinkLines(buffered)
 	}

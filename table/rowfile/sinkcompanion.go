@@ -37,7 +37,7 @@ type companionRow struct {
 // openCompanion opens a file that belongs to the file of values with the given name.
 func (r *Reader) openCompanion(in io.Reader, name, part string) (*companion, error) {
 	c := &companion{name: "its " + part + " file", part: part, reader: newReader(Options{Cache: r.options.Cache})}
-	format := sinkFormat{packed: true, unnamed: true}
+	format := sinkFormat{detect: true}
 	if named, ok := in.(interface{ Name() string }); ok {
 		c.name = filepath.Base(named.Name())
 		format = sinkFormatOf(c.name)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"io"
 	"path"
 	"slices"
@@ -16,11 +15,11 @@ import (
 
 // sinkFormat is what the name of a file of the S3 sink says about its format.
 type sinkFormat struct {
-	text    string // JSONLines or Bytes, if the file has a row in each line; "" if the content must tell
-	packed  bool   // the content may be compressed, Avro or Parquet; raw bytes could only look like that
-	binary  bool   // the content must be Avro or Parquet
-	unnamed bool   // text is only a guess, because the name is unknown
-	keys    bool   // it is a .keys file
+	text       string // JSONLines or Bytes, if the file has a row in each line; "" if the content must tell
+	detect     bool   // the content may be compressed, Avro or Parquet; raw bytes could only look like that
+	binary     bool   // the content must be Avro or Parquet
+	compressed bool   // the name says so, so that an empty file is truncated
+	keys       bool   // it is a .keys file
 }
 
 // sinkFormatOf takes an unknown extension for that of ByteArrayFormat, which has a setting for it.
@@ -32,25 +31,22 @@ func sinkFormatOf(name string) sinkFormat {
 	}
 	switch path.Ext(name) {
 	case ".json", ".jsonl", ".ndjson":
-		return sinkFormat{text: JSONLines, packed: true}
+		return sinkFormat{text: JSONLines, detect: true, compressed: packed}
 	case ".avro", ".parquet":
-		return sinkFormat{packed: true, binary: true}
+		return sinkFormat{detect: true, binary: true}
 	}
-	return sinkFormat{text: Bytes, packed: packed}
+	return sinkFormat{text: Bytes, detect: packed, compressed: packed}
 }
 
 // openSinkFile sets r up to read the rows of one file, without guessing at its text.
 func (r *Reader) openSinkFile(in io.Reader, format sinkFormat) error {
-	if r.sink = &format; !format.packed {
+	if r.sink = &format; !format.detect {
 		return r.openSinkLines(bufio.NewReader(in))
 	}
 	return r.open(in)
 }
 
 func (r *Reader) openSinkLines(in *bufio.Reader) error {
-	if r.sink.binary {
-		return errors.New("the file is truncated or corrupt at byte 0: it does not start like Avro or Parquet")
-	}
 	start, err := r.readSample(in)
 	if err != nil {
 		return err
