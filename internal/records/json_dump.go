@@ -35,7 +35,7 @@ type dumpRow struct {
 	unknown []byte // the name of a member that neither program writes
 }
 
-// scan fills d from text, and reports whether that is one valid JSON object. If not, d has the members before the fault.
+// scan fills d from text, and reports whether that is one valid JSON object. If not, d has the first members.
 func (d *dumpRow) scan(text []byte) bool {
 	return jsonscan.ByteAt(text, 0) == '{' && jsonscan.Members(text, d.set) == len(text)
 }

@@ -22,7 +22,7 @@ const (
 	maxSnappyRatio = 22
 )
 
-var errLargeBlock = fmt.Errorf("the block is larger than %d MiB, or corrupt: write the file with a smaller sync interval",
+var errLargeBlock = fmt.Errorf("the block is larger than %d MiB, or corrupt: write the file with smaller blocks",
 	maxAvroBlockBytes>>20)
 
 // avroCodec decompresses a block. The result uses the memory of dst or of block.

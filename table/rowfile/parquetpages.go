@@ -20,8 +20,8 @@ func readRows(in RandomAccess, group parquet.RowGroup, stored []format.ColumnChu
 	return parquet.NewColumnChunkRowReader(chunks)
 }
 
-// chunkSources returns a source for each column of a row group, such that they need few reads together. A small group is
-// read at once. The columns of a large one read ahead in proportion to their sizes.
+// chunkSources returns a source for each column of a row group, such that they need few reads together. A small group
+// is read at once. The columns of a large one read ahead in proportion to their sizes.
 func chunkSources(in RandomAccess, stored []format.ColumnChunk) []io.ReaderAt {
 	sources, ends := make([]io.ReaderAt, len(stored)), make([]int64, len(stored))
 	first, last := in.Size(), int64(0)

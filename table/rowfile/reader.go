@@ -143,8 +143,8 @@ func (r *Reader) Next(p *Piece) error {
 	return r.fill(p)
 }
 
-// fillWith sets r up to read rows by calling next, which copies one row into a Piece. If next fails, the rows before are
-// returned first.
+// fillWith sets r up to read rows by calling next, which copies one row into a Piece. If next fails, the rows before
+// are returned first.
 func (r *Reader) fillWith(next func(*Piece) (rawRow, error)) {
 	var count int64
 	var failed error

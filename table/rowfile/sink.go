@@ -73,8 +73,8 @@ func (s *sink) close() {
 // unequalError reports that a companion has more or fewer rows than the file of values.
 type unequalError struct{ error }
 
-// fill first reads a sample ahead. If a row is missing in one file, nobody knows which, so a small file must fail before
-// any of its rows is used.
+// fill first reads a sample ahead. If a row is missing in one file, nobody knows which, so a small file must fail
+// before any of its rows is used.
 func (s *sink) fill(p *Piece) error {
 	for size := 0; !s.begun && s.err == nil && size < sampleBytes; {
 		next := new(Piece)

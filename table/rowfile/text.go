@@ -89,8 +89,8 @@ func placeAfter(head []byte) string {
 	return fmt.Sprintf("line %d, after %d bytes of content", countLines(head)+1, len(head))
 }
 
-// readUpTo appends to dst until it has limit bytes, or in returns an error, which may be io.EOF. If dst is too small, it
-// first grows to the expected size, and then in proportion to what was read.
+// readUpTo appends to dst until it has limit bytes, or in returns an error, which may be io.EOF. If dst is too small,
+// it first grows to the expected size, and then in proportion to what was read.
 func readUpTo(dst []byte, in io.Reader, limit, expected int) (_ []byte, err error) {
 	for len(dst) < limit && err == nil {
 		if len(dst) == cap(dst) {
