@@ -17,10 +17,11 @@ const formatLines = 20
 
 func textFormat(head []byte) string {
 	var lines [][]byte
-	objects := 0 // lines that consist of one whole object
+	objects := 0 // lines that consist of one whole object, up to half of all
+	half := (min(countLines(head)+1, formatLines) + 1) / 2
 	for line := range bytes.Lines(head) {
 		if row := splitJSONLine(line, true).row; len(row) > 0 {
-			if line[0] == '{' && jsonscan.Valid(line) {
+			if objects < half && line[0] == '{' && jsonscan.Valid(line) {
 				objects++
 			}
 			if lines = append(lines, row); len(lines) == formatLines {

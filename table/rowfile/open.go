@@ -52,13 +52,16 @@ func newReader(options Options) *Reader {
 }
 
 func (r *Reader) open(in io.Reader) error {
+	if file, ok := in.(RandomAccess); ok {
+		r.size = int(min(file.Size(), sampleBytes))
+	}
 	for layer := range maxPackings + 1 {
 		buffered := bufio.NewReader(in)
 		head, err := buffered.Peek(tarMagicAt + len(tarMagic) + 1)
 		if err != nil && err != io.EOF {
 			return fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
 		}
-		begins := func(magic string) bool { return strings.HasPrefix(string(head), magic) }
+		begins := func(magic string) bool { return len(head) >= len(magic) && string(head[:len(magic)]) == magic }
 		switch {
 		case layer > 0 && r.sink != nil && r.sink.text == Bytes: // the first value may start like anything
 			return r.openSinkLines(buffered)

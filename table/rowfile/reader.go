@@ -108,6 +108,7 @@ type Reader struct {
 	LooksLikeDump, Dump bool
 
 	options   Options
+	size      int                // of the input, up to sampleBytes; 0 if it is unknown
 	fill      func(*Piece) error // adds at least one row, or fails
 	decode    func(p *Piece, raw *rawRow, row *Row) error
 	peeked    *Piece
@@ -135,11 +136,11 @@ func (r *Reader) Next(p *Piece) error {
 		p.peeked = false
 		return nil
 	}
-	if cap(p.text) > 4*pieceBytes || !r.begun {
+	if cap(p.text) > 4*pieceBytes || !r.begun && cap(p.text) > 2*r.size {
 		// Drop oversized buffers, so that reused pieces stay small. Those of another input may be far larger than this one.
-		*p, r.begun = Piece{}, true
+		*p = Piece{}
 	}
-	p.rows, p.text = p.rows[:0], p.text[:0]
+	p.rows, p.text, r.begun = p.rows[:0], p.text[:0], true
 	return r.fill(p)
 }
 

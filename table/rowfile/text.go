@@ -73,7 +73,7 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 // readSample reads the start of a text. If that is all of it, the decompressors are released at once.
 func (r *Reader) readSample(in io.Reader) (sample, error) {
 	const smallFile = 2 << 10
-	head, err := readUpTo(nil, in, sampleBytes, smallFile)
+	head, err := readUpTo(nil, in, sampleBytes, max(r.size+1, smallFile))
 	if err != nil && err != io.EOF {
 		return sample{}, fmt.Errorf("%s: %w", placeAfter(head), damaged(err))
 	}

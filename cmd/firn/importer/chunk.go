@@ -52,11 +52,7 @@ func (s *sender) cutInputs(ctx context.Context, inputs []*input, chunks chan<- *
 
 // cut reads the next piece of an input into a chunk. It skips the pieces that an earlier run has imported.
 func (s *sender) cut(ctx context.Context, in *input) (c *chunk) {
-	select {
-	case c = <-s.spare:
-	default:
-		c = new(chunk)
-	}
+	c, _ = s.spare.Get().(*chunk)
 	c.in, c.records, c.rejected, c.bytes, c.sum, c.err = in, c.records[:0], nil, 0, 0, nil
 	if in.reader == nil {
 		c.err = s.open(ctx, in)
@@ -98,12 +94,4 @@ func (s *sender) decode(c *chunk) {
 		c.records, c.bytes = with, c.bytes+records.Size(record)
 		return s.checkDumpTopic(in, row)
 	})
-}
-
-// recycle offers a chunk for reuse.
-func (s *sender) recycle(c *chunk) {
-	select {
-	case s.spare <- c:
-	default:
-	}
 }

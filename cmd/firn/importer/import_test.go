@@ -68,7 +68,7 @@ func (u *user) try(line string) (stdout, said string, status int) {
 	return out.String(), out.String() + messages.String() + cli.ErrorLine(u.Context(), err), cli.ExitStatus(err)
 }
 
-func save(t *testing.T, name, content string) {
+func save(t testing.TB, name, content string) {
 	t.Helper()
 	if err := cmp.Or(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)); err != nil {
 		t.Fatal(err)

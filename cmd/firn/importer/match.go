@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,7 +23,7 @@ type placement struct {
 // begin starts the input at its entry's progress.
 func (in *input) begin() {
 	if in.start = (progress{}); in.entry != nil && (!in.changed || !in.entry.done) {
-		in.start = in.entry.progress
+		in.start, in.format = in.entry.progress, cmp.Or(in.format, in.entry.format)
 	}
 	in.at, in.committed = in.start, in.start
 }

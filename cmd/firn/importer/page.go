@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
@@ -49,7 +51,8 @@ func (at progress) reopened() progress {
 type entry struct {
 	fingerprint
 	progress
-	user *input // the input of this run that has the entry, or nil
+	format string // empty until a row has been read
+	user   *input // the input of this run that has the entry, or nil
 }
 
 // page is a ledger with the entries of several inputs. Only the run that its position names as the owner may write to
@@ -99,10 +102,16 @@ const (
 	entryCut
 	entryHasVariant
 	entryHasRejected
+	entryFormatShift = 4 // the remaining bits are an index into entryFormats
 )
 
+func entryFormats() [6]string {
+	return [...]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Parquet, rowfile.Avro}
+}
+
 func (e *entry) append(to []byte) []byte {
-	var flags byte
+	formats := entryFormats()
+	flags := byte(max(slices.Index(formats[:], e.format), 0)) << entryFormatShift
 	for bit, set := range []bool{e.done, e.cut, e.variant != [4]byte{}, e.rejected > 0} {
 		if set {
 			flags |= 1 << bit
@@ -136,7 +145,9 @@ func parseEntries(text string) (entries []*entry, err error) {
 	for valid && len(rest) > 0 {
 		flags := rest[0]
 		e, sum := &entry{progress: progress{done: flags&entryDone != 0, cut: flags&entryCut != 0}}, [4]byte{}
-		rest = rest[1:]
+		if rest = rest[1:]; int(flags>>entryFormatShift) < len(entryFormats()) {
+			e.format = entryFormats()[flags>>entryFormatShift]
+		}
 		take(e.content[:])
 		take(e.path[:])
 		if take(sum[:]); flags&entryHasVariant != 0 {

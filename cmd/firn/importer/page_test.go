@@ -98,7 +98,7 @@ func TestPageKeepsItsFormat(t *testing.T) {
 	copy(in.path[:], hashOf("/data/day=1/a"))
 	sum, err := j.sumRows(t.Context(), in, 2)
 	entries := []*entry{
-		{fingerprint: in.fingerprint, progress: progress{row: 2, sum: sum, records: 1, done: true}},
+		{fingerprint: in.fingerprint, format: in.format, progress: progress{row: 2, sum: sum, records: 1, done: true}},
 		{fingerprint: fingerprint{content: [8]byte{9}}, user: in,
 			progress: progress{row: 1000, sum: 7, records: 990, rejected: 3, rejectedBytes: 200, cut: true}},
 	}

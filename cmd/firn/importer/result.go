@@ -41,8 +41,8 @@ type imported struct {
 
 type importedFile struct {
 	File         string `json:"file"`
-	Format       string `json:"format"` // empty for an object that this run has not read
-	Group        string `json:"group"`  // consumer group that stores the import position; empty for a stream
+	Format       string `json:"format"`
+	Group        string `json:"group"` // consumer group that stores the import position; empty for a stream
 	Records      int64  `json:"records"`
 	Earlier      int64  `json:"earlier"`
 	Rejected     int64  `json:"rejected"`

@@ -22,8 +22,6 @@ const (
 	transactionInterval     = 5 * time.Second
 	// maxDecoders limits the queue of chunks that are being decoded in parallel. This many saturate one producer.
 	maxDecoders = 8
-	// spareChunks limits the pool of reusable chunks to about what fits into the producer's buffer.
-	spareChunks = 128
 )
 
 // sender imports inputs in transactions that span them. One goroutine splits the inputs into chunks, several decode the
@@ -31,7 +29,7 @@ const (
 type sender struct {
 	*job
 	producer *producer // nil in a dry run
-	spare    chan *chunk
+	spare    sync.Pool // of *chunk
 
 	current *input // the input of the last chunk taken
 	number  int    // of the current input among those to send, from 1
@@ -54,7 +52,7 @@ func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
 			p.written = p.written.join(in.page.marks)
 		}
 	}
-	s := &sender{job: j, producer: p, spare: make(chan *chunk, spareChunks)}
+	s := &sender{job: j, producer: p, spare: sync.Pool{New: func() any { return new(chunk) }}}
 	defer s.rejects.close()
 	err := s.Run(ctx, inputs)
 	if err == nil {
@@ -120,7 +118,7 @@ func (s *sender) take(c *chunk) error {
 		s.moved = append(s.moved, in)
 	}
 	if at.done {
-		s.recycle(c)
+		s.spare.Put(c)
 		return nil
 	}
 	s.pending += c.bytes
@@ -241,14 +239,14 @@ func (s *sender) produce(c *chunk) error {
 		for i := range c.records {
 			s.sent.add(&c.records[i])
 		}
-		s.recycle(c)
+		s.spare.Put(c)
 		return nil
 	}
 	var l *ledger
 	if s.wrote = s.wrote || len(c.records) > 0; c.in.page != nil {
 		l = c.in.page.ledger
 	}
-	return s.producer.produce(l, c.records, func() { s.recycle(c) })
+	return s.producer.produce(l, c.records, func() { s.spare.Put(c) })
 }
 
 // commit commits the transaction with the progress of its inputs. It first syncs the file of rejected rows, because a
@@ -260,7 +258,7 @@ func (s *sender) commit(last bool) error {
 	var pages []*page
 	for _, in := range s.moved {
 		if in.page != nil {
-			if in.entry.progress = in.at; !slices.Contains(pages, in.page) {
+			if in.entry.progress, in.entry.format = in.at, in.format; !slices.Contains(pages, in.page) {
 				pages = append(pages, in.page)
 			}
 		}

@@ -17,9 +17,12 @@ import (
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// surveyedObjects is the number of objects whose first rows are checked before any record is sent. Each is then
-// downloaded again. All local files are checked.
-const surveyedObjects = 8
+// surveyedFiles and surveyedObjects are the numbers of local files and objects whose first rows are checked before any
+// record is sent. Each is then read again.
+const (
+	surveyedFiles   = 200
+	surveyedObjects = 8
+)
 
 // survey summarizes the first rows of the inputs, so that a wrong flag fails before any record is sent.
 type survey struct {
@@ -40,14 +43,15 @@ func (s *survey) add(timestamp time.Time, partition int32) {
 func (j *job) survey(ctx context.Context, sizing bool) (survey, error) {
 	found := survey{partition: records.AnyPartition}
 	var first, others []*input
-	objects := 0
+	left := map[bool]int{false: surveyedFiles, true: surveyedObjects}
 	for _, in := range j.inputs {
 		switch {
-		case in.twin != nil, in.remote() && in.start.done:
-		case !in.remote():
-			first = append(first, in) // also a finished one, so that CSV columns keep their types from run to run
-		case objects < surveyedObjects && in.size() > 0:
-			first, objects = append(first, in), objects+1
+		case in.twin != nil, in.start.done && (in.remote() || in.format != rowfile.CSV && in.format != ""):
+		case in.start.done, in.stream != nil:
+			first = append(first, in) // so that CSV columns keep their types from run to run
+		case left[in.remote()] > 0 && in.size() > 0:
+			first = append(first, in)
+			left[in.remote()]--
 		default:
 			others = append(others, in)
 		}
@@ -56,13 +60,16 @@ func (j *job) survey(ctx context.Context, sizing bool) (survey, error) {
 		}
 	}
 	err := j.surveyInputs(ctx, first, false, &found)
-	switch {
-	case err != nil || !sizing || found.partition == records.AnyPartition:
-	case j.found == dumpLayout: // any row may be the first of its partition
+	switch sizing = sizing && found.partition != records.AnyPartition; {
+	case err != nil:
+	case sizing && j.found == dumpLayout: // any row may be the first of its partition
 		files := slices.DeleteFunc(j.pending(), func(in *input) bool { return in.stream != nil })
 		err = j.surveyInputs(ctx, files, true, &found)
-	case j.found != connectLayout || j.partition != "":
+	case sizing && (j.found != connectLayout || j.partition != ""):
 		err = j.surveyInputs(ctx, others, false, &found)
+	case slices.ContainsFunc(first, func(in *input) bool { return in.format == rowfile.CSV }):
+		// The types of the columns depend on all local files.
+		err = j.surveyInputs(ctx, slices.DeleteFunc(others, (*input).remote), false, &found)
 	}
 	return found, err
 }
