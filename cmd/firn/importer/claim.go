@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -48,6 +49,7 @@ func (j *job) nameRun() string {
 // whose id all runs with this topic and --id share, so that of two runs that start at once, one has to start again and
 // sees the other's pages. reader is a client without a transactional id.
 func (j *job) claim(ctx context.Context, reader *producer) (*producer, error) {
+	random := mathrand.New(mathrand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid())))
 	for attempt, spread := 1, 2; ; attempt, spread = attempt+1, min(2*spread, maxClaimSpread) {
 		began := time.Now()
 		p, err := j.claimOnce(ctx, reader)
@@ -57,7 +59,7 @@ func (j *job) claim(ctx context.Context, reader *producer) (*producer, error) {
 			return p, err
 		}
 		took := min(max(time.Since(began), firstPause), transactionInterval)
-		if err := retry.Sleep(ctx, mathrand.N(time.Duration(spread)*took)); err != nil {
+		if err := retry.Sleep(ctx, time.Duration(random.Int64N(int64(spread)*int64(took)))); err != nil {
 			return nil, err
 		}
 	}

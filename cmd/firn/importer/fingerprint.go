@@ -131,7 +131,7 @@ func (f *file) sum(ctx context.Context, digest io.Writer, keep bool) error {
 	for filled := 0; ctx.Err() == nil; {
 		n, err := io.ReadFull(content, block[filled:])
 		if n += filled; err == nil && n < sumBytes { // the file has grown since it was listed
-			block, filled, keep = append(block, make([]byte, sumBytes-n)...), n, false
+			block, filled, keep = slices.Grow(block, sumBytes-n)[:sumBytes], n, false
 			continue
 		}
 		fmt.Fprintf(digest, "%d %08x %08x\n", n, crc32.ChecksumIEEE(block[:n]), crc32.Checksum(block[:n], castagnoli))

@@ -47,8 +47,8 @@ func (j *job) readHistory(p *producer) (h history, err error) {
 	filled := func(g *page) bool { return len(g.entries) > 0 }
 	pages := h.pages
 	if !slices.ContainsFunc(pages, filled) { // a nightly job may pass a new --id each time
-		prefix := j.topicPrefix()
-		others := slices.DeleteFunc(slices.Clone(h.listed), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+		prefix, others := j.topicPrefix(), slices.Clone(h.listed)
+		others = slices.DeleteFunc(others, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 		if pages, err = p.readPagesOf(others[:min(len(others), groupsPerFetch)]); err != nil {
 			return h, err
 		}

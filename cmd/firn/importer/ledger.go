@@ -152,8 +152,8 @@ func (p *producer) writePositions(as identity, ledgers []*ledger) error {
 			}
 		}
 	}
-	commit := func(ctx context.Context, g groupOffsets) (struct{}, error) {
-		return struct{}{}, p.retry(ctx, func() error { return p.commitOffsets(ctx, as, g) })
+	commit := func(ctx context.Context, g groupOffsets) (string, error) {
+		return g.group, p.retry(ctx, func() error { return p.commitOffsets(ctx, as, g) })
 	}
 	return p.wait("write the position to group "+ledgers[0].group, func() error {
 		for _, err := range limit.Ordered(p.client.Ctx, limit.Window[groupOffsets]{Items: parallelCommits}, added, commit) {

@@ -29,8 +29,8 @@ type loss struct {
 	doubt bool   // true if the stored import position has too little detail to rule out a loss in an unclean election
 }
 
-// audit compares positions with the log. It remembers the brokers' responses, so that a thousand positions cost about as
-// many requests as one. It must therefore be created after the positions were read.
+// audit compares positions with the log. It remembers the brokers' responses, so that a thousand positions cost about
+// as many requests as one. It must therefore be created after the positions were read.
 type audit struct {
 	*producer
 	ends map[auditQuestion]epochs.End

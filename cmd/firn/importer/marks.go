@@ -45,8 +45,8 @@ func (m marks) join(other marks) marks {
 	return m
 }
 
-// markList is the JSON form of up to pageMarks imported offset ranges, each as [partition, first, end, epoch]. List N is
-// stored in the metadata of the group's committed offset for partition N.
+// markList is the JSON form of up to pageMarks imported offset ranges, each as [partition, first, end, epoch]. List N
+// is stored in the metadata of the group's committed offset for partition N.
 type markList struct {
 	Marks [][4]int64 `json:"marks,omitempty"`
 	More  int32      `json:"more_pages,omitempty"` // number of further lists; set only in list 0

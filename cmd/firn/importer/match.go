@@ -43,12 +43,10 @@ type storedEntry struct {
 	*entry
 }
 
-// match finds the inputs' entries in pages that have just been read, and returns the pages that this run uses, in the
-// order of the inputs.
-func (j *job) match(pages []*page) (used []*page) {
-	// Each entry is indexed by its content with its variant, its content with its path, and its path alone.
-	index := map[fingerprint]storedEntry{}
-	var orphans []storedEntry
+// indexEntries indexes each entry by its content with its variant, its content with its path, and its path alone.
+// orphans are the entries that an earlier run of the same command has begun and not finished.
+func (j *job) indexEntries(pages []*page) (index map[fingerprint]storedEntry, orphans []storedEntry) {
+	index = map[fingerprint]storedEntry{}
 	for _, g := range pages {
 		for _, e := range g.entries {
 			index[fingerprint{content: e.content, variant: e.variant}] = storedEntry{g, e}
@@ -64,6 +62,13 @@ func (j *job) match(pages []*page) (used []*page) {
 			}
 		}
 	}
+	return index, orphans
+}
+
+// match finds the inputs' entries in pages that have just been read, and returns the pages that this run uses, in the
+// order of the inputs.
+func (j *job) match(pages []*page) (used []*page) {
+	index, orphans := j.indexEntries(pages)
 	unknown := j.matchContent(index)
 	for _, in := range unknown {
 		// As in release 0.6, a file that has changed after its whole import is a new file.

@@ -105,8 +105,8 @@ const (
 	entryFormatShift = 4 // the remaining bits are an index into entryFormats
 )
 
-func entryFormats() [6]string {
-	return [...]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Parquet, rowfile.Avro}
+func entryFormats() [16]string {
+	return [16]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Parquet, rowfile.Avro}
 }
 
 func (e *entry) append(to []byte) []byte {
@@ -145,9 +145,7 @@ func parseEntries(text string) (entries []*entry, err error) {
 	for valid && len(rest) > 0 {
 		flags := rest[0]
 		e, sum := &entry{progress: progress{done: flags&entryDone != 0, cut: flags&entryCut != 0}}, [4]byte{}
-		if rest = rest[1:]; int(flags>>entryFormatShift) < len(entryFormats()) {
-			e.format = entryFormats()[flags>>entryFormatShift]
-		}
+		e.format, rest = entryFormats()[flags>>entryFormatShift], rest[1:]
 		take(e.content[:])
 		take(e.path[:])
 		if take(sum[:]); flags&entryHasVariant != 0 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -108,7 +107,7 @@ func TestPageKeepsItsFormat(t *testing.T) {
 		t.Errorf("%s%v", got, err)
 	}
 	entries[1].user = nil
-	if parsed, err := parseEntries(l.next.Files); err != nil || !reflect.DeepEqual(parsed, entries) {
+	if parsed, err := parseEntries(l.next.Files); err != nil || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
 		t.Errorf("%+v, %v", parsed, err)
 	}
 	if _, err := parseEntries(l.next.Files[:len(l.next.Files)-4]); err == nil {

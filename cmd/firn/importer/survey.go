@@ -187,11 +187,12 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 		return err
 	}
 	// CSV is exempt from this check, because its header has already shown that the fields exist.
-	if at := slices.Index(present, false); at >= 0 && example != nil && reader.Format != rowfile.CSV && !j.force {
+	switch at := slices.Index(present, false); {
+	case j.force:
+	case at >= 0 && example != nil && reader.Format != rowfile.CSV:
 		return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
 			m.fields[at], example)
-	}
-	if good == 0 && !j.force {
+	case good == 0:
 		return fmt.Errorf("none of the first rows can be imported; %w", fault)
 	}
 	return nil
