@@ -22,7 +22,7 @@ func TestCompareNaturalOrdersNumbersAndElements(t *testing.T) {
 	paths := []string{"", "a", "a/2", "a/10", "a-b", "m=01/z", "m=1/a", "m=2/a", "m=10/a", "p-0", "p-2.json", "p-02.keys",
 		"p-10", "p-99999999999999999999999", "p-100000000000000000000000", "p-x"}
 	wantAscending(t, paths)
-	if allocations := testing.AllocsPerRun(10, func() { slices.IsSortedFunc(paths, CompareNatural) }); allocations > 0 {
+	if allocations := testing.AllocsPerRun(10, func() { slices.SortFunc(paths, CompareNatural) }); allocations > 0 {
 		t.Errorf("%v allocations", allocations)
 	}
 }

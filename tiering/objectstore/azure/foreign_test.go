@@ -1,7 +1,7 @@
 package azure
 
 import (
-	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"testing"
@@ -18,7 +18,7 @@ func TestForeignListingSkipsDirectoriesAndDecodesNames(t *testing.T) {
 			serve()
 			return true
 		}
-		fmt.Fprint(w, `<EnumerationResults><Blobs>
+		io.WriteString(w, `<EnumerationResults><Blobs>
 <Blob><Name>p/hadoop</Name><Metadata><hdi_isfolder>true</hdi_isfolder></Metadata></Blob>
 <Blob><Name>p/lake</Name><Properties><ResourceType>directory</ResourceType></Properties></Blob>
 <Blob><Name>p/lake/empty</Name><Properties><ResourceType>file</ResourceType></Properties><Metadata/></Blob>

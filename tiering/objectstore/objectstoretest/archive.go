@@ -138,7 +138,8 @@ func parseArchiveRequest(r *http.Request) archiveRequest {
 		parsed.operation, parsed.key = objectstore.OpList, query.Get("prefix")
 		parsed.after, _ = url.QueryUnescape(query.Get("continuation-token") + query.Get("marker") + query.Get("pageToken"))
 		parsed.after = cmp.Or(parsed.after, query.Get("start-after"))
-		parsed.pageSize, _ = strconv.Atoi(cmp.Or(query.Get("max-keys")+query.Get("maxresults")+query.Get("maxResults"), "1000"))
+		size := cmp.Or(query.Get("max-keys"), query.Get("maxresults"), query.Get("maxResults"), "1000")
+		parsed.pageSize, _ = strconv.Atoi(size)
 	} else if r.Method == http.MethodHead || isGoogle && !query.Has("alt") {
 		parsed.operation = objectstore.OpStat
 	}
