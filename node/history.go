@@ -86,6 +86,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Reign: b.Meta.Reign, Reserved: b.Meta.Reserved, Damaged: b.State.Space(state.SpaceVerify),
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)), Registered: m.member.RegisteredIn,
+		LookupsCountMarkers: b.Config.Log.LookupsCountMarkers,
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,

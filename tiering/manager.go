@@ -73,6 +73,9 @@ func New(options Options) *Manager {
 		Source: options.Metadata, Bucket: options.Reads, ClusterID: options.ClusterID,
 		CacheBytes: min(manifestCacheBytes, cfg.FetchMemoryBytes/2),
 		Registerer: options.Registerer, ReadFailed: func(key segment.Key, err error) { m.tracker.ReadFailed(key, err) },
+		ScanNewest: func(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry) (int64, error) {
+			return m.reader.ScanNewest(ctx, tree, entry)
+		},
 	})
 	m.tracker = repair.NewTracker(repair.TrackerOptions{
 		Logger: options.Logger, Bucket: options.Bucket, Metadata: options.Metadata, Manifests: m.manifests,
@@ -95,6 +98,7 @@ func New(options Options) *Manager {
 		Metadata: options.Metadata, Manifests: m.manifests, Local: m.localLog, Cache: options.Cache,
 		Concurrency: cfg.FetchConcurrency, Heavy: options.Heavy, ReadFailed: m.tracker.ReadFailed,
 		MemoryBytes: cfg.FetchMemoryBytes, KeptBytes: cfg.FetchKeptBytes, ReadAheadBytes: cfg.ReadAheadBytes,
+		LookupsCountMarkers: options.LookupsCountMarkers,
 	})
 	m.collector = gc.New(gc.Options{
 		Logger: options.Logger, Registerer: options.Registerer, BrokerID: options.BrokerID, ClusterID: options.ClusterID,
@@ -215,8 +219,10 @@ func (m *Manager) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartit
 }
 
 // MaxTimestamp implements replica.RemoteLog.
-func (m *Manager) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
-	return m.reader.MaxTimestamp(ctx, tp)
+func (m *Manager) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, atLeast, below int64) (
+	storage.TimestampOffset, bool, error,
+) {
+	return m.reader.MaxTimestamp(ctx, tp, atLeast, below)
 }
 
 // Skips implements replica.RemoteLog.

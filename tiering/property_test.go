@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"testing"
 	"testing/synctest"
 
@@ -131,7 +132,7 @@ func compareMaxTimestamp(t *rapid.T, b *broker) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, ok, err := b.tier.MaxTimestamp(context.Background(), eventsID)
+	got, ok, err := b.tier.MaxTimestamp(context.Background(), eventsID, 0, math.MaxInt64)
 	if err != nil || ok != wantOK || ok && got != want {
 		t.Fatalf("max time: %+v %v %v instead of %+v %v", got, ok, err, want, wantOK)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -464,7 +465,7 @@ func (s *script) timestamp(td *datadriven.TestData) string {
 }
 
 func (s *script) maxTime(*datadriven.TestData) string {
-	remote, ok, err := s.broker.tier.MaxTimestamp(context.Background(), eventsID)
+	remote, ok, err := s.broker.tier.MaxTimestamp(context.Background(), eventsID, 0, math.MaxInt64)
 	return "remote: " + lookedUp(remote, ok, err) + "\nlocal: " + lookedUp(
 		s.broker.log().MaxTimestamp(s.broker.log().HighWatermark()))
 }

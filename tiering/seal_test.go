@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -74,7 +75,7 @@ func TestTheOldestSegmentsAreSealedWhileCopyingGoesOn(t *testing.T) {
 				t.Errorf("time %d: %+v, %v, %v", offset, found, ok, err)
 			}
 		}
-		if found, ok, err := b.tier.MaxTimestamp(t.Context(), eventsID); err != nil || !ok || found.Offset != 11 {
+		if found, ok, err := b.tier.MaxTimestamp(t.Context(), eventsID, 0, math.MaxInt64); err != nil || !ok || found.Offset != 11 {
 			t.Errorf("the largest time: %+v, %v, %v", found, ok, err)
 		}
 		checkBucket(b)

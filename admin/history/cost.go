@@ -123,7 +123,7 @@ func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, 
 			continue
 		}
 		estimate.addTopLevel(tier, items)
-		if more := l.itemsToOpen(tier.Start, items); more > 0 {
+		if more := l.itemsToOpen(tier.Start, items); more > 0 || slices.ContainsFunc(items, mayBeMisdated) {
 			sealed, needed = append(sealed, tp), needed+int64(len(items))+more
 		} else {
 			exact.addTopLevel(tier, items)
@@ -137,15 +137,18 @@ func (a *API) sumUp(ctx context.Context, topic *image.Topic, l limits) (*tally, 
 		return estimate, nil
 	}
 	var loaded atomic.Int64
-	expand := func(ctx context.Context, tp kafka.TopicIDPartition) (items []command.Item, err error) {
+	dating, cancel := context.WithTimeout(ctx, tallyNewestTimeout)
+	defer cancel()
+	expand := func(ctx context.Context, tp kafka.TopicIDPartition) (expanded, error) {
+		var items []command.Item
 		tree, err := a.Manifests.Get(ctx, tp)
 		if err == nil {
 			items, err = l.expand(ctx, tree, tree.Start, tree.Items(), &loaded)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read the manifest of partition %d: %w", tp.Partition, err)
+			return expanded{}, fmt.Errorf("read the manifest of partition %d: %w", tp.Partition, err)
 		}
-		return items, nil
+		return dateAll(dating, tree, items), nil
 	}
 	window := limit.Window[kafka.TopicIDPartition]{Items: parallelReads}
 	for items, err := range limit.Ordered(ctx, window, limit.Each(sealed), expand) {

@@ -58,7 +58,7 @@ func TestObjectsAreCountedByMonthAndByWhatARetentionWouldRemove(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sums.addExpanded(items)
+	sums.addExpanded(expanded{items: items})
 	for _, diff := range []string{
 		cmp.Diff(map[string]view.HistoryMonth{
 			"2026-01": {Objects: 6, Bytes: 60}, "2026-02": {Objects: 3, Bytes: 30},

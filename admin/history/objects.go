@@ -90,6 +90,8 @@ func (t *Tier) objects(w http.ResponseWriter, r *http.Request, _ *call.Caller) e
 // below the log start offset, and stops after yielding an error.
 func (t *Tier) entries(ctx context.Context, topic *image.Topic, query objectsQuery) iter.Seq2[view.TierEntry, error] {
 	return func(yield func(view.TierEntry, error) bool) {
+		dating, cancel := context.WithTimeout(ctx, listNewestTimeout)
+		defer cancel()
 		fail := func(partition int32, err error) {
 			yield(view.TierEntry{}, call.Reject(http.StatusInternalServerError, "list the objects of %s-%d: %w",
 				topic.Name, partition, err))
@@ -103,16 +105,16 @@ func (t *Tier) entries(ctx context.Context, topic *image.Topic, query objectsQue
 				fail(i, err)
 				return
 			}
-			for entry, err := range tree.Segments(ctx, max(from, tree.Start), math.MaxInt64) {
+			for entry, err := range withNewest(dating, tree, tree.Segments(ctx, max(from, tree.Start), math.MaxInt64)) {
 				if err != nil {
 					fail(i, err)
 					return
 				}
 				if !yield(view.TierEntry{
 					Topic: topic.Name, Partition: i, BaseOffset: entry.BaseOffset, EndOffset: entry.EndOffset,
-					LeaderEpoch: int32(entry.LeaderEpoch), UploadID: entry.UploadID.Hex(), Key: tree.Key(entry).String(),
+					LeaderEpoch: int32(entry.LeaderEpoch), UploadID: entry.UploadID.Hex(),
+					Key: tree.Key(entry.SegmentEntry).String(), MaxTimestamp: entry.newest,
 					Bytes: entry.ObjectBytes, PlainBytes: entry.DataBytes, Packed: entry.IsPacked(),
-					MaxTimestamp: entry.MaxTimestamp,
 				}, nil) {
 					return
 				}

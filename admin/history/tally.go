@@ -158,12 +158,22 @@ func newTally(l limits) *tally {
 	return t
 }
 
-// addExpanded counts the manifest items of one partition, as returned by expand.
-func (t *tally) addExpanded(items []command.Item) {
+// addExpanded counts the manifest items of one partition.
+func (t *tally) addExpanded(partition expanded) {
 	clear(t.stopped)
-	for _, item := range items {
+	var previous month
+	for i, item := range partition.items {
 		s := item.Summary()
-		t.count(&s)
+		number := storedMonth(&s)
+		if date, found := partition.dates[s.BaseOffset]; found {
+			if t.estimated = t.estimated || !date.exact; date.newest >= 0 {
+				number = monthOf(date.newest)
+			} else if i > 0 { // it has only markers, which belong to the records before them
+				number = previous
+			}
+		}
+		t.countIn(number, &s)
+		previous = number
 	}
 }
 
@@ -242,11 +252,17 @@ func (l limits) nextBoundary(at int64) int64 {
 	return next
 }
 
-func (t *tally) count(s *command.Summary) {
-	number := monthOf(s.MaxTimestamp)
+func storedMonth(s *command.Summary) month {
 	if s.MaxTimestamp < 0 {
-		number = monthOf(s.LastAppendedAt)
+		return monthOf(s.LastAppendedAt)
 	}
+	return monthOf(s.MaxTimestamp)
+}
+
+func (t *tally) count(s *command.Summary) { t.countIn(storedMonth(s), s) }
+
+// countIn counts an item in a month. The savings follow the stored timestamps, as retention does.
+func (t *tally) countIn(number month, s *command.Summary) {
 	sum := t.months[number]
 	sum.Objects, sum.Bytes, sum.PlainBytes = sum.Objects+s.Segments, sum.Bytes+s.ObjectBytes, sum.PlainBytes+s.DataBytes
 	t.months[number] = sum

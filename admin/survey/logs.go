@@ -51,6 +51,7 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 			answer.Rates[topic] = rate
 		}
 	}
+	var doubtful []int
 	for p, log := range b.led(wanted) {
 		if len(answer.Logs) == cap(answer.Logs) { // double the capacity: append would grow a large slice in many small steps
 			answer.Logs = slices.Grow(answer.Logs, len(answer.Logs))
@@ -65,11 +66,13 @@ func (b *Broker) logs(ctx context.Context, question logsQuestion) (logsAnswer, e
 		}
 		told := newLog(p.ID(), replica.DescribeLog(log, remoteEnd))
 		told.Uploads = uploads
-		if question.Depth >= Times && told.End > told.Start {
-			b.addTimes(&told, p.TopicPartition(), log, b.remoteFrom(ctx, p.ID(), overview, told.Start))
+		if question.Depth >= Times && told.End > told.Start &&
+			b.addTimes(ctx, &told, p.TopicPartition(), log, b.remoteFrom(ctx, p.ID(), overview, told.Start)) {
+			doubtful = append(doubtful, len(answer.Logs))
 		}
 		answer.Logs = append(answer.Logs, told)
 	}
+	b.correctAll(ctx, answer.Logs, doubtful)
 	return answer, nil
 }
 
@@ -86,25 +89,6 @@ func recentUploads(items []command.Summary) (uploads int64) {
 		}
 	}
 	return uploads
-}
-
-func (b *Broker) addTimes(told *Log, tp kafka.TopicPartition, log *storage.Log, remote []command.Summary) {
-	if first, ok := b.options.Replicas.TimestampAt(tp, told.LocalStart); ok {
-		told.LocalFrom = max(first, -1)
-	}
-	for _, segment := range log.Segments() {
-		told.Newest = max(told.Newest, segment.MaxTimestamp)
-	}
-	if told.LocalStart <= told.Start {
-		told.Oldest = told.LocalFrom
-	}
-	for _, s := range remote {
-		if told.Oldest < 0 {
-			told.Oldest = s.MinTimestamp
-		}
-		told.RemoteUntil = max(told.RemoteUntil, s.MaxTimestamp)
-	}
-	told.Newest = max(told.Newest, told.RemoteUntil)
 }
 
 // remoteFrom returns the manifest summaries from an offset on. If the offset is inside a manifest part in the bucket,
@@ -185,11 +169,14 @@ func (b *Broker) itemAt(tp kafka.TopicIDPartition, offset int64, lookups *int) (
 func (b *Broker) maxTimestampAt(ctx context.Context, tp kafka.TopicIDPartition, item command.Summary, offset int64,
 ) int64 {
 	// After a timeout, do not start a manifest load: it would outlive the call.
-	if item.Level == 0 || item.Level == manifest.LevelRun || ctx.Err() != nil {
+	if item.Level == 0 && !manifest.Backdated(item) || item.Level == manifest.LevelRun || ctx.Err() != nil {
 		return item.MaxTimestamp
 	}
 	if tree, err := b.options.Manifests.Get(ctx, tp); err == nil {
 		if entry, found, err := tree.Find(ctx, offset); err == nil && found {
+			if newest, _ := tree.SegmentNewest(ctx, entry); newest >= 0 { // after an error, it is the stored maximum
+				return newest
+			}
 			return entry.MaxTimestamp
 		}
 	}

@@ -292,7 +292,9 @@ func (f *fakeRemote) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPar
 	return f.byTime, f.found, nil
 }
 
-func (f *fakeRemote) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error) {
+func (f *fakeRemote) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, _, _ int64) (
+	storage.TimestampOffset, bool, error,
+) {
 	return f.OffsetForTimestamp(ctx, tp, 0)
 }
 

@@ -163,7 +163,8 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 		return notFound, err
 	}
 	if showsRemote(log) {
-		remote, found, err := p.manager.options.Remote.MaxTimestamp(ctx, p.id)
+		// The local search has covered at least the offsets from the current local log start on.
+		remote, found, err := p.manager.options.Remote.MaxTimestamp(ctx, p.id, best.Timestamp, log.VisibleLocalStartOffset())
 		if err != nil {
 			return notFound, fmt.Errorf("look up the maximum timestamp of %s in tiered storage: %w", p.topicPartition, err)
 		}

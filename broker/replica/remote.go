@@ -24,8 +24,10 @@ type RemoteLog interface {
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 		storage.TimestampOffset, bool, error)
-	// MaxTimestamp finds the first remote record with the largest timestamp.
-	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (storage.TimestampOffset, bool, error)
+	// MaxTimestamp finds the first remote record with the largest timestamp, if that is at least atLeast. It ignores the
+	// segments from offset below on.
+	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, atLeast, below int64) (
+		storage.TimestampOffset, bool, error)
 	// Skips returns the offset ranges at or above from that a reader of the query's time window can skip.
 	Skips(ctx context.Context, tp kafka.TopicIDPartition, from int64, query skip.Query) (skip.List, error)
 	// AdvanceStart commits a new log start offset for a tiered partition to the metadata.

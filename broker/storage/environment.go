@@ -22,6 +22,7 @@ type environment struct {
 	now            func() time.Time // the wall clock
 	started        time.Time
 	trustWindow    time.Duration
+	countMarkers   bool // ManagerOptions.LookupsCountMarkers
 
 	savesProducerTimes func() bool // ManagerOptions.SavesProducerTimes; may be nil
 

@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"io"
-	"runtime/debug"
+	"math"
+	"slices"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -17,29 +19,29 @@ type TimestampOffset struct {
 }
 
 // OffsetForTimestamp finds the first local record below offset upTo whose timestamp is at least timestamp. It skips
-// hidden records. It returns false and no error if there is no such record.
+// hidden records, and transaction markers unless ManagerOptions.LookupsCountMarkers is set. It returns false and no
+// error if there is no such record.
 func (l *Log) OffsetForTimestamp(timestamp, upTo int64) (TimestampOffset, bool, error) {
 	base := l.VisibleLocalStartOffset()
 	for {
 		view, more, err := l.viewForTimestamp(base, timestamp)
-		if err != nil || !more {
+		if err != nil || !more || view.segment.baseOffset >= upTo {
 			return TimestampOffset{}, false, err
 		}
-		found, ok, err := view.offsetForTimestamp(timestamp, l.VisibleLocalStartOffset())
+		found, ok, err := l.search(context.Background(), &view, upTo, l.env.countMarkers,
+			func(s record.Search) (record.TimestampOffset, bool, error) { return s.First(timestamp) })
 		switch {
 		case err == errSegmentRemoved:
 			base = l.VisibleLocalStartOffset()
 			continue
 		case err != nil:
 			return TimestampOffset{}, false, l.readError(view.segment, err)
-		case ok && found.Offset >= upTo:
-			return TimestampOffset{}, false, nil
 		case ok:
 			return found, true, nil
 		case view.nextBase < 0:
 			return TimestampOffset{}, false, nil
 		}
-		base = view.nextBase // any matches in this segment are below the visible start offset
+		base = view.nextBase // any matches in this segment are markers, or below the visible start offset
 	}
 }
 
@@ -62,58 +64,6 @@ func (l *Log) viewForTimestamp(offset, timestamp int64) (segmentView, bool, erro
 	return segmentView{}, false, nil
 }
 
-func (v *segmentView) offsetForTimestamp(timestamp, startOffset int64) (found TimestampOffset, ok bool, err error) {
-	err = v.withIndexes(func() (err error) {
-		found, ok, err = v.tryOffsetForTimestamp(timestamp, startOffset)
-		return err
-	})
-	return found, ok, err
-}
-
-func (v *segmentView) tryOffsetForTimestamp(timestamp, startOffset int64) (TimestampOffset, bool, error) {
-	if err := v.open(); err != nil {
-		return TimestampOffset{}, false, err
-	}
-	defer v.release()
-	older, found, err := v.lookupTime(timestamp)
-	if err != nil {
-		return TimestampOffset{}, false, err
-	}
-	from := startOffset
-	if found { // all batches up to the index entry's offset are older than timestamp
-		from = max(from, v.segment.baseOffset+int64(older.relative)+1)
-	}
-	scan := v.segment.env.scan()
-	defer v.segment.env.put(scan)
-	place, err := v.seek(scan, from)
-	for ; err == nil; place, err = nextPlace(scan) {
-		if place.maxTimestamp < timestamp {
-			continue
-		}
-		if err := v.checkUntrusted(scan.start, place.end(), checkMode{}); err != nil {
-			return TimestampOffset{}, false, err
-		}
-		batch, err := readBatch(v.file, place.position, int(place.size))
-		if err != nil {
-			return TimestampOffset{}, false, err
-		}
-		if found, ok, err := v.segment.firstAtOrAfter(batch, timestamp, startOffset); ok || err != nil {
-			return found, ok, err
-		}
-	}
-	if err == io.EOF {
-		err = v.checkUntrusted(scan.start, v.size, checkMode{})
-	}
-	return TimestampOffset{}, false, err
-}
-
-func (v *segmentView) lookupTime(timestamp int64) (entry timeEntry, found bool, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer recoverFault(&err)
-	entry, found = findTime(v.times, timestamp)
-	return entry, found, nil
-}
-
 // firstAtOrAfter finds the first record of a batch that is at or after both timestamp and startOffset.
 func (s *segment) firstAtOrAfter(batch record.Batch, timestamp, startOffset int64) (TimestampOffset, bool, error) {
 	found, ok, err := s.env.lookup.OffsetForTimestamp(batch, timestamp, startOffset)
@@ -124,40 +74,55 @@ func (s *segment) firstAtOrAfter(batch record.Batch, timestamp, startOffset int6
 }
 
 // MaxTimestamp finds the visible local record below upTo with the largest timestamp, choosing the lowest offset on a
-// tie. It returns false if there is no such record.
+// tie. It returns false if there is no such record. Transaction markers count as in OffsetForTimestamp.
 func (l *Log) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
-	for {
-		largest, ok, retry, err := l.maxTimestamp(upTo)
-		if !retry {
-			return largest, ok, err
-		}
-	}
+	largest, err := l.maxTimestamp(context.Background(), upTo, l.env.countMarkers)
+	return largest, err == nil && largest.Offset >= 0, err
 }
 
-func (l *Log) maxTimestamp(upTo int64) (largest TimestampOffset, ok, retry bool, err error) {
+// NewestTimestamp returns the largest timestamp of the visible local records, or −1 if there is none. Transaction
+// markers never count. If ctx ends during a scan, the next call continues it.
+func (l *Log) NewestTimestamp(ctx context.Context) (int64, error) {
+	largest, err := l.maxTimestamp(ctx, math.MaxInt64, false)
+	return largest.Timestamp, err
+}
+
+func (l *Log) maxTimestamp(ctx context.Context, upTo int64, markers bool) (TimestampOffset, error) {
 	if err := l.Err(); err != nil {
-		return TimestampOffset{}, false, false, err
+		return TimestampOffset{}, err
 	}
-	views, largest := l.viewsForMaxTimestamp(upTo)
-	for _, view := range views {
-		found, ok, err := view.maxTimestampBefore(upTo, l.VisibleLocalStartOffset())
-		if err == errSegmentRemoved {
-			return TimestampOffset{}, false, true, nil
+	doubtful, largest := l.segmentsForMaxTimestamp(upTo, markers)
+	for _, d := range doubtful {
+		if d.stored < largest.Timestamp {
+			break
 		}
-		if err != nil {
-			return TimestampOffset{}, false, false, l.readError(view.segment, err)
-		}
-		if ok && (found.Timestamp > largest.Timestamp ||
-			found.Timestamp == largest.Timestamp && found.Offset < largest.Offset) {
+		found, ok, err := l.search(ctx, &d.view, upTo, markers,
+			func(s record.Search) (record.TimestampOffset, bool, error) { return s.Largest(d.bound) })
+		switch {
+		case err == errSegmentRemoved:
+			return l.maxTimestamp(ctx, upTo, markers)
+		case err != nil && err == ctx.Err():
+			return TimestampOffset{}, err
+		case err != nil:
+			return TimestampOffset{}, l.readError(d.view.segment, err)
+		case ok && (found.Timestamp > largest.Timestamp ||
+			found.Timestamp == largest.Timestamp && found.Offset < largest.Offset):
 			largest = found
 		}
 	}
-	return largest, largest.Offset >= 0, false, nil
+	return largest, nil
 }
 
-// viewsForMaxTimestamp returns the largest timestamp among the segments whose maximum is at a visible offset below
-// upTo. It also returns views of the segments whose maximum is outside that range, which must be scanned.
-func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest TimestampOffset) {
+// doubtfulMaximum is a segment whose largest timestamp may be a marker's, or is outside the offsets of a lookup.
+type doubtfulMaximum struct {
+	view   segmentView
+	stored int64 // the segment's largest timestamp
+	bound  int64 // for record.Search.Largest
+}
+
+// segmentsForMaxTimestamp returns the largest timestamp among the segments whose maximum is known to be that of a
+// visible record below upTo. It also returns the other segments that may match it, the most promising first.
+func (l *Log) segmentsForMaxTimestamp(upTo int64, markers bool) (doubtful []doubtfulMaximum, largest TimestampOffset) {
 	largest = TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp, Epoch: kafka.NoLeaderEpoch}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,75 +131,18 @@ func (l *Log) viewsForMaxTimestamp(upTo int64) (views []segmentView, largest Tim
 	}
 	l.settleMaxTimestamp(l.active())
 	start := l.VisibleLocalStartOffset()
-	for i, s := range l.segments {
-		if s.state.MaxTimestampLast < 0 || s.state.EndOffset <= start || s.baseOffset >= upTo {
-			continue
-		}
-		if s.state.MaxTimestampOffset < start || s.state.MaxTimestampOffset >= upTo {
-			views = append(views, l.viewOf(i))
-			continue
-		}
-		if s.state.MaxTimestamp > largest.Timestamp {
-			largest = TimestampOffset{
-				Offset: s.state.MaxTimestampOffset, Timestamp: s.state.MaxTimestamp,
-				Epoch: l.epochs.entries.At(s.state.MaxTimestampOffset),
-			}
-		}
-	}
-	return views, largest
-}
-
-// maxTimestampBefore scans the segment for the record with the largest timestamp in [startOffset, upTo).
-func (v *segmentView) maxTimestampBefore(upTo, startOffset int64) (largest TimestampOffset, ok bool, err error) {
-	if err := v.open(); err != nil {
-		return TimestampOffset{}, false, err
-	}
-	defer v.release()
-	largest = TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp}
-	var best batchPlace // the first batch with the largest timestamp; unused if largest.Offset is already known
-	scan := v.segment.env.scan()
-	defer v.segment.env.put(scan)
-	scan.reset(v.file, 0, v.size)
-	place, err := nextPlace(scan)
-	for ; err == nil && place.nextOffset <= upTo; place, err = nextPlace(scan) {
+	for i, s := range slices.Backward(l.segments) {
+		at, stored := s.state.MaxTimestampOffset, s.state.MaxTimestamp
 		switch {
-		case place.nextOffset <= startOffset || place.maxTimestamp <= largest.Timestamp:
-		case place.baseOffset >= startOffset:
-			best, largest = place, TimestampOffset{Offset: -1, Timestamp: place.maxTimestamp}
-		default: // the batch spans startOffset, so its maximum may be below that offset
-			if largest, err = v.largestFrom(place, startOffset); err != nil {
-				return largest, false, err
-			}
+		case s.state.MaxTimestampLast < 0 || s.state.EndOffset <= start || s.baseOffset >= upTo || stored < largest.Timestamp:
+		case at < start:
+			doubtful = append(doubtful, doubtfulMaximum{l.viewOf(i), stored, record.NoTimestamp})
+		case at >= upTo || !markers && !s.maxIsRecord:
+			doubtful = append(doubtful, doubtfulMaximum{l.viewOf(i), stored, stored})
+		default:
+			largest = TimestampOffset{Offset: at, Timestamp: stored, Epoch: l.epochs.entries.At(at)}
 		}
 	}
-	end, err := v.endOfSearch(place, err)
-	if err == nil {
-		err = v.checkUntrusted(0, end, checkMode{})
-	}
-	if err != nil {
-		return largest, false, err
-	}
-	if largest.Offset >= 0 || best.size == 0 {
-		return largest, largest.Offset >= 0, nil
-	}
-	batch, err := readBatch(v.file, best.position, int(best.size))
-	if err != nil {
-		return largest, false, err
-	}
-	return v.segment.firstAtOrAfter(batch, largest.Timestamp, startOffset)
-}
-
-// largestFrom returns the record with the largest timestamp among a batch's records from startOffset on, choosing the
-// lowest offset on a tie.
-func (v *segmentView) largestFrom(place batchPlace, startOffset int64) (TimestampOffset, error) {
-	largest := TimestampOffset{Offset: -1, Timestamp: record.NoTimestamp}
-	batch, err := readBatch(v.file, place.position, int(place.size))
-	if err != nil {
-		return largest, err
-	}
-	found, ok, err := v.segment.env.lookup.MaxTimestamp(batch, startOffset)
-	if !ok || err != nil {
-		return largest, err
-	}
-	return TimestampOffset{Offset: found.Offset, Timestamp: found.Timestamp, Epoch: batch.LeaderEpoch()}, nil
+	slices.SortStableFunc(doubtful, func(a, b doubtfulMaximum) int { return cmp.Compare(b.stored, a.stored) })
+	return doubtful, largest
 }

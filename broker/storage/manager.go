@@ -41,6 +41,8 @@ type ManagerOptions struct {
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0 = Kafka's default of a day
 	MaxOpenFiles       int           // limit on open files of sealed segments; 0 = 1024
 	MaxOpenIndexes     int           // limit on sealed segments with mapped indexes (up to three maps each); 0 = 1024
+	// LookupsCountMarkers makes lookups by timestamp find transaction markers too (firn.timestamp.lookup=kafka).
+	LookupsCountMarkers bool
 	// Remote returns the range of a tiered partition's offsets that is in the bucket. Records in that range need not be on
 	// the local disk. Nil means that no partition is tiered.
 	Remote func(id kafka.TopicIDPartition) (remote RemoteRange, tiered bool)
@@ -225,6 +227,7 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 		damaged:   make(chan struct{}, 1),
 		recall:    make(chan struct{}, 1),
 	}
+	env.countMarkers = opts.LookupsCountMarkers
 	env.started, env.trustWindow = time.Now(), cmp.Or(opts.TrustWindow, thresholds.DefaultTrustWindow)
 	env.savesProducerTimes = opts.SavesProducerTimes
 	env.fs = vfs.NewRetrying(opts.FS, env.relieve)

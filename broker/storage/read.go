@@ -404,15 +404,24 @@ func isCorrupt(err error) bool {
 }
 
 func nextPlace(scan *batchScan) (batchPlace, error) {
-	header, position, err := scan.next()
+	header, position, err := nextInOrder(scan)
 	if err != nil {
 		return batchPlace{}, err
 	}
+	return placeOf(header, position), nil
+}
+
+// nextInOrder is like batchScan.next, but also checks that the offsets ascend.
+func nextInOrder(scan *batchScan) (record.Batch, int64, error) {
+	header, position, err := scan.next()
+	if err != nil {
+		return nil, 0, err
+	}
 	if header.BaseOffset() < scan.nextOffset {
-		return batchPlace{}, scan.corrupt(position, fmt.Errorf("offset %d after %d", header.BaseOffset(), scan.nextOffset))
+		return nil, 0, scan.corrupt(position, fmt.Errorf("offset %d after %d", header.BaseOffset(), scan.nextOffset))
 	}
 	scan.nextOffset = header.NextOffset()
-	return placeOf(header, position), nil
+	return header, position, nil
 }
 
 // extent returns as many batches as fit the request's limits, starting with first.

@@ -34,6 +34,8 @@ type segment struct {
 	damage          atomic.Pointer[CorruptError]
 	missing         atomic.Bool  // its file was not found; the operator may restore it
 	unreadableSince atomic.Int64 // the environment.uptime at which reads began to fail, or 0: see staysUnreadable
+	// scanned is what lookups by timestamp have learned about the records; nil before the first.
+	scanned atomic.Pointer[record.Scanned]
 	// The bytes [doubtfulFrom, doubtfulTo) were found by recovery and may be only in the page cache: see writeAgain.
 	// Log.flushing guards these fields.
 	doubtfulFrom, doubtfulTo int64
@@ -49,6 +51,8 @@ type segment struct {
 	recent   *recentPlaces // caches batch positions for reads with a Tally; allocated on first use
 	// guessed is set if state.MaxTimestampOffset is only the last offset of the batch with the largest timestamp.
 	guessed bool
+	// maxIsRecord is set if state.MaxTimestamp is known not to be a transaction marker's.
+	maxIsRecord bool
 	// minTimestamp is the smallest record timestamp, if known. It is collected as appends validate the batches, and saves
 	// an upload from decoding them again.
 	minTimestamp record.Minimum
@@ -160,6 +164,7 @@ type noted struct {
 	maxTimestamp       int64
 	maxTimestampOffset int64 // offset of the first record with maxTimestamp; lastOffset if guessed
 	guessed            bool  // the records were not decoded
+	control            bool
 }
 
 func newNote(header record.Batch) noted {
@@ -172,6 +177,7 @@ func newNote(header record.Batch) noted {
 		maxTimestamp:       timestampOf(header),
 		maxTimestampOffset: header.LastOffset(),
 		guessed:            true,
+		control:            header.IsControl(),
 	}
 }
 
@@ -196,7 +202,7 @@ func (s *segment) note(batch noted) {
 	if batch.maxTimestamp > s.state.MaxTimestamp {
 		s.state.MaxTimestamp, s.state.MaxTimestampLast = batch.maxTimestamp, batch.lastOffset
 		s.state.MaxTimestampOffset, s.state.maxTimestampPosition = batch.maxTimestampOffset, position
-		s.guessed = batch.guessed
+		s.guessed, s.maxIsRecord = batch.guessed, !batch.control
 	}
 	if s.entrySum > int64(s.indexInterval) {
 		s.indexes.offsets = appendOffsetEntry(s.indexes.offsets,

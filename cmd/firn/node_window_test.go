@@ -37,11 +37,11 @@ type windowRig struct {
 	keys                 int
 }
 
-func newWindowRig(t *testing.T, level int, topicFlags string) *windowRig {
+func newWindowRig(t *testing.T, level int, topicFlags string, settings ...string) *windowRig {
 	r := &windowRig{t: t, bucketShell: bucketShell{folder: t.TempDir()}}
-	r.broker, r.http = startNode(t, "firn.object.store="+r.store(), "firn.backup.interval.ms=0", "firn.tier.merge.bytes=0",
-		"log.retention.check.interval.ms=100", "firn.tier.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=50",
-		fmt.Sprint("firn.initial.version=", level))
+	r.broker, r.http = startNode(t, append(settings, "firn.object.store="+r.store(), "firn.backup.interval.ms=0",
+		"firn.tier.merge.bytes=0", "log.retention.check.interval.ms=100", "firn.tier.checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=50",
+		fmt.Sprint("firn.initial.version=", level))...)
 	r.ok(t, "", "topic create t -p 1 -c remote.storage.enable=true -c retention.ms=-1 -c local.retention.ms=1 "+topicFlags)
 	connect := func(option kgo.Opt) *kgo.Client {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.broker), kgo.DefaultProduceTopic("t"), kgo.ManualFlushing(), option)

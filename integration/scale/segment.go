@@ -23,6 +23,9 @@ type Shape struct {
 	Batches        int
 	ValueBytes     int
 	Packed         bool
+	// MarkerTimestamp, if set, makes the second batch a control batch with this timestamp. It keeps its size.
+	MarkerTimestamp int64
+	TimeBounds      bool
 }
 
 // Segment is the content of a made-up segment, which any number of partitions can share. Its batches differ only in
@@ -42,11 +45,17 @@ func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	batch := slices.Clone(builder.Build())
 	batch.SetLeaderEpoch(0)
 	const crcAt, attributesAt, baseTimestampAt, maxTimestampAt = 17, 21, 27, 35
+	const transactionalControl = 0x30
 	var indexes segment.Indexes
 	for i := range int64(shape.Batches) {
 		batch.SetBaseOffset(shape.BaseOffset + i)
-		binary.BigEndian.PutUint64(batch[baseTimestampAt:], uint64(shape.FirstTimestamp+10*i))
-		binary.BigEndian.PutUint64(batch[maxTimestampAt:], uint64(shape.FirstTimestamp+10*i))
+		timestamp, attributes := shape.FirstTimestamp+10*i, uint16(0)
+		if i == 1 && shape.MarkerTimestamp != 0 {
+			timestamp, attributes = shape.MarkerTimestamp, transactionalControl
+		}
+		binary.BigEndian.PutUint16(batch[attributesAt:], attributes)
+		binary.BigEndian.PutUint64(batch[baseTimestampAt:], uint64(timestamp))
+		binary.BigEndian.PutUint64(batch[maxTimestampAt:], uint64(timestamp))
 		binary.BigEndian.PutUint32(batch[crcAt:], record.UpdateCRC(0, batch[attributesAt:]))
 		s.headers = append(s.headers, [record.HeaderSize]byte(batch))
 		indexes.Add(batch, i*int64(len(batch)), shape.BaseOffset)
@@ -54,7 +63,7 @@ func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	tail := segment.Tail{
 		ClusterID: kafka.UUID{1}, Partition: kafka.TopicIDPartition{ID: kafka.UUID{1}}, Topic: "t", UploadID: kafka.UUID{1},
 		BaseOffset: shape.BaseOffset, IndexBaseOffset: shape.BaseOffset, EndOffset: shape.BaseOffset + int64(shape.Batches),
-		OffsetIndex: indexes.Offsets, TimeIndex: indexes.Times,
+		OffsetIndex: indexes.Offsets, TimeIndex: indexes.Times, WantsTimeBounds: shape.TimeBounds,
 	}
 	s.batch, tail.DataBytes = batch, int64(shape.Batches)*int64(len(batch))
 	var err error
@@ -93,6 +102,7 @@ func (c *Cluster) Of(segments ...*Segment) History {
 				BaseOffset: model.BaseOffset, IndexBaseOffset: model.BaseOffset, EndOffset: model.EndOffset,
 				Contents: model.Contents, StoredEnds: model.StoredEnds, OffsetIndex: model.OffsetIndex,
 				TimeIndex: model.TimeIndex, FirstAppendedAt: model.MinTimestamp, LastAppendedAt: model.MaxTimestamp,
+				TimeBounds:   model.TimeBounds,
 				LeaderEpochs: epochs.History{{}}, ProducerSnapshot: storage.AppendProducerSnapshot(nil, nil),
 			}
 			ends := tail.StoredEnds

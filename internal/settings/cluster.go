@@ -68,7 +68,7 @@ func readByBrokers(name string) bool {
 	switch name {
 	case "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found", "producer.id.expiration.ms",
 		"replica.lag.time.max.ms", "replica.selector.class", "firn.record.validation", "firn.tier.roll.ms",
-		ExportWarehouse, ExportCatalog, BackupIntervalMs:
+		"firn.timestamp.lookup", ExportWarehouse, ExportCatalog, BackupIntervalMs:
 		return true
 	}
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }

@@ -42,6 +42,9 @@ func ownRows() []row {
 				"broker.session.timeout.ms. Set it to the same value on every node."},
 		{"firn.record.validation", String, "full", ReadOnly, oneOf("full", "header"), Acts,
 			"full validates the records inside a compressed batch. header validates only its header and checksum."},
+		{"firn.timestamp.lookup", String, "records", ReadOnly, oneOf("records", "kafka"), Acts,
+			"What a lookup by timestamp (ListOffsets) can find. records skips transaction markers, which can be much newer " +
+				"than the records around them. kafka counts markers as records, as Kafka does. Set it on every broker."},
 		{"firn.socket.max.requests.in.flight", Int, "15", ReadOnly, between(1, 100000), Acts,
 			"Maximum in-flight requests per connection. At the limit, the broker stops reading from the connection."},
 		{"firn.socket.max.answer.bytes", Long, "134217728", ReadOnly, atLeast(1), Acts,

@@ -68,7 +68,7 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		FS: b.watchDisks(), Dirs: dirs, Owner: m.owner(), Heavy: b.Heavy, Now: m.Now,
 		Store: m.State.Space(state.SpaceStorage), SyncStore: m.State.Flush,
 		Policy: m.FlushPolicy(), ReserveBytes: m.Config.Log.ReserveBytes,
-		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full,
+		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full, LookupsCountMarkers: m.Config.Log.LookupsCountMarkers,
 		ProducerExpiration: m.Live().Log.ProducerIDExpiration,
 		SavesProducerTimes: func() bool { return m.Meta.Image().Supports(feature.ProducerTimes) },
 		MaxOpenFiles:       openSegments(vfs.MaxDescriptors()),

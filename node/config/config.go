@@ -200,6 +200,8 @@ type LogConfig struct {
 	DiskTimeout time.Duration
 	// HeaderOnlyValidation leaves the records inside batches unchecked (firn.record.validation=header, false).
 	HeaderOnlyValidation bool
+	// LookupsCountMarkers makes lookups by timestamp find transaction markers (firn.timestamp.lookup=kafka, false).
+	LookupsCountMarkers bool
 	// RetentionCheckInterval is the time between two runs of retention (log.retention.check.interval.ms, 5 min).
 	RetentionCheckInterval time.Duration
 	// ProducerIDExpiration is how long an idempotent producer is remembered after its last write

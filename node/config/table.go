@@ -75,6 +75,9 @@ func logRows(c *Config) []row {
 		{"firn.record.validation", into(&c.Log.HeaderOnlyValidation, func(text string) (bool, error) {
 			return text == "header", nil
 		})},
+		{"firn.timestamp.lookup", into(&c.Log.LookupsCountMarkers, func(text string) (bool, error) {
+			return text == "kafka", nil
+		})},
 		{"log.retention.check.interval.ms", into(&c.Log.RetentionCheckInterval, milliseconds)},
 		{"producer.id.expiration.ms", into(&c.Log.ProducerIDExpiration, milliseconds)},
 		{"replica.alter.log.dirs.io.max.bytes.per.second", into(&c.Log.MoveBytesPerSecond, settings.ParseLong)},

@@ -17,8 +17,8 @@ type TimeIndex struct {
 
 // TimeIndex returns the time index of a partition.
 func (r *Reader) TimeIndex(partition int32) TimeIndex {
-	all := *r // a lookup that ignored transaction markers would read every segment that has one
-	all.readCommitted, all.controlBatches = false, true
+	all := *r // as in ListOffsets, aborted records count and transaction markers do not
+	all.readCommitted, all.controlBatches = false, false
 	return TimeIndex{&all, partition}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -20,8 +21,8 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, partition int32, timest
 	if err != nil {
 		return 0, fmt.Errorf("look up timestamp %d in partition %d: %w", timestamp, partition, err)
 	}
-	for from := tree.Start; from < tree.End; {
-		entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
+	for from, find := tree.Start, tree.FindTimestamp; from < tree.End; {
+		entry, may, err := find(ctx, timestamp, from)
 		if err != nil {
 			return 0, fmt.Errorf("look up timestamp %d in partition %d: %w", timestamp, partition, err)
 		}
@@ -32,61 +33,89 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, partition int32, timest
 		if wanted.From >= wanted.To {
 			break
 		}
-		offset, err := r.timestampIn(ctx, tree, entry, wanted, timestamp)
-		if err == nil {
-			return offset, nil
+		match, found, err := r.searchOf(ctx, tree, entry, wanted).First(timestamp)
+		if corrupt := new(*record.CorruptError); errors.As(err, corrupt) && !segment.IsCorrupt(err) {
+			err = &segment.CorruptError{Err: err}
 		}
-		if !errors.Is(err, errNotThere) {
+		if err != nil {
 			return 0, classifyError(place{partition, wanted.From, tree.Key(entry).String()}, err)
+		}
+		if found {
+			return match.Offset, nil
+		}
+		if !r.controlBatches && entry.MaxTimestampOffset >= from { // the match was a marker, or aborted
+			find = tree.FindRecordTimestamp
 		}
 		from = entry.EndOffset
 	}
 	return tree.End, nil
 }
 
-// errNotThere means that a segment has no record at or after the requested timestamp.
-var errNotThere = errors.New("no record at or after the timestamp")
+// searchOf returns a search of the wanted part of a segment.
+func (r *Reader) searchOf(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, wanted Range,
+) record.Search {
+	all := *r
+	all.controlBatches = true // the search must see the markers that mislead the time index
+	search := record.Search{
+		From: wanted.From, UpTo: wanted.To, Lookup: &record.Lookup{}, Scanned: &record.Scanned{}, Markers: r.controlBatches,
+		Batches: &splitBatches{ctx: ctx, reader: &all, markers: r.controlBatches, split: Split{
+			Partition: wanted.Partition, Entry: entry, Key: tree.Key(entry).String(), From: wanted.From, To: wanted.To,
+		}},
+	}
+	if !r.controlBatches && !r.readCommitted {
+		search.Scanned = tree.Scanned(entry)
+	}
+	return search
+}
 
-// timestampIn returns the first offset in wanted whose record is at or after timestamp, or errNotThere. It reads the
-// given segment one chunk at a time.
-func (r *Reader) timestampIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, wanted Range,
-	timestamp int64,
-) (int64, error) {
-	key := tree.Key(entry).String()
-	tail, err := r.readTail(ctx, key, entry)
-	if err != nil {
+// searchChunks is the most chunks that a search reads at a time. It starts with one.
+const searchChunks = 4
+
+// splitBatches implements record.Batches for a remote segment.
+type splitBatches struct {
+	ctx     context.Context
+	reader  *Reader
+	markers bool
+
+	split    Split // the last one read
+	memory   buffer
+	batches  []record.Batch // those of the split that Next has not returned yet
+	current  record.Batch
+	position int64 // of the next batch; too low after a batch that the reader has filtered out
+}
+
+// Seek implements record.Batches.
+func (b *splitBatches) Seek(timestamp, from int64) (skipped int64, err error) {
+	if b.split.tail, err = b.reader.readTail(b.ctx, b.split.Key, b.split.Entry); err != nil {
 		return 0, err
 	}
-	var memory buffer
-	for position := tail.PositionForTimestamp(timestamp); position < tail.DataBytes; {
-		end := tail.Cut(position + tail.ChunkBytes).Position
-		chunk, err := r.readSplit(ctx, Split{Partition: wanted.Partition, Entry: entry, Key: key, Position: position,
-			Size: end - position, From: wanted.From, To: wanted.To, tail: tail}, &memory)
-		if err != nil {
-			return 0, err
-		}
-		if offset, found, err := firstAt(chunk, timestamp); found || err != nil {
-			return offset, err
-		}
-		position = end
-	}
-	return 0, errNotThere
+	b.split.Position, skipped = b.split.tail.Seek(timestamp, from, b.markers)
+	b.split.Size, b.batches = 0, nil
+	return skipped, nil
 }
 
-// firstAt finds the first record of a chunk at or after timestamp.
-func firstAt(chunk *Chunk, timestamp int64) (offset int64, found bool, err error) {
-	var lookup record.Lookup
-	for _, batch := range chunk.Batches {
-		if batch.MaxTimestamp() < timestamp {
-			continue
+// Next implements record.Batches.
+func (b *splitBatches) Next() (record.Place, error) {
+	for split, tail := &b.split, b.split.tail; len(b.batches) == 0; {
+		if split.Position += split.Size; split.Position >= tail.DataBytes {
+			return record.Place{}, io.EOF
 		}
-		match, found, err := lookup.OffsetForTimestamp(batch, timestamp, chunk.Split.From)
+		size := min(max(2*split.Size, tail.ChunkBytes), searchChunks*tail.ChunkBytes)
+		split.Size = tail.Cut(split.Position+size).Position - split.Position
+		chunk, err := b.reader.readSplit(b.ctx, *split, &b.memory)
 		if err != nil {
-			return 0, false, &segment.CorruptError{Position: chunk.Split.Position, Err: err}
+			return record.Place{}, err
 		}
-		if found && chunk.Wants(match.Offset) {
-			return match.Offset, true, nil
-		}
+		b.batches, b.position = chunk.Batches, split.Position
 	}
-	return 0, false, nil
+	b.current, b.batches = b.batches[0], b.batches[1:]
+	place := record.PlaceOf(b.current, b.position)
+	b.position += place.Size
+	return place, nil
 }
+
+// Load implements record.Batches.
+func (b *splitBatches) Load() (record.Batch, error) { return b.current, nil }
+
+// Confirm implements record.Batches. Reading a split verifies it.
+func (b *splitBatches) Confirm() error { return nil }

@@ -215,8 +215,3 @@ func (o *object) header(ctx context.Context, position int64) (batchAt, error) {
 	}
 	return batchAt{position: position, size: int64(size), header: data}, nil
 }
-
-// batch reads a whole batch.
-func (o *object) batch(ctx context.Context, at batchAt) (record.Batch, error) {
-	return o.bytes(ctx, at.position, at.size)
-}

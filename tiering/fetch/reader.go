@@ -51,6 +51,8 @@ type Options struct {
 	// Read-ahead limit per consumer and partition; 0 disables read-ahead, and a negative value means maxWindow.
 	ReadAheadBytes int64
 
+	// LookupsCountMarkers makes lookups by timestamp find transaction markers too (firn.timestamp.lookup=kafka).
+	LookupsCountMarkers bool
 	// MaxTopicSeries is the topic count above which per-topic metrics are omitted.
 	MaxTopicSeries int
 }

@@ -17,7 +17,8 @@ import (
 // OffsetForTimestamp finds the first remote record at or after the log start offset whose timestamp is at or after the
 // given one. It normally reads the indexes and some data of just one segment, or of two if the log start offset lies
 // inside a segment. If no record matches, the manifest usually suffices. If the record may be lost, it returns the
-// first lost offset.
+// first lost offset. After a transaction marker that is newer than the records around it, the search skips segments by
+// their time bounds or scans them, and a retry continues where it has stopped.
 func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 	found storage.TimestampOffset, ok bool, err error,
 ) {
@@ -45,33 +46,40 @@ func (r *Reader) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartiti
 func (r *Reader) search(ctx context.Context, tp kafka.TopicIDPartition, tree *manifest.Tree, timestamp, from int64) (
 	storage.TimestampOffset, bool, error,
 ) {
-	for {
-		entry, may, err := tree.FindTimestamp(ctx, timestamp, from)
+	markers := r.options.LookupsCountMarkers
+	for find := tree.FindTimestamp; ; {
+		entry, may, err := find(ctx, timestamp, from)
 		if !may || err != nil {
 			return storage.TimestampOffset{}, false, err
 		}
-		if found, ok := r.timestampOnDisk(tp, entry, timestamp, from); ok {
-			return found, true, nil
+		found, ok, known := r.timestampOnDisk(tp, entry, timestamp, from)
+		if !known {
+			found, ok, err = r.timestampIn(ctx, tree, entry, timestamp, from)
 		}
-		if found, ok, err := r.timestampIn(ctx, segmentOf(tree, entry), timestamp, from); ok || err != nil {
+		if ok || err != nil {
 			return found, ok, err
+		}
+		if !markers && !known && entry.MaxTimestampOffset >= from { // the match was a marker
+			find = tree.FindRecordTimestamp
 		}
 		from = entry.EndOffset
 	}
 }
 
-// timestampOnDisk searches a remote segment's offset range in the local log, if those offsets are still local. If it
-// returns false, the caller searches the bucket.
+// timestampOnDisk searches a remote segment's offset range in the local log, if those offsets are still local. Unless
+// the result is known, the caller searches the bucket.
 func (r *Reader) timestampOnDisk(tp kafka.TopicIDPartition, entry command.SegmentEntry, timestamp, from int64) (
-	storage.TimestampOffset, bool,
+	found storage.TimestampOffset, ok, known bool,
 ) {
 	from = max(from, entry.BaseOffset)
 	log, err := r.options.Local(tp)
 	if err != nil || log.TopicID() != tp.ID || log.LocalLogStartOffset() > from {
-		return storage.TimestampOffset{}, false
+		return found, false, false
 	}
-	found, ok, err := log.OffsetForTimestamp(timestamp, min(entry.EndOffset, log.HighWatermark()))
-	return found, ok && err == nil && found.Offset >= from && log.LocalLogStartOffset() <= from
+	upTo := min(entry.EndOffset, log.HighWatermark())
+	found, ok, err = log.OffsetForTimestamp(timestamp, upTo)
+	known = ok && found.Offset >= from || !ok && upTo == entry.EndOffset && log.Damage() == nil
+	return found, ok, known && err == nil && log.LocalLogStartOffset() <= from
 }
 
 // lookUpFlow is the objectstore.WithFlow key for look-ups whose context has none, such as those of share groups.
@@ -110,81 +118,88 @@ func (r *Reader) lookInto(ctx context.Context, in remoteSegment) (o *object, end
 }
 
 // timestampIn searches one segment for a timestamp, starting at offset from.
-func (r *Reader) timestampIn(ctx context.Context, entry remoteSegment, timestamp, from int64) (
-	found storage.TimestampOffset, ok bool, err error,
-) {
-	o, end := r.lookInto(ctx, entry)
-	defer end()
-	if err := o.open(ctx); err != nil {
-		return found, false, err
-	}
-	from = max(from, o.tail.BaseOffset)
-	for position := max(o.tail.PositionForTimestamp(timestamp), o.tail.Position(from)); position < o.tail.DataBytes; {
-		at, err := o.header(ctx, position)
-		if err != nil {
-			return found, false, err
-		}
-		if at.header.MaxTimestamp() >= timestamp && at.header.NextOffset() > from {
-			match, ok, err := o.look(ctx, at, timestamp, from)
-			if ok || err != nil {
-				return match, ok, err
-			}
-		}
-		position = at.end()
-	}
-	return found, false, nil
-}
-
-// look finds the first record in a batch whose offset is at least from and whose timestamp is at least timestamp.
-func (o *object) look(ctx context.Context, at batchAt, timestamp, from int64) (storage.TimestampOffset, bool, error) {
-	batch, err := o.batch(ctx, at)
-	if err != nil {
-		return storage.TimestampOffset{}, false, err
-	}
-	match, ok, err := o.reader.lookup.OffsetForTimestamp(batch, timestamp, from)
+func (r *Reader) timestampIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry,
+	timestamp, from int64,
+) (storage.TimestampOffset, bool, error) {
+	search, batches := r.searchOf(ctx, tree, entry, from, r.options.LookupsCountMarkers)
+	defer batches.close()
+	match, ok, err := search.First(timestamp)
 	if !ok || err != nil {
 		return storage.TimestampOffset{}, false, err
 	}
-	return o.at(match), true, nil
+	return batches.at(match), true, nil
 }
 
-// at converts match to a storage.TimestampOffset by adding the record's leader epoch.
-func (o *object) at(match record.TimestampOffset) storage.TimestampOffset {
-	return storage.TimestampOffset{
-		Offset: match.Offset, Timestamp: match.Timestamp, Epoch: o.tail.LeaderEpochs.At(match.Offset),
-	}
-}
-
-// MaxTimestamp finds the first remote record with the largest timestamp. The manifest usually has the result. If the
-// log start offset has passed the record with a segment's largest timestamp, the rest of that segment is read.
-func (r *Reader) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition) (
-	found storage.TimestampOffset, ok bool, err error,
+// MaxTimestamp finds the first remote record with the largest timestamp, if that is at least atLeast. It ignores the
+// segments from offset below on. The manifest says which segments to read, and has the result if markers count and the
+// log start offset has not passed that record.
+func (r *Reader) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, atLeast, below int64) (
+	storage.TimestampOffset, bool, error,
 ) {
-	err = r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) error {
-		found.Timestamp = record.NoTimestamp
-		peak, has, err := tree.MaxTimestamp(ctx, tree.VisibleStart)
-		if err != nil {
-			return err
-		}
-		if ok = has; has {
-			found = storage.TimestampOffset{
-				Offset: peak.Offset, Timestamp: peak.Timestamp, Epoch: r.localEpoch(tp, peak.Offset),
-			}
-		}
-		cut, straddles, err := tree.Straddling(ctx, tree.VisibleStart)
-		if !straddles || err != nil || cut.MaxTimestamp < found.Timestamp {
-			return err
-		}
-		rest, has, err := r.maxTimestampIn(ctx, segmentOf(tree, cut), tree.VisibleStart)
-		if has && rest.Timestamp >= found.Timestamp { // on a tie, the lower offset wins
-			found, ok = rest, true
-		}
+	var peak manifest.Peak
+	err := r.lookUp(ctx, tp, func(ctx context.Context, tree *manifest.Tree) (err error) {
+		peak, err = r.peakOf(ctx, tree, manifest.PeakQuery{From: tree.VisibleStart, To: below, AtLeast: atLeast})
 		return err
 	})
-	if err != nil {
+	if err != nil || peak.Offset < 0 || peak.Timestamp < atLeast {
 		return storage.TimestampOffset{}, false, err
 	}
-	return found, ok, nil
+	return storage.TimestampOffset{
+		Offset: peak.Offset, Timestamp: peak.Timestamp, Epoch: r.localEpoch(tp, peak.Offset),
+	}, true, nil
+}
+
+// peakOf completes and runs a query. Of the segments that it compares by their time bounds, it reads only the winner.
+func (r *Reader) peakOf(ctx context.Context, tree *manifest.Tree, query manifest.PeakQuery) (manifest.Peak, error) {
+	markers := r.options.LookupsCountMarkers
+	byBounds := map[int64]command.SegmentEntry{}
+	query.Trusts = func(s command.Summary) bool { return markers && s.MaxTimestampOffset >= query.From }
+	query.Of = func(ctx context.Context, entry command.SegmentEntry) (manifest.Peak, error) {
+		if markers || !manifest.HasBounds(entry) {
+			return r.peakIn(ctx, tree, entry, query.From, entry.MaxTimestamp, markers)
+		}
+		largest, err := tree.RecordsMax(ctx, entry)
+		if err == nil && entry.BaseOffset < query.From && largest >= query.AtLeast {
+			return r.peakIn(ctx, tree, entry, query.From, largest, false)
+		}
+		byBounds[entry.BaseOffset] = entry
+		return manifest.Peak{Timestamp: largest, Offset: entry.BaseOffset}, err
+	}
+	peak, err := tree.MaxTimestamp(ctx, query)
+	if entry, found := byBounds[peak.Offset]; found && err == nil && peak.Timestamp >= query.AtLeast {
+		return r.peakIn(ctx, tree, entry, query.From, peak.Timestamp, false)
+	}
+	return peak, err
+}
+
+// peakIn finds the record with the largest timestamp in a segment, starting at offset from. bound is an upper bound.
+func (r *Reader) peakIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry, from, bound int64,
+	markers bool,
+) (manifest.Peak, error) {
+	search, batches := r.searchOf(ctx, tree, entry, from, markers)
+	defer batches.close()
+	if bound == entry.MaxTimestamp && entry.MaxTimestampOffset < from {
+		bound = record.NoTimestamp
+	}
+	match, ok, err := search.Largest(bound)
+	if !ok {
+		return manifest.Peak{Timestamp: -1, Offset: -1}, err
+	}
+	return manifest.Peak{Timestamp: match.Timestamp, Offset: match.Offset}, err
+}
+
+// ScanNewest implements manifest.Options.ScanNewest.
+func (r *Reader) ScanNewest(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry) (int64, error) {
+	if err := r.enter(); err != nil {
+		return 0, err
+	}
+	defer r.leave()
+	_ = r.awaitRun(ctx) // if ctx has ended, the search fails unless it has its result already
+	if objectstore.FlowOf(ctx) == nil {
+		ctx = objectstore.WithFlow(ctx, lookUpFlow{})
+	}
+	peak, err := r.peakIn(ctx, tree, entry, tree.VisibleStart, entry.MaxTimestamp, false)
+	return peak.Timestamp, err
 }
 
 // localEpoch returns the leader epoch of an offset from the local log, whose epoch cache also covers remote offsets. It
@@ -195,52 +210,6 @@ func (r *Reader) localEpoch(tp kafka.TopicIDPartition, offset int64) kafka.Leade
 		return kafka.NoLeaderEpoch
 	}
 	return log.EpochAt(offset)
-}
-
-// maxTimestampIn finds the record with the largest timestamp in a segment, starting at offset from.
-func (r *Reader) maxTimestampIn(ctx context.Context, entry remoteSegment, from int64) (
-	best storage.TimestampOffset, ok bool, err error,
-) {
-	o, end := r.lookInto(ctx, entry)
-	defer end()
-	if err := o.open(ctx); err != nil {
-		return best, false, err
-	}
-	best.Timestamp = record.NoTimestamp
-	for position := o.tail.Position(from); position < o.tail.DataBytes; {
-		at, err := o.header(ctx, position)
-		if err != nil {
-			return best, false, err
-		}
-		// The first batch may contain records below from, so its header's maximum timestamp is only an upper bound.
-		if at.header.NextOffset() > from && at.header.MaxTimestamp() > best.Timestamp {
-			match, has, err := o.largest(ctx, at, from)
-			if err != nil {
-				return best, false, err
-			}
-			if has && match.Timestamp > best.Timestamp {
-				best, ok = match, true
-			}
-		}
-		position = at.end()
-		o.close(nil) // release the chunks read so far, so that a long segment is not held in memory all at once
-	}
-	return best, ok, nil
-}
-
-// largest finds the first record of a batch, from an offset on, with the largest timestamp.
-func (o *object) largest(ctx context.Context, at batchAt, from int64) (
-	best storage.TimestampOffset, ok bool, err error,
-) {
-	batch, err := o.batch(ctx, at)
-	if err != nil {
-		return best, false, err
-	}
-	match, ok, err := o.reader.lookup.MaxTimestamp(batch, from)
-	if !ok || err != nil {
-		return best, false, err
-	}
-	return o.at(match), true, nil
 }
 
 // Skips returns the offset ranges, from a given offset on, that a time window query can skip.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -14,7 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-// The largest timestamp is in the manifest, unless the log start has cut its record off.
+// If markers count, the largest timestamp is in the manifest, unless the log start has cut its record off.
 func TestTheLargestTimestampIsReadOnlyWhereTheLogStartCutsASegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRemote(t)
@@ -24,12 +25,12 @@ func TestTheLargestTimestampIsReadOnlyWhereTheLogStartCutsASegment(t *testing.T)
 		}
 		r.add(0, builder.Build(), batchOf(2, 10, 35))
 		r.add(0, batchOf(3, 10, 10))
-		reader := r.reader()
+		reader := r.reader(func(o *Options) { o.LookupsCountMarkers = true })
 		for _, c := range []struct{ start, offset, timestamp int64 }{
 			{0, 1, 90}, {1, 1, 90}, {2, 3, 40}, {4, 4, 40}, {5, 6, 36}, {7, 9, 12}, {9, 9, 12},
 		} {
 			r.advance(c.start)
-			found, ok, err := reader.MaxTimestamp(context.Background(), tp)
+			found, ok, err := reader.MaxTimestamp(context.Background(), tp, 0, math.MaxInt64)
 			must(t, err)
 			if !ok || found.Offset != c.offset || found.Timestamp != c.timestamp {
 				t.Errorf("from %d on: %+v, %v", c.start, found, ok)
@@ -39,8 +40,29 @@ func TestTheLargestTimestampIsReadOnlyWhereTheLogStartCutsASegment(t *testing.T)
 			}
 		}
 		r.advance(10)
-		if found, ok, err := reader.MaxTimestamp(context.Background(), tp); ok || err != nil {
+		if found, ok, err := reader.MaxTimestamp(context.Background(), tp, 0, math.MaxInt64); ok || err != nil {
 			t.Errorf("of nothing: %+v, %v", found, err)
+		}
+	})
+}
+
+// Only the segment can say whether its largest timestamp is a marker's.
+func TestTheLargestTimestampIsReadOnceAndOnlyIfItCanWin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRemote(t)
+		r.add(0, batchOf(2, 10, 30))
+		r.add(0, batchOf(2, 10, 90))
+		r.add(0, batchOf(2, 10, 50))
+		reader := r.reader()
+		for _, c := range []struct {
+			atLeast, below, offset int64
+			requests               int
+		}{{92, 6, -1, 0}, {91, 2, -1, 0}, {91, 6, 3, 1}, {0, 6, 3, 0}} {
+			found, ok, err := reader.MaxTimestamp(t.Context(), tp, c.atLeast, c.below)
+			must(t, err)
+			if requests := r.requests(); ok != (c.offset >= 0) || ok && found.Offset != c.offset || len(requests) != c.requests {
+				t.Errorf("%+v: %+v, %v after the requests %v", c, found, ok, requests)
+			}
 		}
 	})
 }

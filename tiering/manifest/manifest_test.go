@@ -152,24 +152,22 @@ func TestTheLargestTimestampIsFoundWithoutReading(t *testing.T) {
 		for _, entry := range entries {
 			all = append(all, records[entry.UploadID]...)
 		}
-		want := largest(all)
-		got := modelRecord{-1, -1}
-		peak, ok, err := tree.MaxTimestamp(context.Background(), from)
+		want, trusting := largest(all), rapid.Bool().Draw(t, "trusting")
+		peak, err := tree.MaxTimestamp(context.Background(), manifest.PeakQuery{
+			From: from, To: tree.End,
+			Trusts: func(s command.Summary) bool { return trusting && s.MaxTimestampOffset >= from },
+			Of: func(_ context.Context, entry command.SegmentEntry) (manifest.Peak, error) {
+				if trusting && entry.BaseOffset >= from {
+					t.Fatalf("from %d: the segment at %d is read", from, entry.BaseOffset)
+				}
+				rest := largest(records[entry.UploadID])
+				return manifest.Peak{Timestamp: rest.timestamp, Offset: rest.offset}, nil
+			},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ok {
-			got = modelRecord{peak.Offset, peak.Timestamp}
-		}
-		entry, ok, err := tree.Straddling(context.Background(), from)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if ok { // the one that has to be read
-			if rest := largest(records[entry.UploadID]); rest.timestamp >= got.timestamp {
-				got = rest
-			}
-		}
+		got := modelRecord{peak.Offset, peak.Timestamp}
 		if got != want {
 			t.Fatalf("from %d: %v instead of %v", from, got, want)
 		}

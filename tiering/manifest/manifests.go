@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
@@ -37,6 +38,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// ReadFailed is called when a manifest object or a segment.Tail cannot be loaded. It may be nil.
 	ReadFailed func(segment.Key, error)
+	// ScanNewest finds the largest record timestamp of a segment without time bounds. It may be nil.
+	ScanNewest func(context.Context, *Tree, command.SegmentEntry) (int64, error)
 }
 
 // Manifests builds and caches each partition's Tree. Its methods may be called concurrently.
@@ -63,6 +66,7 @@ type kept struct {
 	lost  []segment.Lost
 	// maxTimestamp is a segment's largest record timestamp (TimeBounds.Max in its tail).
 	maxTimestamp int64
+	scanned      *record.Scanned
 }
 
 // loading is an in-flight load of a sealed object.

@@ -8,10 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// boundsTailBytes limits the total size of the segment tails that one call of Skips reads concurrently.
+// boundsTailBytes limits the total size of the segment tails that one look-up of time bounds reads concurrently.
 const boundsTailBytes = 4 << 20
 
 // Skips returns the offset ranges, from a given offset on, that a time window query can skip. It reads no records.
@@ -27,12 +26,8 @@ func (t *Tree) Skips(ctx context.Context, from int64, query skip.Query) (skip.Li
 		}
 		return skip.Range{From: max(from, skippedFrom(entry, maxTimestamp, query)), To: entry.EndOffset}, nil
 	}
-	window := limit.Window[command.SegmentEntry]{
-		Items: objectstore.MaxRequests, Bytes: boundsTailBytes,
-		Size: func(entry command.SegmentEntry) int64 { return int64(entry.TailBytes) },
-	}
 	skips := skip.List{}
-	for skipped, err := range limit.Ordered(ctx, window, t.ScanSegments(ctx, from, t.End), examine) {
+	for skipped, err := range limit.Ordered(ctx, tailsWindow(), t.ScanSegments(ctx, from, t.End), examine) {
 		if err != nil {
 			return nil, err
 		}

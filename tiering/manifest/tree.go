@@ -211,64 +211,6 @@ func (t *Tree) findTimestamp(ctx context.Context, items []command.Item, timestam
 	return command.SegmentEntry{}, false, nil
 }
 
-// Peak is the largest timestamp in an offset range, with the offset of the first record that has it.
-type Peak struct{ Timestamp, Offset int64 }
-
-// MaxTimestamp returns the first record with the largest timestamp at or after offset from. The manifest stores only
-// one Peak per segment, so the segment that contains from is ignored if its peak precedes from. Use Straddling to
-// detect that case.
-func (t *Tree) MaxTimestamp(ctx context.Context, from int64) (peak Peak, found bool, err error) {
-	peak, err = t.maxTimestamp(ctx, t.items, from)
-	return peak, peak.Offset >= 0, err
-}
-
-func (t *Tree) maxTimestamp(ctx context.Context, items []command.Item, from int64) (Peak, error) {
-	best := Peak{Timestamp: -1, Offset: -1}
-	items = items[endingAfter(items, from):]
-	if len(items) == 0 {
-		return best, nil
-	}
-	for _, item := range items[1:] {
-		if s := item.Summary(); s.MaxTimestampOffset >= from && s.MaxTimestamp > best.Timestamp {
-			best = Peak{s.MaxTimestamp, s.MaxTimestampOffset}
-		}
-	}
-	first := items[0].Summary() // wins a tie, because its offsets are lower
-	reference, sealed := items[0].(command.Reference)
-	switch {
-	case first.MaxTimestamp < 0 || first.MaxTimestamp < best.Timestamp:
-	case first.MaxTimestampOffset >= from:
-		best = Peak{first.MaxTimestamp, first.MaxTimestampOffset}
-	case sealed:
-		inner, err := t.Open(ctx, reference)
-		if err != nil {
-			return best, fmt.Errorf("look up the maximum timestamp: %w", err)
-		}
-		rest, err := t.maxTimestamp(ctx, inner, from)
-		if err != nil {
-			return best, err
-		}
-		if rest.Offset >= 0 && rest.Timestamp >= best.Timestamp {
-			best = rest
-		}
-	}
-	return best, nil
-}
-
-// Straddling returns the segment that contains from, if the record with the largest timestamp lies before from both in
-// that segment and in its top-level item. The segment's remaining records may then have a larger timestamp than
-// MaxTimestamp reports.
-func (t *Tree) Straddling(ctx context.Context, from int64) (command.SegmentEntry, bool, error) {
-	// If the item's record with the largest timestamp is at or after from, the item's maximum is still valid, and no
-	// manifest object needs loading.
-	isCut := func(s command.Summary) bool { return s.MaxTimestampOffset >= 0 && s.MaxTimestampOffset < from }
-	if i := endingAfter(t.items, from); i == len(t.items) || !isCut(t.items[i].Summary()) {
-		return command.SegmentEntry{}, false, nil
-	}
-	entry, found, err := t.Find(ctx, from)
-	return entry, found && isCut(entry.Summary()), err
-}
-
 // From returns the items that cover the log from offset start on. These are the top-level items, except that a
 // reference that straddles start is expanded into its children from start on. It loads at most one manifest node and
 // one leaf.

@@ -66,12 +66,11 @@ func TestAWalkThatEndsEarlyLoadsLittle(t *testing.T) {
 func TestTheLargestTimestampNeedsNoSealedObjectUnlessItIsCutOff(t *testing.T) {
 	s, _ := manyLeaves(t)
 	tree := s.tree(s.manifests(0))
-	peak, _, err := tree.MaxTimestamp(t.Context(), 5)
-	if err != nil || peak.Offset != 4009 {
-		t.Errorf("%+v, %v", peak, err)
-	}
-	if _, straddles, err := tree.Straddling(t.Context(), 5); straddles || err != nil || s.gets.Load() != 0 {
-		t.Errorf("%v, %v after %d loads", straddles, err, s.gets.Load())
+	peak, err := tree.MaxTimestamp(t.Context(), manifest.PeakQuery{
+		From: 5, To: tree.End, Trusts: func(s command.Summary) bool { return s.MaxTimestampOffset >= 5 },
+	})
+	if err != nil || peak.Offset != 4009 || s.gets.Load() != 0 {
+		t.Errorf("%+v, %v after %d loads", peak, err, s.gets.Load())
 	}
 }
 

@@ -81,11 +81,26 @@ func (t *Tail) Cut(position int64) Cut {
 // PositionForTimestamp returns the byte position in the data from which to scan for the first record at or after
 // timestamp. A batch starts there, and all earlier records are older.
 func (t *Tail) PositionForTimestamp(timestamp int64) int64 {
+	return t.Position(t.olderThan(timestamp).offset)
+}
+
+// olderThan returns the last time index entry before timestamp, or else one below the object's offsets.
+func (t *Tail) olderThan(timestamp int64) timeEntry {
 	n := sort.Search(t.timeEntries(), func(i int) bool { return t.timeEntry(i).timestamp >= timestamp })
 	if n == 0 {
-		return 0
+		return timeEntry{timestamp: -1, offset: t.IndexBaseOffset - 1}
 	}
-	return t.Position(t.timeEntry(n - 1).offset)
+	return t.timeEntry(n - 1)
+}
+
+// Seek implements record.Batches.Seek: it returns the byte position from which to scan for the first record at or after
+// both timestamp and from, and an upper bound of the timestamps that the time index has skipped. Unless markers count,
+// the position is the end of the data if the time bounds show that no record matches.
+func (t *Tail) Seek(timestamp, from int64, markers bool) (position, skipped int64) {
+	if !markers && t.TimeBounds.Min.Known && t.TimeBounds.Max < timestamp {
+		return t.DataBytes, t.TimeBounds.Max
+	}
+	return max(t.PositionForTimestamp(timestamp), t.Position(from)), t.olderThan(timestamp).timestamp
 }
 
 // checkIndexes returns an error unless the index entries ascend and stay within the data and the offset range.

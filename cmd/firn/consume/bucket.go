@@ -241,7 +241,7 @@ func BucketBounds(ctx context.Context, bucket *objectstore.Store, snapshot *bulk
 	chosen := slices.DeleteFunc(slices.Clone(snapshot.Partitions), func(p bulk.Partition) bool {
 		return len(partitions) > 0 && !slices.Contains(partitions, p.Partition)
 	})
-	reader := bulk.NewReader(bulk.Options{Bucket: bucket, Snapshot: snapshot, ControlBatches: true})
+	reader := bulk.NewReader(bulk.Options{Bucket: bucket, Snapshot: snapshot})
 	lookUp := func(ctx context.Context, p bulk.Partition) (bounds records.PartitionBounds, err error) {
 		bounds = records.PartitionBounds{LogStart: p.Start, End: p.End}
 		if offsets.From.Kind == records.AtTimestamp {

@@ -18,9 +18,9 @@ const lookBack = 16
 var errKept = errors.New("a record is kept")
 
 // firstKept returns the offset of the first record for whose timestamp keeps returns true, or bounds.End if there is
-// none. It reads records starting just before bounds.FromTime, because the timestamp lookup alone is inexact: it stops
-// at transaction markers and skips records without a timestamp. Reading a record that has no timestamp and is not kept
-// is an error. On error, it returns the offset that it reached.
+// none. It reads records starting just before bounds.FromTime, because the timestamp lookup alone is inexact: it can
+// stop at a transaction marker, and skips records without a timestamp. Reading a record that has no timestamp and is
+// not kept is an error. On error, it returns the offset that it reached.
 func firstKept(client *cli.Session, topic kadm.TopicDetail, partition int32, bounds records.PartitionBounds,
 	keeps func(timestampMs int64) bool,
 ) (int64, error) {

@@ -1,0 +1,89 @@
+package survey
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/manifest"
+)
+
+// correctionsAtOnce limits the partitions whose remote timestamps are corrected at a time.
+const correctionsAtOnce = 16
+
+// addTimes fills in a partition's timestamps without reading remote segments. It reports whether those from the
+// manifest may be the timestamps of transaction markers, which correctTimes then replaces.
+func (b *Broker) addTimes(ctx context.Context, told *Log, tp kafka.TopicPartition, log *storage.Log,
+	remote []command.Summary,
+) (doubtful bool) {
+	var err error
+	if told.Newest, err = log.NewestTimestamp(ctx); err != nil { // show an upper bound until a later call ends the scan
+		told.Newest = -1
+		for _, segment := range log.Segments() {
+			told.Newest = max(told.Newest, segment.MaxTimestamp)
+		}
+	}
+	if first, ok := b.options.Replicas.TimestampAt(tp, told.LocalStart); ok && told.Newest >= 0 {
+		told.LocalFrom = max(first, -1)
+	}
+	if told.LocalStart <= told.Start {
+		told.Oldest = told.LocalFrom
+	}
+	for _, s := range remote {
+		if told.Oldest < 0 {
+			told.Oldest = s.MinTimestamp
+		}
+		if s.MaxTimestamp >= told.RemoteUntil { // a summary of several segments can hide a backdated one
+			told.RemoteUntil, doubtful = s.MaxTimestamp, s.Level > 0 && s.MaxTimestamp >= 0 || manifest.Backdated(s)
+		}
+	}
+	return doubtful || slices.ContainsFunc(remote[:min(len(remote), 1)], manifest.SizedLikeMarkers)
+}
+
+// correctAll calls correctTimes for the logs with the given indexes, and then lets Newest cover the remote records.
+func (b *Broker) correctAll(ctx context.Context, logs []Log, doubtful []int) {
+	correct := func(ctx context.Context, i int) (struct{}, error) {
+		b.correctTimes(ctx, &logs[i])
+		return struct{}{}, nil
+	}
+	for range limit.Ordered(ctx, limit.Window[int]{Items: correctionsAtOnce}, limit.Each(doubtful), correct) {
+		continue
+	}
+	for i := range logs {
+		logs[i].Newest = max(logs[i].Newest, logs[i].RemoteUntil)
+	}
+}
+
+// correctTimes replaces the timestamps from the manifest with those of the records. It keeps what it cannot correct
+// before ctx ends. What it has read stays cached, so the next call gets further.
+func (b *Broker) correctTimes(ctx context.Context, told *Log) {
+	if ctx.Err() != nil { // do not start a manifest load: it would outlive the call
+		return
+	}
+	tree, err := b.options.Manifests.Get(ctx, told.ID)
+	if err != nil {
+		return
+	}
+	if newest, err := tree.Newest(ctx, told.Start); err == nil {
+		told.RemoteUntil = newest
+	}
+	for from := told.Start; from < told.LocalStart; { // skip the segments that have only markers
+		entry, found, err := tree.Find(ctx, from)
+		if err != nil || !found {
+			return
+		}
+		if s := entry.Summary(); manifest.SizedLikeMarkers(s) {
+			if newest, _ := tree.SegmentNewest(ctx, entry); newest < 0 {
+				told.Oldest, from = told.LocalFrom, entry.EndOffset
+				continue
+			}
+		}
+		if from > told.Start && entry.MinTimestamp >= 0 {
+			told.Oldest = entry.MinTimestamp
+		}
+		return
+	}
+}
