@@ -91,18 +91,10 @@ func (r *Reader) decodeDump() func(*Piece, *rawRow, *Row) error {
 		if row.Record, err = records.ParseDump(raw.text); err != nil {
 			return err
 		}
-		decoded := records.SchemasOf(row.Record) != records.Schemas{}
-		if decoded && r.options.Encode == nil {
+		if records.SchemasOf(row.Record) != (records.Schemas{}) {
 			return errDecoded
 		}
-		if err := fields.pickInValue(row.Record.Value, row); err != nil || !decoded {
-			return err
-		}
-		if err := r.options.Encode(row.Record); err != nil {
-			return &stopError{fmt.Errorf("%s %d: encode it with its schema: %w", r.Unit(), raw.number, err)}
-		}
-		row.Value = row.Record.Value
-		return nil
+		return fields.pickInValue(row.Record.Value, row)
 	}
 }
 

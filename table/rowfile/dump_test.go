@@ -132,22 +132,11 @@ t 1 5 "k" null null null
 bad 3: its value is not JSON`, "")
 }
 
-func TestDumpedValuesThatWereDecodedAreEncodedOrRejected(t *testing.T) {
+func TestDumpedValuesThatWereDecodedAreRejected(t *testing.T) {
 	record := &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(`{"n":1}`), Timestamp: time.UnixMilli(-1)}
 	records.Schemas{ValueSchema: &records.Schema{ID: 3}}.Attach(record)
 	line, _ := records.AppendJSON([]byte(firnRow), nil, record)
 	options, first := Options{Dumps: DetectDumps, Fields: []string{"n"}}, strings.TrimSpace(dumpedRow)+` "1"`+"\n"
 	rows, err := dumpRows(string(line), options)
 	expectRows(t, rows, err, first+"bad 2: its key or value was decoded with a schema: dump the stored bytes", "")
-
-	options.Encode = func(record *kgo.Record) error {
-		record.Value = fmt.Appendf(nil, "%d:%s", records.SchemasOf(record).ValueSchema.ID, record.Value)
-		return nil
-	}
-	rows, err = dumpRows(string(line), options)
-	expectRows(t, rows, err, first+`t 0 none "k" "3:{\"n\":1}" "1"`, "")
-
-	options.Encode = func(*kgo.Record) error { return errors.New("no registry") }
-	rows, err = dumpRows(string(line), options)
-	expectRows(t, rows, err, first, "line 2: encode it with its schema: no registry")
 }

@@ -58,8 +58,7 @@ func splitJSONLine(text []byte, whole bool) cut {
 	return cut{size: size, count: 1, row: bytes.TrimSuffix(row, []byte(","))}
 }
 
-// splitWholeJSONLine is like splitJSONLine, but does not take a last line that is cut off for a malformed row. The row
-// would count as imported, and be missing after the file is repaired.
+// splitWholeJSONLine is like splitJSONLine, but does not take a last line that is cut off for a malformed row.
 func splitWholeJSONLine(text []byte, whole bool) cut {
 	next := splitJSONLine(text, whole)
 	if next.size == len(text) && text[len(text)-1] != '\n' && len(next.row) > 0 && !jsonscan.Valid(next.row) &&
@@ -75,7 +74,7 @@ func isRemark(line []byte) bool {
 
 // openJSON sets up JSON parsing, and returns the part of head where the rows begin.
 func (r *Reader) openJSON(head []byte, c *cutter) ([]byte, error) {
-	values := &jsonValues{onlyFirst: r.options.Array != ""}
+	values := &jsonValues{onlyFirst: r.options.Array != "", rejectCut: r.options.RejectCutRow}
 	c.split, c.end, r.decode = values.split, values.end, newPicker(r.options.Fields).decodeValue
 	if r.options.Array == "" {
 		return head, nil
@@ -175,6 +174,7 @@ func outlineOf(value []byte) string {
 // jsonValues splits a sequence of JSON values into rows. Each element of a top-level array is a row.
 type jsonValues struct {
 	onlyFirst bool // ignore everything after the first array
+	rejectCut bool // see Options.RejectCutRow
 	inArray   bool
 	done      bool
 }
@@ -194,7 +194,8 @@ func (j *jsonValues) split(text []byte, whole bool) cut {
 		}
 	}
 	size := valueEnd(text)
-	if size == 0 && whole && !j.inArray && text[0] != '{' { // not a row that is cut off, but stray text at the end
+	if stray := !j.inArray && text[0] != '{'; size == 0 && whole && (stray || j.rejectCut) {
+		j.inArray = false // keep end from reporting the truncation a second time
 		return cut{size: len(text), count: 1, row: text, err: errors.New("the file ends in the middle of this value")}
 	}
 	return cut{size: size, count: 1, row: bytes.TrimSpace(text[:size])}

@@ -2,7 +2,6 @@ package rowfile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -45,9 +44,8 @@ type Options struct {
 	// Constants are added to each row, unless the rows are exported records.
 	Constants []Constant
 	Dumps     Dumps
-	// Encode restores, in place, the stored bytes of a dumped record whose key or value was decoded with a schema; see
-	// records.SchemasOf. Decode calls it, also concurrently, and fails with its error. If it is nil, such rows are bad.
-	Encode func(*kgo.Record) error
+	// RejectCutRow makes a bad row of a last JSON value that is cut off. Otherwise the file counts as truncated.
+	RejectCutRow bool
 	// Cache should be the same for all files of an import. If it is nil, the Reader shares nothing.
 	Cache *Cache
 
@@ -178,8 +176,8 @@ func (r *Reader) Peek() (*Piece, error) {
 	return p, nil
 }
 
-// Decode visits the rows of a piece until visit or Options.Encode fails. Calls for different pieces may run
-// concurrently with each other and with Next.
+// Decode visits the rows of a piece until visit fails. Calls for different pieces may run concurrently with each
+// other and with Next.
 func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 	p.decoded = p.decoded[:0]
 	row := &Row{Fields: make([][]byte, len(r.options.Fields))}
@@ -193,9 +191,6 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 		if row.Err == nil {
 			row.Err = r.decode(p, raw, row)
 		}
-		if stop, ok := errors.AsType[*stopError](row.Err); ok {
-			return stop.error
-		}
 		if row.Err == nil && len(r.constants) > 0 {
 			r.addConstants(p, row)
 		}
@@ -205,9 +200,6 @@ func (r *Reader) Decode(p *Piece, visit func(*Row) error) error {
 	}
 	return nil
 }
-
-// stopError is a failure to decode a row that need not be the row's fault, so that it ends Decode.
-type stopError struct{ error }
 
 // Unit returns the unit of Row.Number for messages: "line" or "row".
 func (r *Reader) Unit() string {

@@ -58,6 +58,9 @@ func (r *Reader) openText(raw *bufio.Reader) error {
 		start.text, err = r.openJSON(start.text, c)
 	case JSONLines:
 		c.split, r.decode = splitWholeJSONLine, newPicker(r.options.Fields).decodeLine
+		if r.options.RejectCutRow {
+			c.split = splitJSONLine
+		}
 	default:
 		err = r.openCSV(start, c)
 	}

@@ -88,7 +88,7 @@ func (s *sender) decode(c *chunk) {
 		if err := s.topic.checkTopic(record, now); err != nil {
 			return fmt.Errorf("%s %d: %w", in.reader.Unit(), row.Number, err)
 		}
-		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun {
+		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun && m.time == noField {
 			record.Timestamp = now
 		}
 		c.records, c.bytes = with, c.bytes+records.Size(record)

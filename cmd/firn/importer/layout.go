@@ -81,7 +81,6 @@ func (p *producer) hasRecords(partitions int32) (bool, error) {
 // chooseLayout decides what it can from the flags, the history and the names of the files, and sorts the inputs. If
 // j.found is still empty afterwards, the survey decides between plain and dump.
 func (j *job) chooseLayout(h history) (err error) {
-	byteOrder := j.layout == plainLayout || len(j.singles) > 0
 	switch {
 	case len(j.singles) > 0:
 		if j.found = plainLayout; j.layout != plainLayout {
@@ -95,7 +94,7 @@ func (j *job) chooseLayout(h history) (err error) {
 	case h.plainSoFar:
 		j.found, j.warnOfPlain = plainLayout, true
 	}
-	if !byteOrder {
+	if j.reading.RejectCutRow = j.readsAsBefore(); !j.readsAsBefore() {
 		sortNaturally(j.inputs)
 	}
 	names := newSinkNames()
@@ -113,6 +112,9 @@ func (j *job) chooseLayout(h history) (err error) {
 	}
 	return err
 }
+
+// readsAsBefore reports whether the run reads its files exactly as release 0.6 does.
+func (j *job) readsAsBefore() bool { return j.layout == plainLayout || len(j.singles) > 0 }
 
 // keepPlain records that files of another layout are read as plain ones.
 func (j *job) keepPlain(detected layout) {
@@ -159,7 +161,7 @@ func (j *job) order() string {
 	switch {
 	case j.found == connectLayout:
 		return "partition and offset"
-	case j.layout == plainLayout || len(j.singles) > 0:
+	case j.readsAsBefore():
 		return "byte"
 	}
 	return "natural"

@@ -75,6 +75,18 @@ func TestLayoutConnectKeepsPartitionsOrderAndEqualFiles(t *testing.T) {
 	u.firn("import narrow topics --repartition", 0, "imported 4 records")
 }
 
+func TestLayoutsKeepTombstonesWhenFlagsNameFields(t *testing.T) {
+	u := newUser(t)
+	save(t, sinkName("a", 0, 0, ".json"), `{"id":"a","at":"2019-01-01"}`+"\nnull\n")
+	save(t, sinkName("a", 0, 0, ".keys.json"), `"old"`+"\n"+`"a"`+"\n")
+	u.firn("import t topics --create --key id --time at", 0, "imported 2 records")
+	const want = `a|1546300800000|{"id":"a","at":"2019-01-01"}` + "\na|1546300800000|\n"
+	u.has("t", "%k|%d|%v", want)
+	save(t, "dump", u.firn("consume t -o :end -f json", 0, `"value":null`))
+	u.firn("import copy dump --create --key id --time at", 0, "layout dump")
+	u.has("copy", "%k|%d|%v", want)
+}
+
 func TestLayoutConnectReportsAnAmbiguousTree(t *testing.T) {
 	u := newUser(t)
 	save(t, sinkName("a", 0, 0, ".json"), "1\n2\n")

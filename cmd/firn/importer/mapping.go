@@ -77,6 +77,9 @@ func (m *mapping) apply(in *input, row *rowfile.Row, record *kgo.Record) (err er
 	if in.sink != nil && !m.repartition {
 		record.Partition = in.sink.partition
 	}
+	if row.Value == nil && (in.sink != nil || in.reader.Dump) {
+		return nil // a tombstone has no fields
+	}
 	if m.key != noField {
 		record.Key = row.Fields[m.key]
 	}

@@ -81,6 +81,12 @@ func TestRepairedLastRowIsImportedAlone(t *testing.T) {
 	u.firn("import j j", 0, "imported 1 record")
 	u.has("j", "%v", lines)
 
+	save(t, "j", lines[:12])
+	u.firn("import plain j --create --layout plain", 3, "1 row rejected")
+	save(t, "j", lines)
+	u.firn("import plain j --layout plain", 0, "imported 1 record")
+	u.has("plain", "%v", lines)
+
 	const rows = "n,m\n1,a\nbad\n2,b\n3,c\n"
 	save(t, "f", rows[:len(rows)-7])
 	const line = "import t f --create --value n --header-line 1"

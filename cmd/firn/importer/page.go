@@ -106,7 +106,7 @@ const (
 )
 
 func entryFormats() [16]string {
-	return [16]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Parquet, rowfile.Avro}
+	return [16]string{"", rowfile.CSV, rowfile.JSONLines, rowfile.JSON, rowfile.Parquet, rowfile.Avro, rowfile.Bytes}
 }
 
 func (e *entry) append(to []byte) []byte {

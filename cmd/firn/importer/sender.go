@@ -31,12 +31,13 @@ type sender struct {
 	producer *producer // nil in a dry run
 	spare    sync.Pool // of *chunk
 
-	current *input // the input of the last chunk taken
-	number  int    // of the current input among those to send, from 1
-	rejects rejects
-	moved   []*input // the inputs whose progress the open transaction commits
-	pending int64    // bytes of the open transaction
-	wrote   bool     // the run has produced a record
+	current  *input // the input of the last chunk taken
+	number   int    // of the current input among those to send, from 1
+	rejects  rejects
+	moved    []*input  // the inputs whose progress the open transaction commits
+	pending  int64     // bytes of the open transaction
+	lastTime time.Time // the timestamp of the last record; if it is zero, the producer takes the current time
+	wrote    bool      // the run has produced a record
 }
 
 func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
@@ -241,6 +242,13 @@ func (s *sender) produce(c *chunk) error {
 		}
 		s.spare.Put(c)
 		return nil
+	}
+	for i := 0; i < len(c.records) && s.mapping.time != noField; i++ {
+		// With --time, only a sink's tombstone has no timestamp. Today's would misdirect every seek in old history.
+		if record := &c.records[i]; record.Timestamp.IsZero() {
+			record.Timestamp = s.lastTime
+		}
+		s.lastTime = c.records[i].Timestamp
 	}
 	var l *ledger
 	if s.wrote = s.wrote || len(c.records) > 0; c.in.page != nil {
