@@ -218,6 +218,13 @@ func (m *Manager) OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartit
 	return m.reader.OffsetForTimestamp(ctx, tp, timestamp)
 }
 
+// RecordOrMarkerSince implements replica.RemoteLog.
+func (m *Manager) RecordOrMarkerSince(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
+	storage.TimestampOffset, bool, error,
+) {
+	return m.reader.RecordOrMarkerSince(ctx, tp, timestamp)
+}
+
 // MaxTimestamp implements replica.RemoteLog.
 func (m *Manager) MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, atLeast, below int64) (
 	storage.TimestampOffset, bool, error,

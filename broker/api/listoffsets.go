@@ -189,6 +189,7 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 		CurrentLeaderEpoch: kafka.LeaderEpoch(asked.CurrentLeaderEpoch),
 		Isolation:          replica.Isolation(request.IsolationLevel),
 		Debugging:          request.ReplicaID == debuggingReplica,
+		Markers:            brokerinfo.MarkersAsked(asked),
 	})
 	if err != nil {
 		lookUp.fail(request, err)

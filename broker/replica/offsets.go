@@ -31,6 +31,8 @@ type OffsetQuery struct {
 	Isolation          Isolation
 	// Debugging lets followers answer the query too, and makes it include uncommitted records.
 	Debugging bool
+	// Markers lets a lookup by timestamp find transaction markers, whatever the broker's setting is.
+	Markers bool
 }
 
 // limit returns the exclusive upper bound of the offsets that the query may find.
@@ -138,8 +140,12 @@ func (p *Partition) offsetForTimestamp(ctx context.Context, log *storage.Log, qu
 func (p *Partition) searchTimestamp(ctx context.Context, log *storage.Log, query OffsetQuery) (
 	storage.TimestampOffset, error,
 ) {
+	remote, local := RemoteLog.OffsetForTimestamp, log.OffsetForTimestamp
+	if query.Markers {
+		remote, local = RemoteLog.RecordOrMarkerSince, log.RecordOrMarkerSince
+	}
 	if showsRemote(log) || log.Damage() != nil && p.uploadedEnd() > log.VisibleStartOffset() {
-		found, ok, err := p.manager.options.Remote.OffsetForTimestamp(ctx, p.id, query.Timestamp)
+		found, ok, err := remote(p.manager.options.Remote, ctx, p.id, query.Timestamp)
 		if err != nil {
 			return notFound, fmt.Errorf("look up timestamp %d of %s in tiered storage: %w",
 				query.Timestamp, p.topicPartition, err)
@@ -148,7 +154,7 @@ func (p *Partition) searchTimestamp(ctx context.Context, log *storage.Log, query
 			return found, nil
 		}
 	}
-	found, ok, err := log.OffsetForTimestamp(query.Timestamp, query.limit(log))
+	found, ok, err := local(query.Timestamp, query.limit(log))
 	if err != nil || !ok {
 		return notFound, err
 	}

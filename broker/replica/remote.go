@@ -24,6 +24,9 @@ type RemoteLog interface {
 	// OffsetForTimestamp finds the first remote record whose timestamp is at or after the given one (Unix ms).
 	OffsetForTimestamp(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
 		storage.TimestampOffset, bool, error)
+	// RecordOrMarkerSince is like OffsetForTimestamp, but always counts transaction markers.
+	RecordOrMarkerSince(ctx context.Context, tp kafka.TopicIDPartition, timestamp int64) (
+		storage.TimestampOffset, bool, error)
 	// MaxTimestamp finds the first remote record with the largest timestamp, if that is at least atLeast. It ignores the
 	// segments from offset below on.
 	MaxTimestamp(ctx context.Context, tp kafka.TopicIDPartition, atLeast, below int64) (

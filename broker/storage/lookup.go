@@ -22,13 +22,22 @@ type TimestampOffset struct {
 // hidden records, and transaction markers unless ManagerOptions.LookupsCountMarkers is set. It returns false and no
 // error if there is no such record.
 func (l *Log) OffsetForTimestamp(timestamp, upTo int64) (TimestampOffset, bool, error) {
+	return l.offsetForTimestamp(timestamp, upTo, l.env.countMarkers)
+}
+
+// RecordOrMarkerSince is like OffsetForTimestamp, but always counts transaction markers, as retention does.
+func (l *Log) RecordOrMarkerSince(timestamp, upTo int64) (TimestampOffset, bool, error) {
+	return l.offsetForTimestamp(timestamp, upTo, true)
+}
+
+func (l *Log) offsetForTimestamp(timestamp, upTo int64, markers bool) (TimestampOffset, bool, error) {
 	base := l.VisibleLocalStartOffset()
 	for {
 		view, more, err := l.viewForTimestamp(base, timestamp)
 		if err != nil || !more || view.segment.baseOffset >= upTo {
 			return TimestampOffset{}, false, err
 		}
-		found, ok, err := l.search(context.Background(), &view, upTo, l.env.countMarkers,
+		found, ok, err := l.search(context.Background(), &view, upTo, markers,
 			func(s record.Search) (record.TimestampOffset, bool, error) { return s.First(timestamp) })
 		switch {
 		case err == errSegmentRemoved:

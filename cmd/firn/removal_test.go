@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // startWithAges starts a node on which retention never runs. Its topics have 3 records that are 10 days old, and 2 new.
@@ -90,6 +92,37 @@ func TestRemovalLooksPastMarkersAndOddTimestamps(t *testing.T) {
 	s.ok(t, "", "topic trim marked --before @-1d")
 	if left := s.ok(t, "", "consume marked"); left != "new\n" {
 		t.Errorf("%q is left after trimming", left)
+	}
+}
+
+// The markers of an application keep its old records, on disk and in the bucket. Those of an import do not.
+func TestRemovalIsNotPromisedWhereMarkersKeepRecords(t *testing.T) {
+	t.Parallel()
+	r := newWindowRig(t, feature.ImportMarkerTimes, "")
+	r.ok(t, "", "topic create disk imported -c retention.ms=-1 -c remote.storage.enable=false")
+	old := fmt.Sprint(" --timestamp ", time.Now().Add(-240*time.Hour).UnixMilli())
+	for topic, id := range map[string]string{"disk": "x", "t": "x", "imported": kafka.ImportPrefix + "x"} {
+		for range 3 {
+			r.ok(t, "a\nb\n", "produce "+topic+" --transactional-id "+id+old)
+		}
+		r.await("the last marker", func() bool {
+			ends, err := r.admin.ListEndOffsets(t.Context(), topic)
+			return err == nil && ends[topic][0].Offset == 9
+		})
+		r.ok(t, "new\n", "produce "+topic)
+	}
+	r.evict()
+	r.expectWarning(t, "topic alter imported -c retention.ms=1d --dry-run", "retention would remove about 9 of 10")
+	r.expectWarning(t, "topic alter disk -c retention.ms=1d -c retention.bytes=0 --dry-run", "would remove about 10 of 10")
+	for _, topic := range []string{"disk", "t"} {
+		line := "topic alter " + topic + " -c retention.ms=1d --dry-run"
+		r.expectWarning(t, line, "about 9 of 10", "markers are newer, so retention would remove at most 2 of them")
+		_, advice, _ := strings.Cut(firn(t, "", r.args(line)...).err, "to remove them now, run `firn ")
+		r.ok(t, "", strings.TrimSuffix(advice, "`\n"))
+		if left := r.ok(t, "", "consume "+topic+" --isolation read_committed"); left != "new\n" {
+			t.Errorf("%q is left after %q", left, advice)
+		}
+		r.expectWarning(t, line)
 	}
 }
 

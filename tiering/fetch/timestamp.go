@@ -54,7 +54,7 @@ func (r *Reader) search(ctx context.Context, tp kafka.TopicIDPartition, tree *ma
 		}
 		found, ok, known := r.timestampOnDisk(tp, entry, timestamp, from)
 		if !known {
-			found, ok, err = r.timestampIn(ctx, tree, entry, timestamp, from)
+			found, ok, err = r.timestampIn(ctx, tree, entry, timestamp, from, markers)
 		}
 		if ok || err != nil {
 			return found, ok, err
@@ -119,9 +119,9 @@ func (r *Reader) lookInto(ctx context.Context, in remoteSegment) (o *object, end
 
 // timestampIn searches one segment for a timestamp, starting at offset from.
 func (r *Reader) timestampIn(ctx context.Context, tree *manifest.Tree, entry command.SegmentEntry,
-	timestamp, from int64,
+	timestamp, from int64, markers bool,
 ) (storage.TimestampOffset, bool, error) {
-	search, batches := r.searchOf(ctx, tree, entry, from, r.options.LookupsCountMarkers)
+	search, batches := r.searchOf(ctx, tree, entry, from, markers)
 	defer batches.close()
 	match, ok, err := search.First(timestamp)
 	if !ok || err != nil {

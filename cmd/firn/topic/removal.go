@@ -92,7 +92,10 @@ func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []stri
 	}
 	for limit, names := range lowered {
 		for name, count := range countRemoved(client, server, limit, names) {
-			if count.removed > 0 || count.atLeast || count.err != nil {
+			switch {
+			case count.marked > 0 && count.err == nil:
+				warnings[name] = []string{count.text(limit, c.DryRun), advice[name], trimAdvice(name, limit)}
+			case count.removed > 0 || count.atLeast || count.err != nil:
 				warnings[name] = []string{count.text(limit, c.DryRun), advice[name]}
 			}
 		}

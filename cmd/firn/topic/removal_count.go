@@ -19,6 +19,7 @@ import (
 // ignores that retention deletes only whole segments.
 type removalCount struct {
 	removed, total int64
+	marked         int64 // further expired offsets, which newer transaction markers keep
 	atLeast        bool  // removed is a lower bound, because some partition could not be read far enough
 	err            error // why some partitions are not counted
 }
@@ -37,6 +38,14 @@ func (r removalCount) text(limit limits, dryRun bool) string {
 	}
 	if r.err != nil {
 		return fmt.Sprintf("retention %s remove the records %s; failed to count them: %v", verb, which, r.err)
+	}
+	if r.marked > 0 {
+		most := "at most"
+		if r.atLeast {
+			most = "about"
+		}
+		return fmt.Sprintf("about %d of %s are %s, but their transaction markers are newer, so retention %s remove %s "+
+			"%d of them", r.removed+r.marked, human.Count(int(r.total), "record"), which, verb, most, r.removed)
 	}
 	about := "about"
 	if r.atLeast {
@@ -59,7 +68,7 @@ func countRemoved(client *cli.Session, server *cli.HTTPFlag, limit limits, names
 	}
 	// For a record with a future timestamp, retention uses the append time, which clients cannot see. Such a record
 	// therefore does not count as kept.
-	keeps := func(ms int64) bool { return ms >= kept.From.Value && ms <= time.Now().Add(time.Minute).UnixMilli() }
+	keeps := func(ms int64) bool { return ms >= kept.From.Value && !isFuture(ms) }
 	counts := map[string]removalCount{}
 	for _, name := range names {
 		count := removalCount{err: cmp.Or(topicsErr, boundsErr, topics[name].Err)}
@@ -70,11 +79,18 @@ func countRemoved(client *cli.Session, server *cli.HTTPFlag, limit limits, names
 				first, unread := firstKept(client, topics[name], partition, bounds, keeps)
 				removed, count.atLeast = max(removed, first-bounds.LogStart), count.atLeast || unread != nil
 			}
+			expired := removed
+			if kept.From.Kind == records.AtTimestamp && err == nil && expired > 0 {
+				var marker int64
+				marker, err = firstKeptMarker(client, topics[name], partition, kept.From.Value, bounds.LogStart+expired)
+				removed = max(marker-bounds.LogStart, 0)
+			}
 			if size, known := sizes[partitionKey{name, partition}]; size > limit.bytes {
 				removed = max(removed, total-int64(float64(total)*float64(limit.bytes)/float64(size)))
 			} else if !known && limit.bytes != unlimited && total > 0 {
 				err = cmp.Or(err, fmt.Errorf("the size of partition %d is not available", partition))
 			}
+			count.marked += max(expired-removed, 0)
 			count.removed, count.total, count.err = count.removed+removed, count.total+total, cmp.Or(count.err, err)
 		}
 		counts[name] = count

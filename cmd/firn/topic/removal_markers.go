@@ -1,0 +1,51 @@
+package topic
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/brokerinfo"
+)
+
+// markerGrace is how long a transaction marker may delay retention without a warning. It is the default of
+// transaction.timeout.ms, so the markers of transactions with current timestamps stay within it.
+const markerGrace = time.Minute
+
+// firstKeptMarker returns the offset of the first transaction marker that is too new for a retention that keeps the
+// timestamps from sinceMs on, or below if there is none before that offset. The records before below must have expired.
+func firstKeptMarker(client *cli.Session, topic kadm.TopicDetail, partition int32, sinceMs, below int64,
+) (int64, error) {
+	asked := kmsg.NewListOffsetsRequestTopicPartition()
+	asked.Partition, asked.Timestamp = partition, sinceMs+markerGrace.Milliseconds()
+	brokerinfo.AskMarkers(&asked)
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: topic.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}},
+	}
+	// kgo drops tagged fields when it routes the request.
+	response, err := request.RequestWith(client.Ctx, client.Broker(int(topic.Partitions[partition].Leader)))
+	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return below, cmp.Or(err, cli.ErrIncompleteResponse)
+	}
+	found := &response.Topics[0].Partitions[0]
+	if found.Offset < 0 || isFuture(found.Timestamp) {
+		return below, kerr.ErrorForCode(found.ErrorCode)
+	}
+	return min(found.Offset, below), nil
+}
+
+// isFuture reports whether a timestamp is further ahead than a clock should be.
+func isFuture(ms int64) bool { return ms > time.Now().Add(time.Minute).UnixMilli() }
+
+// trimAdvice says how to remove the expired records that transaction markers keep.
+func trimAdvice(topic string, limit limits) string {
+	before := time.UnixMilli(time.Now().UnixMilli() - limit.ms).UTC().Format(time.RFC3339)
+	return fmt.Sprintf("retention keeps the records after such a marker until the marker is that old too; to remove "+
+		"them now, run `firn topic trim %s --before @%s`", topic, before)
+}
