@@ -67,8 +67,10 @@ func dateAll(ctx context.Context, tree *manifest.Tree, items []command.Item) exp
 		}
 	}
 	all := expanded{items, map[int64]dated{}}
-	for entry := range withNewest(ctx, tree, limit.Each(doubtful)) {
-		all.dates[entry.BaseOffset] = entry
+	for entry, err := range withNewest(ctx, tree, limit.Each(doubtful)) {
+		if err == nil { // only the list of entries can fail
+			all.dates[entry.BaseOffset] = entry
+		}
 	}
 	return all
 }

@@ -4,9 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 )
@@ -45,13 +46,15 @@ func (b *Broker) addTimes(ctx context.Context, told *Log, tp kafka.TopicPartitio
 
 // correctAll calls correctTimes for the logs with the given indexes, and then lets Newest cover the remote records.
 func (b *Broker) correctAll(ctx context.Context, logs []Log, doubtful []int) {
-	correct := func(ctx context.Context, i int) (struct{}, error) {
-		b.correctTimes(ctx, &logs[i])
-		return struct{}{}, nil
+	var corrections errgroup.Group
+	corrections.SetLimit(correctionsAtOnce)
+	for _, i := range doubtful {
+		corrections.Go(func() error {
+			b.correctTimes(ctx, &logs[i])
+			return nil
+		})
 	}
-	for range limit.Ordered(ctx, limit.Window[int]{Items: correctionsAtOnce}, limit.Each(doubtful), correct) {
-		continue
-	}
+	_ = corrections.Wait() // none fails
 	for i := range logs {
 		logs[i].Newest = max(logs[i].Newest, logs[i].RemoteUntil)
 	}

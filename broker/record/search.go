@@ -26,15 +26,15 @@ func (p Place) endsStep() bool { return (p.Position+p.Size)/scanStepBytes > p.Po
 
 // Batches is a cursor over the batches of a segment, on a disk or in a bucket.
 type Batches interface {
-	// Seek uses the segment's indexes to skip batches that end at or below from or are older than timestamp. It returns
-	// an upper bound of the timestamps that the time index has skipped, or NoTimestamp.
-	Seek(timestamp, from int64) (skipped int64, err error)
+	// SkipTo uses the segment's indexes to skip batches that end at or below from or are older than timestamp. It
+	// returns an upper bound of the timestamps that the time index has skipped, or NoTimestamp.
+	SkipTo(timestamp, from int64) (skipped int64, err error)
 	// Next moves to the next batch. After the last one, it returns io.EOF.
 	Next() (Place, error)
 	// Load reads the current batch, which is valid until the next call of any method.
 	Load() (Batch, error)
-	// Confirm returns an error if a header since Seek may have been corrupt, or if the search must end. A Search calls it
-	// before it relies on those headers, and regularly during a long scan.
+	// Confirm returns an error if a header since SkipTo may have been corrupt, or if the search must end. A Search calls
+	// it before it relies on those headers, and regularly during a long scan.
 	Confirm() error
 }
 
@@ -62,7 +62,7 @@ func (s Search) First(timestamp int64) (found TimestampOffset, ok bool, err erro
 	if seen.end >= s.UpTo {
 		return found, false, nil
 	}
-	skipped, err := s.Batches.Seek(timestamp, seen.end)
+	skipped, err := s.Batches.SkipTo(timestamp, seen.end)
 	if err != nil {
 		return found, false, err
 	}
@@ -144,7 +144,7 @@ func (s Search) Largest(bound int64) (found TimestampOffset, ok bool, err error)
 
 // extend reads the headers from the end of best on. It decodes only a batch that begins below From.
 func (s Search) extend(best *peak) error {
-	if _, err := s.Batches.Seek(NoTimestamp, best.end); err != nil {
+	if _, err := s.Batches.SkipTo(NoTimestamp, best.end); err != nil {
 		return err
 	}
 	for {
@@ -178,7 +178,7 @@ func (s Search) extend(best *peak) error {
 
 // locate finds the record of a peak whose batch is known.
 func (s Search) locate(best *peak) error {
-	_, err := s.Batches.Seek(NoTimestamp, best.offset)
+	_, err := s.Batches.SkipTo(NoTimestamp, best.offset)
 	for place := (Place{}); err == nil && place.NextOffset <= best.offset; {
 		place, err = s.Batches.Next()
 	}

@@ -17,7 +17,7 @@ type modelSegment struct {
 	patience int // how many more headers it returns
 }
 
-func (m *modelSegment) Seek(timestamp, from int64) (skipped int64, err error) {
+func (m *modelSegment) SkipTo(timestamp, from int64) (skipped int64, err error) {
 	skipped = NoTimestamp
 	for m.at = 0; m.at < len(m.batches) && m.batches[m.at].MaxTimestamp() < timestamp; m.at++ {
 		skipped = max(skipped, m.batches[m.at].MaxTimestamp())
@@ -66,7 +66,7 @@ func drawSegment(t *rapid.T) (m *modelSegment, records []TimestampOffset, ends [
 func TestSearchSkipsMarkersAndEndsDespiteTimeouts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		segment, records, ends := drawSegment(t)
-		scanned, bound := &Scanned{}, int64(NoTimestamp)
+		scanned, bound := &Scanned{}, NoTimestamp
 		for _, batch := range segment.batches {
 			bound = max(bound, batch.MaxTimestamp())
 		}

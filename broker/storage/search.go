@@ -35,7 +35,7 @@ func (l *Log) search(ctx context.Context, v *segmentView, upTo int64, markers bo
 	return TimestampOffset{Offset: found.Offset, Timestamp: found.Timestamp, Epoch: v.epochs.At(found.Offset)}, true, nil
 }
 
-// segmentBatches implements record.Batches for a local segment. The first Seek opens the view.
+// segmentBatches implements record.Batches for a local segment. The first SkipTo opens the view.
 type segmentBatches struct {
 	view    *segmentView
 	stopped func() error
@@ -52,8 +52,8 @@ func (b *segmentBatches) close() {
 	}
 }
 
-// Seek implements record.Batches.
-func (b *segmentBatches) Seek(timestamp, from int64) (skipped int64, err error) {
+// SkipTo implements record.Batches.
+func (b *segmentBatches) SkipTo(timestamp, from int64) (skipped int64, err error) {
 	v := b.view
 	if err := b.stopped(); err != nil {
 		return 0, err

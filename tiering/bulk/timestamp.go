@@ -84,12 +84,12 @@ type splitBatches struct {
 	position int64 // of the next batch; too low after a batch that the reader has filtered out
 }
 
-// Seek implements record.Batches.
-func (b *splitBatches) Seek(timestamp, from int64) (skipped int64, err error) {
+// SkipTo implements record.Batches.
+func (b *splitBatches) SkipTo(timestamp, from int64) (skipped int64, err error) {
 	if b.split.tail, err = b.reader.readTail(b.ctx, b.split.Key, b.split.Entry); err != nil {
 		return 0, err
 	}
-	b.split.Position, skipped = b.split.tail.Seek(timestamp, from, b.markers)
+	b.split.Position, skipped = b.split.tail.SkipTo(timestamp, from, b.markers)
 	b.split.Size, b.batches = 0, nil
 	return skipped, nil
 }

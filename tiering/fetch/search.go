@@ -34,7 +34,7 @@ type objectBatches struct {
 	in      remoteSegment
 	markers bool
 
-	object  *object // nil before the first Seek
+	object  *object // nil before the first SkipTo
 	end     func()
 	current record.Place
 	next    int64 // the position of the next batch
@@ -46,8 +46,8 @@ func (b *objectBatches) close() {
 	}
 }
 
-// Seek implements record.Batches.
-func (b *objectBatches) Seek(timestamp, from int64) (skipped int64, err error) {
+// SkipTo implements record.Batches.
+func (b *objectBatches) SkipTo(timestamp, from int64) (skipped int64, err error) {
 	if b.object == nil {
 		if err := b.ctx.Err(); err != nil { // a download would outlive the request
 			return 0, err
@@ -58,7 +58,7 @@ func (b *objectBatches) Seek(timestamp, from int64) (skipped int64, err error) {
 		}
 	}
 	tail := b.object.tail
-	b.next, skipped = tail.Seek(timestamp, from, b.markers)
+	b.next, skipped = tail.SkipTo(timestamp, from, b.markers)
 	return skipped, nil
 }
 

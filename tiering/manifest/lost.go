@@ -81,6 +81,9 @@ func (t *Tree) tailFacts(ctx context.Context, entry command.SegmentEntry) (*kept
 	if known := m.lookup(lostKey(entry.UploadID)); known != nil {
 		return known, nil
 	}
+	if err := ctx.Err(); err != nil { // a page that has run out of time still asks for what is cached
+		return nil, err
+	}
 	tail, err := t.ReadTail(ctx, m.options.Bucket, entry)
 	if err != nil {
 		return nil, err

@@ -93,10 +93,10 @@ func (t *Tail) olderThan(timestamp int64) timeEntry {
 	return t.timeEntry(n - 1)
 }
 
-// Seek implements record.Batches.Seek: it returns the byte position from which to scan for the first record at or after
-// both timestamp and from, and an upper bound of the timestamps that the time index has skipped. Unless markers count,
-// the position is the end of the data if the time bounds show that no record matches.
-func (t *Tail) Seek(timestamp, from int64, markers bool) (position, skipped int64) {
+// SkipTo serves record.Batches: it returns the byte position from which to scan for the first record at or after both
+// timestamp and from, and an upper bound of the timestamps that the time index has skipped. Unless markers count, the
+// position is the end of the data if the time bounds show that no record matches.
+func (t *Tail) SkipTo(timestamp, from int64, markers bool) (position, skipped int64) {
 	if !markers && t.TimeBounds.Min.Known && t.TimeBounds.Max < timestamp {
 		return t.DataBytes, t.TimeBounds.Max
 	}
