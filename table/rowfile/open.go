@@ -11,6 +11,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
@@ -107,9 +108,13 @@ func (r *Reader) openUnpacked(in io.Reader, buffered *bufio.Reader, head string)
 	return r.openText(buffered)
 }
 
+// ErrCorrupt reports damage that a decompressor notices late, so that rows which were already returned may be wrong.
+var ErrCorrupt = errors.New("the file is corrupt at or before this place")
+
 func damaged(err error) error {
-	if errors.Is(err, gzip.ErrChecksum) || errors.Is(err, zstd.ErrCRCMismatch) || errors.Is(err, zip.ErrChecksum) {
-		return fmt.Errorf("the file is corrupt at or before this place: %w", err)
+	if errors.Is(err, gzip.ErrChecksum) || errors.Is(err, zstd.ErrCRCMismatch) || errors.Is(err, zip.ErrChecksum) ||
+		errors.As(err, new(flate.CorruptInputError)) {
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("the file is truncated: %w", err)

@@ -97,6 +97,9 @@ func (p *Piece) Len() int { return len(p.rows) }
 // Last returns the Row.Number of the last row in p.
 func (p *Piece) Last() int64 { return p.rows[len(p.rows)-1].number }
 
+// EndsText reports whether p is known to have the last row of a text input.
+func (p *Piece) EndsText() bool { return p.rows[len(p.rows)-1].last }
+
 // Reader reads the rows of one input.
 type Reader struct {
 	Format   string

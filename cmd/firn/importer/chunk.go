@@ -24,17 +24,18 @@ type chunk struct {
 	records  []kgo.Record
 	bytes    int64
 	rejected []rejectedRow
-	// sum is the checksum of the rows, and lastSum that of the last one.
-	sum, lastSum uint32
-	err          error // if set, this chunk is not sent; io.EOF at the end of the input
+	// sum is the checksum of the rows, and the others are those of the first and the last row.
+	sum, firstSum, lastSum uint32
+	first                  bool  // the chunk has the first rows of its input
+	err                    error // if set, this chunk is not sent; io.EOF at the end of the input
 }
 
 // cutInputs splits the inputs into chunks in their order, and starts to decode each. It stops after an error.
 func (s *sender) cutInputs(ctx context.Context, inputs []*input, chunks chan<- *chunk, running *sync.WaitGroup) {
 	for _, in := range inputs {
-		for err := error(nil); err != io.EOF; {
+		for err, first := error(nil), in.start.row == 0; err != io.EOF; first = false {
 			c := s.cut(ctx, in)
-			if err = c.err; err == nil {
+			if err, c.first = c.err, first; err == nil {
 				c.decoded.Add(1)
 				running.Go(func() { s.decode(c) })
 			}
@@ -69,12 +70,17 @@ func (s *sender) decode(c *chunk) {
 	defer c.decoded.Done()
 	m, now, in, castagnoli := s.mapping, time.Now(), c.in, crc32.MakeTable(crc32.Castagnoli)
 	c.records = slices.Grow(c.records, c.piece.Len())
+	var fields fieldCheck
 	c.err = in.reader.Decode(&c.piece, func(row *rowfile.Row) error {
 		if row.Number <= in.start.row {
 			return nil
 		}
 		c.lastSum = rowSum(castagnoli, row)
-		c.sum += c.lastSum
+		if c.sum += c.lastSum; c.first {
+			if fields.add(row); len(c.records)+len(c.rejected) == 0 {
+				c.firstSum = c.lastSum
+			}
+		}
 		with := c.records[:len(c.records)+1]
 		record := &with[len(c.records)]
 		err := m.apply(in, row, record)
@@ -94,4 +100,5 @@ func (s *sender) decode(c *chunk) {
 		c.records, c.bytes = with, c.bytes+records.Size(record)
 		return s.checkDumpTopic(in, row)
 	})
+	c.err = cmp.Or(c.err, s.checkFields(in, &fields))
 }

@@ -161,7 +161,7 @@ func (j *job) arrange(pages, used []*page) []*page {
 	var last *page
 	var bytes int64
 	for _, in := range j.inputs {
-		if in.entry != nil || in.twin != nil || in.stream != nil {
+		if in.entry != nil || in.twin != nil || in.stream != nil && j.found != dumpLayout {
 			continue
 		}
 		if last == nil || len(last.entries) == pageFiles || bytes >= pageBytes {
@@ -176,8 +176,11 @@ func (j *job) arrange(pages, used []*page) []*page {
 			}
 			last.layout, last.marks, next, bytes = j.found, nil, next+1, 0
 		}
-		in.page, in.entry = last, &entry{fingerprint: in.fingerprint, user: in}
-		last.entries, bytes = append(last.entries, in.entry), bytes+in.size()
+		e := &entry{fingerprint: in.fingerprint}
+		if e.done = in.stream != nil; !e.done { // the entry of a stream only shows its layout to the next run
+			in.page, in.entry, e.user = last, e, in
+		}
+		last.entries, bytes = append(last.entries, e), bytes+in.size()
 	}
 	return written
 }

@@ -152,7 +152,7 @@ func (f *file) sum(ctx context.Context, digest io.Writer, keep bool) error {
 // be decoded in parallel.
 func rowSum(castagnoli *crc32.Table, row *rowfile.Row) uint32 {
 	sum := crc32.Checksum(row.Text, castagnoli)
-	if row.Record != nil {
+	if row.Record != nil && len(row.Text) == 0 {
 		sum = crc32.Update(crc32.Update(sum, castagnoli, row.Record.Key), castagnoli, row.Record.Value)
 	}
 	// The finalizer of SplitMix64, without which the sum would not notice that two rows have changed places.

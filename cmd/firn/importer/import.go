@@ -3,6 +3,8 @@ package importer
 import (
 	"errors"
 	"fmt"
+	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +20,14 @@ import (
 	"github.com/firnlog/firn/internal/textfile"
 	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
+)
+
+// The list of many files is most of the heap, which the garbage collector would let grow to twice its size. A soft limit
+// prevents that, unless GOMEMLIMIT sets another.
+const (
+	manyFiles        = 20_000
+	heapBytes        = 96 << 20
+	heapBytesPerFile = 1100
 )
 
 // request holds the flags of `firn import`.
@@ -45,6 +55,7 @@ type request struct {
 	rejected         string
 	noProgress       bool
 	dryRun           bool
+	acceptChanges    bool
 }
 
 // Command is `firn import`.
@@ -95,7 +106,10 @@ func Command() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		j.arguments, j.inputs, j.began = args[1:], inputs, began
+		if len(inputs) > manyFiles && cli.HasOwnProcess(cmd.Context()) && os.Getenv("GOMEMLIMIT") == "" {
+			debug.SetMemoryLimit(heapBytes + int64(len(inputs))*heapBytesPerFile)
+		}
+		j.finder, j.arguments, j.inputs, j.began = &finder, args[1:], inputs, began
 		return j.run(cmd.Context())
 	})
 }
@@ -153,6 +167,8 @@ func (r *request) addSendingFlags(flags *pflag.FlagSet) {
 		"directory for the files of rejected rows (default next to each file, or the working directory)")
 	r.transactionBytes = defaultTransactionBytes
 	flags.Var(&r.transactionBytes, "transaction-size", "commit after about this many bytes, and at least every 5s")
+	flags.BoolVar(&r.acceptChanges, "accept-changes", false,
+		"continue an unfinished file after its last committed row, even if the rows before have changed")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "read the files and report what would be imported, but change nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	r.sending.AddTransactionalFlags(flags)

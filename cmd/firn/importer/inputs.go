@@ -28,8 +28,10 @@ type input struct {
 	format    string // empty until the input has been opened
 
 	fingerprint
-	oldName string           // the name under which release 0.6 knows the content; empty if it cannot know it
-	sums    map[int64]uint32 // the results of sumRows, by row
+	formerPath [5]byte          // the path of its entry, if a repair has renamed it
+	head       uint32           // the checksum of its first row, if the survey has read that
+	oldName    string           // the name under which release 0.6 knows the content; empty if it cannot know it
+	sums       map[int64]uint32 // the results of sumRows, by row
 	placement
 	at, committed progress // after the last row sent, and in the last commit
 	notes         []string // warnings and parsing decisions about this input, for the command's result

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ const (
 	plainLayout   layout = "plain"
 	connectLayout layout = "connect"
 	dumpLayout    layout = "dump"
-	// keptPlainLayout is plain for files that have another layout. Pages store it, so that later runs read alike.
+	// keptPlainLayout is plain for files that have or may have another layout. Pages store it, so that later runs read alike.
 	keptPlainLayout layout = "kept-plain"
 )
 
@@ -80,10 +81,10 @@ func (p *producer) hasRecords(partitions int32) (bool, error) {
 
 // chooseLayout decides what it can from the flags, the history and the names of the files, and sorts the inputs. If
 // j.found is still empty afterwards, the survey decides between plain and dump.
-func (j *job) chooseLayout(h history) (err error) {
+func (j *job) chooseLayout(ctx context.Context, h history) (err error) {
 	switch {
 	case len(j.singles) > 0:
-		if j.found = plainLayout; j.layout != plainLayout {
+		if j.found = keptPlainLayout; j.layout != plainLayout {
 			j.note("an earlier release has begun this import, so the files are read as it did: with --layout plain, " +
 				"and in byte order")
 		}
@@ -92,7 +93,7 @@ func (j *job) chooseLayout(h history) (err error) {
 	case j.value != "" || j.partition != "":
 		j.found = plainLayout
 	case h.plainSoFar:
-		j.found, j.warnOfPlain = plainLayout, true
+		j.found, j.warnOfPlain = keptPlainLayout, true
 	}
 	if j.reading.RejectCutRow = j.readsAsBefore(); !j.readsAsBefore() {
 		sortNaturally(j.inputs)
@@ -102,7 +103,9 @@ func (j *job) chooseLayout(h history) (err error) {
 	switch {
 	case j.found == connectLayout, j.found == "" && isSink:
 		j.found = connectLayout
-		j.inputs, err = names.group(j.inputs)
+		if j.inputs, err = names.group(j.inputs); err == nil && !j.force {
+			err = j.checkOmitted(ctx)
+		}
 	case j.found == "":
 		j.reading.Dumps = rowfile.DetectDumps
 	case j.found == dumpLayout:
@@ -125,12 +128,23 @@ func (j *job) keepPlain(detected layout) {
 	}
 }
 
+// recallLayout lets a file that an earlier run has read decide between plain and dump, since it may not be read again.
+func (j *job) recallLayout() {
+	at := slices.IndexFunc(j.inputs, func(in *input) bool { return in.start.records > 0 })
+	if at < 0 || j.found != "" {
+		return
+	}
+	if in := j.inputs[at]; in.page.layout == plainLayout || in.page.layout == dumpLayout {
+		j.example, j.found = in, in.page.layout
+	}
+}
+
 // checkLayout compares an opened input with the layout of the run. The first one with rows decides an open layout.
 func (j *job) checkLayout(in *input) error {
 	isDump := in.reader.LooksLikeDump
 	switch {
 	case j.reading.Dumps != rowfile.DetectDumps:
-		if isDump && j.found == plainLayout {
+		if isDump && j.layoutName() == plainLayout {
 			j.keepPlain(dumpLayout)
 		}
 	case j.example == nil:

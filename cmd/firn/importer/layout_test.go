@@ -166,3 +166,86 @@ func TestLayoutStaysPlainForATopicWithUnknownRecords(t *testing.T) {
 	s.firn("import new 3 --value offset", 0)
 	s.has("new", "%v", "v0\nv1\nv2\n3\n")
 }
+
+func dumpedRow(topic string, offset int) string {
+	return fmt.Sprintf(`{"topic":%q,"partition":0,"offset":%d,"tstype":"create","ts":1700000000000,"key":"k","payload":"v%[2]d"}`+"\n",
+		topic, offset)
+}
+
+func (u *user) count(topic string) int {
+	return strings.Count(u.firn("consume "+topic+" --isolation read_committed -o :end", 0), "\n")
+}
+
+func TestLayoutOfAPipedDumpNeedsItsPartitions(t *testing.T) {
+	u := newUser(t)
+	u.stdin = strings.Repeat(dumpedRow("x", 0), 20_000)
+	u.firn("import t - --create", 1, "pass -p")
+	u.firn("import t - --create -p 1", 0, "imported 20000 records")
+}
+
+func TestLayoutConnectKeepsTombstonesWithTheTimeFlag(t *testing.T) {
+	const value = `{"at":"2020-01-01T00:00:00Z"}` + "\n"
+	u := newUser(t)
+	save(t, "apart/partition=0/o+0+0000000000.json", value)
+	save(t, "apart/partition=0/o+0+0000000000.keys.json", `"a"`+"\n")
+	save(t, "apart/tombstone/o+0+0000000001.keys.json", `"a"`+"\n")
+	save(t, "inline/o+0+0000000000.json", value+"null\n")
+	save(t, "inline/o+0+0000000000.keys.json", `"a"`+"\n"+`"a"`+"\n")
+	for _, tree := range []string{"apart", "inline"} {
+		if _, said, status := u.try("import " + tree + " " + tree + " --create --time at"); status != 0 || u.count(tree) != 2 {
+			t.Errorf("%s: status %d:\n%s", tree, status, said)
+		}
+	}
+}
+
+func TestLayoutConnectRejectsAPatternThatLeavesOutKeys(t *testing.T) {
+	u := newUser(t)
+	save(t, "d/o+0+0000000000.json.gz", zipped(`{"n":0}`+"\n"))
+	save(t, "d/o+0+0000000000.keys.json", `"k"`+"\n")
+	here, _ := os.Getwd()
+	for _, argument := range []string{"d/**/*.json.gz", "d/o+0+0000000000.json.gz", "file://" + here + "/d/*.gz"} {
+		u.firn("import t --create "+argument, 1, "leave out", ".keys.json")
+	}
+	u.firn("import t d --create", 0)
+	u.has("t", "%k", "k\n")
+}
+
+func TestLayoutStaysPlainAfterAnEmptyFile(t *testing.T) {
+	s := newSite(t)
+	s.firn("topic create t -c retention.ms=-1", 0)
+	save(t, "1.json", dumpedRow("x", 1))
+	save(t, "2.json", "")
+	save(t, "3.json", dumpedRow("x", 3))
+	_, err := s.admin.DeleteGroup(s.Context(), s.imports("t 1.json --layout plain")) // envelopes without a page, as from 0.6
+	s.must(err)
+	s.firn("import t 2.json", 0)
+	if got := s.result("t 3.json", 0).Layout; got != plainLayout {
+		t.Errorf("the layout has changed to %s", got)
+	}
+}
+
+func TestLayoutOfPipedDumpsStaysTheSame(t *testing.T) {
+	u := newUser(t)
+	for offset := range 2 {
+		u.stdin = dumpedRow("x", offset)
+		u.firn("import t - --create", 0)
+	}
+	u.has("t", "%v", "v0\nv1\n")
+}
+
+func TestLayoutOfAnAmbiguousBucketIsRejectedAgain(t *testing.T) {
+	u := newUser(t)
+	for topic, odd := range map[string]string{"topics": dumpedRow("other", 9), "mixed": `{"manifest":true}` + "\n"} {
+		bucket := t.TempDir()
+		for n := range surveyedObjects {
+			save(t, fmt.Sprintf("%s/%d.json", bucket, n), dumpedRow("x", n))
+		}
+		save(t, bucket+"/z.json", odd)
+		u.firn("topic create "+topic+" -c retention.ms=-1", 0)
+		line := "import " + topic + " file://" + bucket + "/"
+		u.firn(line, 1)
+		if _, said, status := u.try(line); status != 1 {
+			t.Errorf("%s: the second run has status %d:\n%s", topic, status, said)
+		}
+	}
+}

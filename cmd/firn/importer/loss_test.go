@@ -293,3 +293,25 @@ func TestALeaderBelowTheEpochOfAMarkIsNoLossUnlessTheTopicWasRecreated(t *testin
 		t.Errorf("in a recreated topic the loss is %+v: %v", found, err)
 	}
 }
+
+func TestLossAdviceKeepsTheLayout(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := &site{user: &user{T: t}, settings: []string{
+		"firn.object.store=file://" + t.TempDir(), "firn.tier.checkpoint.interval.ms=1000", "firn.backup.interval.ms=0",
+	}}
+	s.use(firntest.Start(t, s.settings...))
+	s.firn("topic create tail -p 2 -c remote.storage.enable=true -c segment.ms=60000", 0)
+	for partition := range 2 {
+		save(t, fmt.Sprintf("d/o+%d+0000000000.json", partition), `{"n":1}`+"\n")
+		save(t, fmt.Sprintf("d/o+%d+0000000000.keys.json", partition), `{"id":1}`+"\n")
+	}
+	group := s.imports("tail d")
+	s.upload("tail", 1)
+	s.restore()
+	s.firn("import tail d", 1, "`firn group delete "+group+"` and repeat this command with --layout connect")
+	_, err := s.admin.DeleteGroup(s.Context(), group)
+	s.must(err)
+	if result := s.result("tail d --layout connect", 0); result.Records != 2 {
+		t.Errorf("layout %s, %d records, want connect and 2", result.Layout, result.Records)
+	}
+}

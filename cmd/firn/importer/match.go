@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/firnlog/firn/internal/breakage"
@@ -44,11 +45,11 @@ type storedEntry struct {
 }
 
 // indexEntries indexes each entry by its content with its variant, its content with its path, and its path alone.
-// orphans are the entries that an earlier run of the same command has begun and not finished.
-func (j *job) indexEntries(pages []*page) (index map[fingerprint]storedEntry, orphans []storedEntry) {
-	index = map[fingerprint]storedEntry{}
+func indexEntries(pages []*page) map[fingerprint]storedEntry {
+	index := map[fingerprint]storedEntry{}
 	for _, g := range pages {
 		for _, e := range g.entries {
+			e.user = nil
 			index[fingerprint{content: e.content, variant: e.variant}] = storedEntry{g, e}
 			if e.path == [5]byte{} { // another file has taken its place
 				continue
@@ -57,33 +58,19 @@ func (j *job) indexEntries(pages []*page) (index map[fingerprint]storedEntry, or
 			if known := index[fingerprint{path: e.path}]; known.entry == nil || known.done && (!e.done || e.cut) {
 				index[fingerprint{path: e.path}] = storedEntry{g, e}
 			}
-			if g.committed.Owner == j.runName && !e.done && e.records > 0 {
-				orphans = append(orphans, storedEntry{g, e})
-			}
 		}
 	}
-	return index, orphans
+	return index
 }
 
-// match finds the inputs' entries in pages that have just been read, and returns the pages that this run uses, in the
-// order of the inputs.
+// match finds the inputs' entries in pages, and returns the pages that this run uses, in the order of the inputs.
 func (j *job) match(pages []*page) (used []*page) {
-	index, orphans := j.indexEntries(pages)
-	unknown := j.matchContent(index)
-	for _, in := range unknown {
+	index := indexEntries(pages)
+	for _, in := range j.matchContent(index) {
 		// As in release 0.6, a file that has changed after its whole import is a new file.
-		known := index[fingerprint{path: in.path}]
+		known := index[fingerprint{path: cmp.Or(in.formerPath, in.path)}]
 		if known.entry != nil && (!known.done || known.cut || in.remote() || in.sink != nil) && in.take(known) {
 			in.changed = true
-		}
-	}
-	// The repair of a file may also have renamed it. It is then the first file that this command does not know.
-	for _, in := range unknown {
-		if in.entry == nil {
-			for _, orphan := range orphans {
-				in.changed = in.changed || in.take(orphan)
-			}
-			break
 		}
 	}
 	seen := map[*page]bool{}
@@ -126,6 +113,36 @@ func (j *job) matchContent(index map[fingerprint]storedEntry) (unknown []*input)
 	return unknown
 }
 
+// findRenamed looks for repaired files that have another path now, as on another machine. Such a file is new, and begins
+// with the committed rows of a partial entry that no input has. The survey has read its first row.
+func (j *job) findRenamed(ctx context.Context, pages []*page) (found bool, err error) {
+	for _, g := range pages {
+		for _, e := range g.entries {
+			if e.user != nil || !e.isPartial() {
+				continue
+			}
+			for _, in := range j.inputs {
+				if in.head != e.head || in.variant != e.variant || in.entry != nil || in.twin != nil || in.stream != nil {
+					continue
+				}
+				sum, err := j.sumRows(ctx, in, e.row)
+				if err != nil {
+					return false, fmt.Errorf("%s: %w", in.name, err)
+				}
+				if sum == e.sum {
+					in.formerPath, in.entry, e.user, found = e.path, e, in, true
+					break
+				}
+			}
+			if e.user == nil && !e.done && g.committed.Owner == j.runName {
+				j.noteOnce("an earlier run of this command has sent " + human.Count(int(e.records), "row") + " of a file " +
+					"that is now missing; if that file has been changed and renamed, they are sent again")
+			}
+		}
+	}
+	return found, nil
+}
+
 // take gives an entry to the input, unless there is none or another input has it.
 func (in *input) take(known storedEntry) bool {
 	if known.entry == nil || known.user != nil {
@@ -154,11 +171,18 @@ func (j *job) compareChanged(ctx context.Context) error {
 			e.progress = progress{}
 		} else if sum, err := j.sumRows(ctx, in, e.row); err != nil {
 			return fmt.Errorf("%s: %w", in.name, err)
-		} else if sum != e.sum {
+		} else if sum != e.sum && (e.done || !j.acceptChanges) {
 			if err := j.separate(in); err != nil {
 				return err
 			}
 			continue
+		} else {
+			e.sum = sum
+		}
+		if before := *in; e.rejected > 0 && !j.dryRun {
+			// The name of the file of rejected rows may depend on the content. An earlier attempt may have renamed it.
+			before.fingerprint = e.fingerprint
+			_ = os.Rename(rejectedName(&before, j.rejected), rejectedName(in, j.rejected))
 		}
 		e.fingerprint, e.progress, in.changed = in.fingerprint, e.reopened(), false
 		in.begin()
@@ -168,18 +192,14 @@ func (j *job) compareChanged(ctx context.Context) error {
 
 // separate makes a new file of an input whose rows are not those of its entry.
 func (j *job) separate(in *input) error {
-	switch e := in.entry; {
-	case e.path != in.path:
-		j.noteOnce("an earlier run of this command has sent " + human.Count(int(e.records), "row") +
-			" of a file that is now missing; if that file has been changed and renamed, they are sent again")
-	case !e.done:
+	e := in.entry
+	if !e.done {
 		return fmt.Errorf("%s: it has changed within the %s that an earlier run has committed, up to line or row %d. "+
-			"Put those rows back as they were, and repeat the command. To import it from its first row instead, give it "+
-			"another name", in.name, human.Count(int(e.records), "record"), e.row)
-	default:
-		e.path = [5]byte{}
-		j.noteOnce(in.name + ": it has changed since it was imported, so it counts as a new file")
+			"Pass --accept-changes to continue after that row, or give the file another name to import it from its first row",
+			in.name, human.Count(int(e.records), "record"), e.row)
 	}
+	e.path = [5]byte{}
+	j.noteOnce(in.name + ": it has changed since it was imported, so it counts as a new file")
 	in.entry.user, in.placement = nil, placement{}
 	in.begin()
 	return nil
@@ -222,9 +242,13 @@ func (j *job) checkLosses(p *producer, pages []*page) error {
 	if cause == "" {
 		return nil
 	}
+	repeat := "repeat this command"
+	if j.found == connectLayout || j.found == dumpLayout { // the deleted pages may be the only ones that know the layout
+		repeat += " with --layout " + string(j.found)
+	}
 	return fmt.Errorf("%s: %s. To send all their rows again, which repeats those that the topic has kept, run "+
-		"`firn group delete %s` and repeat this command. Otherwise omit these files, or import into a new topic",
-		namesOf(torn, pageFiles), cause, strings.Join(groups, " "))
+		"`firn group delete %s` and %s. Otherwise omit these files, or import into a new topic",
+		namesOf(torn, pageFiles), cause, strings.Join(groups, " "), repeat)
 }
 
 // reset forgets the progress of all files in the page.

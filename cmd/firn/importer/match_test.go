@@ -172,3 +172,69 @@ func TestImportOfAnEarlierReleaseIsFinishedAsItBegan(t *testing.T) {
 		s.has("t", "%v", "[1]\n[2]\n[3]\n[4]\n[5]\n[6]\n[7]\n")
 	}
 }
+
+// The checksum of gzip follows the data, so a flipped bit yields wrong rows first.
+func TestRepairedCorruptFileHasLeftNoWrongRow(t *testing.T) {
+	u := newUser(t)
+	rows := manyRows("a")
+	wrong, whole := zipped(strings.Replace(rows, `"n":20000,`, `"n":20001,`, 1)), zipped(rows)
+	corrupt := wrong[:len(wrong)-8] + whole[len(whole)-8:]
+	save(t, "f.gz", corrupt)
+	u.firn("import t f.gz --create", 1, "corrupt", "imported 0 records")
+	u.firn("import early f.gz --create --transaction-size 100k", 1, "corrupt")
+	save(t, "f.gz", whole)
+	u.firn("import t f.gz", 0)
+	u.has("t", "%v", rows)
+	u.firn("import early f.gz", 1, "--accept-changes")
+	u.firn("import early f.gz --accept-changes", 0, "resuming")
+	if got := u.count("early"); got != 30_000 {
+		t.Errorf("%d rows", got)
+	}
+}
+
+func TestRepairedFileContinuesInAnotherDirectory(t *testing.T) {
+	u := newUser(t)
+	whole := zipped(manyRows("a"))
+	save(t, "one/d/a.gz", whole[:len(whole)*3/4])
+	save(t, "two/d/a.gz", whole)
+	t.Chdir("one")
+	u.firn("import t d --create", 1, "the same command resumes from there")
+	t.Chdir("../two")
+	if _, said, status := u.try("import t d --create"); status != 0 || u.count("t") != 30_000 {
+		t.Errorf("%d rows, want 30000:\n%s", u.count("t"), said)
+	}
+}
+
+func TestRepairedKeysFileRepeatsNoRow(t *testing.T) {
+	u := newUser(t)
+	save(t, "d/o+0+0000000000.json", `{"n":0}`+"\n")
+	save(t, "d/o+0+0000000001.json", `{"n":1}`+"\n")
+	save(t, "d/o+0+0000000001.keys.json", `"k1"`+"\n")
+	u.try("import t d --create")
+	save(t, "d/o+0+0000000000.keys.json", `"k0"`+"\n")
+	u.try("import t d --create")
+	u.has("t", "%v", `{"n":0}`+"\n"+`{"n":1}`+"\n")
+}
+
+func TestRepairedCSVKeepsTheOrder(t *testing.T) {
+	t.Skip("open defect: a cut-off last row of CSV is rejected, as a footer is, so later files are imported before its repair")
+	u := newUser(t)
+	save(t, "d/1.csv", "k,v,w\na,1,x\na,2")
+	save(t, "d/2.csv", "k,v,w\na,4,x\n")
+	u.try("import t d --create --key k --value v")
+	save(t, "d/1.csv", "k,v,w\na,1,x\na,2,x\na,3,x\n")
+	u.firn("import t d --key k --value v", 0)
+	u.has("t", "%v", "1\n2\n3\n4\n")
+}
+
+func TestRepairedObjectKeepsItsRejectedRows(t *testing.T) {
+	u := newUser(t)
+	bucket := t.TempDir()
+	const start = `{"n":1}` + "\n{bad}\n" + `{"n":3}` + "\n" + `{"n"`
+	save(t, bucket+"/a.json", start)
+	u.firn("import t file://"+bucket+"/ --create", 1, "truncated")
+	save(t, bucket+"/a.json", start+":4}\n")
+	if _, err := os.Stat(u.result("t file://"+bucket+"/", 3).Files[0].RejectedFile); err != nil {
+		t.Error(err)
+	}
+}

@@ -30,6 +30,7 @@ const (
 type progress struct {
 	row               int64  // the number of the last row that was sent or rejected
 	sum               uint32 // the checksum of the rows up to it
+	head              uint32 // the checksum of the first row, which finds a repaired file under another name
 	records, rejected int64
 	rejectedBytes     int64 // the size of the file of rejected rows
 	// cut is true if the last row read was rejected. It may be the beginning of a row in a truncated file, so it counts
@@ -46,6 +47,9 @@ func (at progress) reopened() progress {
 	at.cut, at.done = false, false
 	return at
 }
+
+// isPartial reports whether some records were sent, and a repaired file may have more.
+func (at progress) isPartial() bool { return at.records > 0 && (!at.done || at.cut) }
 
 // entry is the progress of one input in a page.
 type entry struct {
@@ -125,6 +129,9 @@ func (e *entry) append(to []byte) []byte {
 	if flags&entryHasRejected != 0 {
 		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(e.rejected)), uint64(e.rejectedBytes))
 	}
+	if e.isPartial() {
+		to = binary.BigEndian.AppendUint32(to, e.head)
+	}
 	return to
 }
 
@@ -154,6 +161,10 @@ func parseEntries(text string) (entries []*entry, err error) {
 		e.sum, e.records = binary.BigEndian.Uint32(sum[:]), number()
 		if e.row = e.records + number(); flags&entryHasRejected != 0 {
 			e.rejected, e.rejectedBytes = number(), number()
+		}
+		if e.isPartial() {
+			take(sum[:])
+			e.head = binary.BigEndian.Uint32(sum[:])
 		}
 		entries = append(entries, e)
 	}

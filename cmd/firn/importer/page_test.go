@@ -99,7 +99,7 @@ func TestPageKeepsItsFormat(t *testing.T) {
 	entries := []*entry{
 		{fingerprint: in.fingerprint, format: in.format, progress: progress{row: 2, sum: sum, records: 1, done: true}},
 		{fingerprint: fingerprint{content: [8]byte{9}}, user: in,
-			progress: progress{row: 1000, sum: 7, records: 990, rejected: 3, rejectedBytes: 200, cut: true}},
+			progress: progress{row: 1000, sum: 7, head: 5, records: 990, rejected: 3, rejectedBytes: 200, cut: true}},
 	}
 	l := (&page{ledger: new(ledger), entries: entries, layout: plainLayout}).prepare("firn-import-run")
 	got := pageGroup(j.scope(), 3) + "\n" + l.next.metadata(marks{0: {1, 5, 2}})[0] + "\n"
@@ -118,12 +118,13 @@ func TestPageKeepsItsFormat(t *testing.T) {
 func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
 	const rows = 1<<28 - 1
 	large := &entry{fingerprint: fingerprint{variant: [4]byte{1}}, user: new(input),
-		progress: progress{row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
+		progress: progress{done: true, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
 	wide := marks{}
 	for partition := range int32(pageMarks + 1) {
 		wide[10_000+partition] = mark{1e12, 1e12, math.MaxInt32}
 	}
 	g := &page{ledger: new(ledger), entries: slices.Repeat([]*entry{large}, pageFiles), layout: keptPlainLayout}
+	g.entries[0] = &entry{user: new(input), progress: progress{row: rows, records: rows}}
 	run := (&job{request: new(request)}).nameRun()
 	if text := g.prepare(run).next.metadata(wide)[0]; len(text) > 4096 || !strings.Contains(text, run) {
 		t.Errorf("%d bytes: %s", len(text), text)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/table/archive"
 	"github.com/firnlog/firn/table/rowfile"
 )
 
@@ -31,6 +32,7 @@ type job struct {
 	noted         map[string]bool
 	began         time.Time
 
+	finder    *archive.Finder
 	arguments []string
 	inputs    []*input
 	runName   string             // the transactional id; empty until the topic exists
@@ -41,6 +43,7 @@ type job struct {
 	example     *input // the input that has decided between plain and dump
 	warnOfPlain bool   // the layout is plain only because of the topic's earlier records
 	dumpTopic   atomic.Pointer[string]
+	sizing      bool // the partitions that the rows name decide those of a new topic
 	samples     rowfile.Samples
 
 	sent tally // of the records that this run has committed
@@ -96,7 +99,7 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 	switch {
 	case j.dryRun:
 		err = j.settleProgress(ctx, reader, h.pages, h.used)
-	case slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
+	case j.found == dumpLayout, slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
 		p, err = j.claim(ctx, reader)
 	default:
 		p, err = j.connect(ctx, j.runName)
@@ -120,17 +123,20 @@ func (j *job) examine(ctx context.Context, reader *producer, exists bool) (h his
 			return h, found, err
 		}
 	}
-	if err := j.chooseLayout(h); err != nil {
+	if err := j.chooseLayout(ctx, h); err != nil {
 		return h, found, err
 	}
 	h.used = j.match(h.pages)
-	if found, err = j.survey(ctx, !exists && j.partitions == -1); err != nil {
+	j.recallLayout()
+	j.sizing = !exists && j.partitions == -1
+	if found, err = j.survey(ctx); err != nil {
 		return h, found, err
 	}
-	if j.found == "" { // no file with rows was read
-		if j.found = plainLayout; len(h.used) > 0 && h.used[0].layout == dumpLayout {
-			j.found = dumpLayout
-		}
+	j.found = cmp.Or(j.found, plainLayout) // it is empty if no file has rows
+	if renamed, err := j.findRenamed(ctx, h.pages); err != nil {
+		return h, found, err
+	} else if renamed {
+		h.used = j.match(h.pages)
 	}
 	j.noteLayout()
 	return h, found, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/table/rowfile"
 )
 
 const (
@@ -63,8 +64,12 @@ func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
 	if in.reader != nil {
 		s.reportDoubts(in)
 		if in.stream == nil && in.committed.row > 0 && !j.dryRun {
-			j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if the rows up to it are "+
-				"unchanged", in.name, in.reader.Unit(), in.committed.row))
+			condition := "the rows up to it are unchanged"
+			if in.page.single {
+				condition = "the whole file is unchanged. If it is damaged, import only the rest of the repaired file"
+			}
+			j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if %s", in.name,
+				in.reader.Unit(), in.committed.row, condition))
 		}
 	}
 	return fmt.Errorf("%s: %w", in.name, err)
@@ -112,6 +117,9 @@ func (s *sender) Run(interrupt context.Context, inputs []*input) error {
 func (s *sender) take(c *chunk) error {
 	in := c.in
 	at, err := s.advance(c)
+	if errors.Is(err, rowfile.ErrCorrupt) && in.at.row > in.committed.row && !s.dryRun {
+		return err // the rows in the open transaction may be wrong, so it is aborted
+	}
 	if err != nil {
 		return errors.Join(err, s.commit(false))
 	}
@@ -162,6 +170,9 @@ func (s *sender) advance(c *chunk) (progress, error) {
 	}
 	if err := cmp.Or(c.err, s.topic.rejectSize(s.sent.bytes+s.pending+c.bytes)); err != nil {
 		return at, err
+	}
+	if c.first {
+		at.head = c.firstSum
 	}
 	if at.cut { // the row was not the last after all
 		at.sum, at.rejectedBytes = at.sum+s.rejects.cutSum, s.rejects.size
@@ -215,8 +226,8 @@ func (s *sender) reportDoubts(in *input) {
 func (s *sender) setAside(c *chunk, at progress) (_ progress, err error) {
 	in := c.in
 	first := fmt.Sprintf("%s %d: %s", in.reader.Unit(), c.rejected[0].number(), c.rejected[0].Reason)
-	if at.records == 0 && in.at.row == 0 && !s.force {
-		return at, errors.New("the topic accepts none of the first rows; " + first)
+	if at.records == 0 && c.first && !s.toleratesBadStart(in) {
+		return at, errors.New("the topic accepts none of the first rows (--force continues anyway); " + first)
 	}
 	if at.rejected == 0 {
 		s.note(in.name + ": rejected " + first)

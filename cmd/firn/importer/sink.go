@@ -38,10 +38,10 @@ func (n sinkNames) parts(in *input) []string {
 }
 
 // detect reports whether the name shows that a sink has written the file. The sink's extension and the ten digits of
-// its offsets can be configured, so one of them suffices.
+// its offsets can be configured, so one of them suffices, unless the partition looks like a year.
 func (n sinkNames) detect(in *input) bool {
 	parts := n.parts(in)
-	return parts != nil && (len(parts[3]) >= 10 ||
+	return parts != nil && (len(parts[3]) >= 10 || len(parts[2]) < 4 &&
 		slices.Contains([]string{".json", ".avro", ".parquet", ".bin"}, strings.TrimSuffix(parts[5], ".gz")))
 }
 
@@ -60,12 +60,17 @@ func (n sinkNames) group(files []*input) ([]*input, error) {
 		stem := strings.TrimSuffix(one.files[0].Path(), parts[4]+parts[5])
 		in := byStem[stem]
 		if in == nil {
-			in = &input{name: one.name, sink: &sinkFile{topic: parts[1], partition: int32(partition), offset: offset}}
+			in = &input{name: one.name, argument: one.argument}
+			in.sink = &sinkFile{topic: parts[1], partition: int32(partition), offset: offset}
+			copy(in.variant[:], hashOf(filepath.Base(stem))) // two files of a sink may well have the same content
 			inputs, byStem[stem] = append(inputs, in), in
 		}
 		if first := inputs[0]; first.sink.topic != in.sink.topic {
 			return nil, fmt.Errorf("the files are of several topics, such as %s (%s) and %s (%s): import the directory of "+
 				"one topic at a time", first.sink.topic, first.name, in.sink.topic, in.name)
+		}
+		if one.size() == 0 && slices.Contains([]string{".gz", ".avro", ".parquet"}, filepath.Ext(one.name)) {
+			return nil, fmt.Errorf("%s: the file is truncated: it has no bytes", one.name)
 		}
 		if err := in.addSinkFile(one, parts[4]); err != nil {
 			return nil, err
@@ -88,7 +93,6 @@ func (in *input) addSinkFile(one *input, kind string) error {
 	}
 	if kind == "" || kind == ".keys" && in.sink.values == nil {
 		in.name, in.path = one.name, one.path
-		copy(in.variant[:], hashOf(filepath.Base(one.name))) // two files of a sink may well have the same content
 	}
 	if *slot != nil {
 		return fmt.Errorf("%s and %s have the same offset in the same directory: remove one of them", (*slot).Name, one.name)
@@ -117,6 +121,31 @@ func checkCompanions(inputs []*input) error {
 			return fmt.Errorf("%s: it lacks a .keys or .headers file that %s has. If the sink is still uploading, repeat the "+
 				"command later. If its settings have changed, import the older and the newer files with separate commands",
 				in.name, before.name)
+		}
+	}
+	return nil
+}
+
+// checkOmitted fails if the arguments leave out the keys or headers of the first or the last file, as *.json.gz may.
+func (j *job) checkOmitted(ctx context.Context) error {
+	names := newSinkNames()
+	for _, in := range []*input{j.inputs[0], j.inputs[len(j.inputs)-1]} {
+		parts := names.pattern.FindStringSubmatch(filepath.Base(in.name))
+		pattern, argument := strings.TrimSuffix(in.name, parts[4]+parts[5])+".*", j.arguments[in.argument]
+		argument, options, hasOptions := strings.Cut(argument, "?")
+		if argument != in.name && !strings.ContainsAny(argument, "*[") && (in.remote() || !hasOptions) {
+			continue // a whole directory
+		}
+		if in.remote() && hasOptions {
+			pattern += "?" + options
+		}
+		beside, _, _ := j.finder.Find(ctx, pattern) // the right to read an object need not include listing
+		for _, f := range beside {
+			parts := names.pattern.FindStringSubmatch(filepath.Base(f.Name))
+			if parts != nil && (parts[4] == ".keys" && in.sink.keys == nil || parts[4] == ".headers" && in.sink.headers == nil) {
+				return fmt.Errorf("the arguments leave out %s, which belongs to %s: name the directory instead, or pass --force "+
+					"to import the records without such files", f.Name, in.name)
+			}
 		}
 	}
 	return nil

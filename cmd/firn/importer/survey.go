@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"runtime"
 	"slices"
@@ -38,29 +39,17 @@ func (s *survey) add(timestamp time.Time, partition int32) {
 	}
 }
 
-// survey checks the first rows, and decides the layout. sizing is true if the partitions that the rows name decide
-// those of a new topic.
-func (j *job) survey(ctx context.Context, sizing bool) (survey, error) {
+// survey checks the first rows, and decides the layout.
+func (j *job) survey(ctx context.Context) (survey, error) {
 	found := survey{partition: records.AnyPartition}
-	var first, others []*input
-	left := map[bool]int{false: surveyedFiles, true: surveyedObjects}
+	first, others := j.chooseSample()
 	for _, in := range j.inputs {
-		switch {
-		case in.twin != nil, in.start.done && (in.remote() || in.format != rowfile.CSV && in.format != ""):
-		case in.start.done, in.stream != nil:
-			first = append(first, in) // so that CSV columns keep their types from run to run
-		case left[in.remote()] > 0 && in.size() > 0:
-			first = append(first, in)
-			left[in.remote()]--
-		default:
-			others = append(others, in)
-		}
 		if in.sink != nil && !j.repartition && j.partition == "" {
 			found.partition = max(found.partition, in.sink.partition)
 		}
 	}
 	err := j.surveyInputs(ctx, first, false, &found)
-	switch sizing = sizing && found.partition != records.AnyPartition; {
+	switch sizing := j.sizing && found.partition != records.AnyPartition; {
 	case err != nil:
 	case sizing && j.found == dumpLayout: // any row may be the first of its partition
 		files := slices.DeleteFunc(j.pending(), func(in *input) bool { return in.stream != nil })
@@ -72,6 +61,35 @@ func (j *job) survey(ctx context.Context, sizing bool) (survey, error) {
 		err = j.surveyInputs(ctx, slices.DeleteFunc(others, (*input).remote), false, &found)
 	}
 	return found, err
+}
+
+// chooseSample divides the inputs that the survey may need into those that it always reads and the others.
+func (j *job) chooseSample() (first, others []*input) {
+	left, pending := map[bool]int{false: surveyedFiles, true: surveyedObjects}, len(j.pending()) > 0
+	finishedObjects := 0
+	for _, in := range j.inputs {
+		switch {
+		case in.twin != nil:
+		case in.start.done && in.remote():
+			// Finished files are read so that CSV columns keep their types, and dumps their topic, from run to run.
+			if pending && (in.format == rowfile.CSV && finishedObjects < surveyedObjects ||
+				j.found == dumpLayout && finishedObjects == 0) {
+				first, finishedObjects = append(first, in), finishedObjects+1
+			}
+		case in.start.done:
+			if in.format == rowfile.CSV || in.format == "" || j.found == dumpLayout && len(first) == 0 {
+				first = append(first, in)
+			}
+		case in.stream != nil:
+			first = append(first, in)
+		case left[in.remote()] > 0 && in.size() > 0:
+			first = append(first, in)
+			left[in.remote()]--
+		default:
+			others = append(others, in)
+		}
+	}
+	return first, others
 }
 
 // surveyInputs reads several inputs at a time: their first rows, or all if whole is true.
@@ -129,10 +147,16 @@ func (j *job) surveyRows(ctx context.Context, in *input, whole bool, found *surv
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	if found.hasRows = err == nil; err != nil || in.start.done {
+	switch found.hasRows = err == nil; {
+	case err != nil:
 		return err
-	}
-	if !whole {
+	case in.start.done && !in.reader.Dump:
+		return nil
+	case in.start.done:
+		return in.reader.Decode(piece, func(row *rowfile.Row) error { return j.checkDumpTopic(in, row) })
+	case in.stream != nil && in.reader.Dump && j.sizing && !j.repartition && !piece.EndsText():
+		return errors.New("--create cannot know how many partitions a piped dump needs: pass -p, or save it to a file")
+	case !whole:
 		return j.surveyFirstRows(in, piece, found)
 	}
 	m := j.mapping
@@ -157,28 +181,19 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 		record    kgo.Record
 		good      int
 		fault     error
-		example   []byte
-		present   = make([]bool, len(m.fields))
+		fields    fieldCheck
 	)
-	// A field taken from a directory name, such as day=1, counts as present even if it is null.
-	for i, field := range m.fields {
-		present[i] = !reader.Exported &&
-			slices.ContainsFunc(in.constants, func(c rowfile.Constant) bool { return c.Name == field })
-	}
 	alike := m.time == noField && m.partition == noField && (in.sink != nil || !reader.Exported)
 	err := reader.Decode(piece, func(row *rowfile.Row) error {
-		for i, field := range row.Fields {
-			present[i] = present[i] || field != nil
-		}
-		if example == nil && row.Err == nil {
-			example = row.Value
+		if fields.add(row); good == 0 && fault == nil {
+			in.head = rowSum(crc32.MakeTable(crc32.Castagnoli), row)
 		}
 		if err := m.apply(in, row, &record); err != nil {
 			fault = cmp.Or(fault, fmt.Errorf("%s %d: %w", reader.Unit(), row.Number, err))
 			return nil
 		}
 		good++
-		if found.add(record.Timestamp, record.Partition); alike && !slices.Contains(present, false) {
+		if found.add(record.Timestamp, record.Partition); alike && !slices.Contains(fields.present, false) {
 			return errEnough
 		}
 		return j.checkDumpTopic(in, row)
@@ -186,14 +201,46 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 	if err != nil && !errors.Is(err, errEnough) {
 		return err
 	}
-	// CSV is exempt from this check, because its header has already shown that the fields exist.
-	switch at := slices.Index(present, false); {
-	case j.force:
-	case at >= 0 && example != nil && reader.Format != rowfile.CSV:
-		return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
-			m.fields[at], example)
-	case good == 0:
-		return fmt.Errorf("none of the first rows can be imported; %w", fault)
+	if err := j.checkFields(in, &fields); err != nil || good > 0 || j.toleratesBadStart(in) {
+		return err
+	}
+	return fmt.Errorf("none of the first rows can be imported (--force continues anyway); %w", fault)
+}
+
+// toleratesBadStart reports whether the import continues if all first rows of an input are invalid. That usually means a
+// wrong flag, but a sink's file may well have a single row.
+func (j *job) toleratesBadStart(in *input) bool {
+	return j.force || in.sink != nil && in != j.inputs[0]
+}
+
+// fieldCheck notes which of the fields that flags name occur in some rows.
+type fieldCheck struct {
+	present []bool
+	example []byte
+}
+
+func (c *fieldCheck) add(row *rowfile.Row) {
+	if c.present == nil {
+		c.present = make([]bool, len(row.Fields))
+	}
+	for i, field := range row.Fields {
+		c.present[i] = c.present[i] || field != nil
+	}
+	if c.example == nil && row.Err == nil {
+		c.example = row.Value
+	}
+}
+
+// checkFields fails if the first rows of an input all lack a field. CSV is exempt, because its header has already shown
+// that the fields exist. A field taken from a directory name, such as day=1, counts as present even if it is null.
+func (j *job) checkFields(in *input, c *fieldCheck) error {
+	for i, present := range c.present {
+		isField := func(constant rowfile.Constant) bool { return constant.Name == j.mapping.fields[i] }
+		if !present && !j.force && c.example != nil && in.format != rowfile.CSV &&
+			(in.reader.Exported || !slices.ContainsFunc(in.constants, isField)) {
+			return fmt.Errorf("none of the first rows has a field %q (--force continues anyway); one is %.200s",
+				j.mapping.fields[i], c.example)
+		}
 	}
 	return nil
 }
