@@ -22,8 +22,8 @@ import (
 	"github.com/firnlog/firn/table/rowfile"
 )
 
-// The list of many files is most of the heap, which the garbage collector would let grow to twice its size. A soft limit
-// prevents that, unless GOMEMLIMIT sets another.
+// The list of many files is most of the heap, which the garbage collector would let grow to twice its size. A soft
+// limit prevents that, unless GOMEMLIMIT sets another.
 const (
 	manyFiles        = 20_000
 	heapBytes        = 96 << 20

@@ -18,7 +18,8 @@ const (
 	plainLayout   layout = "plain"
 	connectLayout layout = "connect"
 	dumpLayout    layout = "dump"
-	// keptPlainLayout is plain for files that have or may have another layout. Pages store it, so that later runs read alike.
+	// keptPlainLayout is plain for files that have or may have another layout. Pages store it, so that later runs
+	// read alike.
 	keptPlainLayout layout = "kept-plain"
 )
 

@@ -113,8 +113,8 @@ func (j *job) matchContent(index map[fingerprint]storedEntry) (unknown []*input)
 	return unknown
 }
 
-// findRenamed looks for repaired files that have another path now, as on another machine. Such a file is new, and begins
-// with the committed rows of a partial entry that no input has. The survey has read its first row.
+// findRenamed looks for repaired files that have another path now, as on another machine. Such a file is new, and
+// begins with the committed rows of a partial entry that no input has. The survey has read its first row.
 func (j *job) findRenamed(ctx context.Context, pages []*page) (found bool, err error) {
 	for _, g := range pages {
 		for _, e := range g.entries {

@@ -207,8 +207,8 @@ func (j *job) surveyFirstRows(in *input, piece *rowfile.Piece, found *survey) er
 	return fmt.Errorf("none of the first rows can be imported (--force continues anyway); %w", fault)
 }
 
-// toleratesBadStart reports whether the import continues if all first rows of an input are invalid. That usually means a
-// wrong flag, but a sink's file may well have a single row.
+// toleratesBadStart reports whether the import continues if all first rows of an input are invalid. That usually means
+// a wrong flag, but a sink's file may well have a single row.
 func (j *job) toleratesBadStart(in *input) bool {
 	return j.force || in.sink != nil && in != j.inputs[0]
 }
