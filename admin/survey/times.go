@@ -29,6 +29,10 @@ func (b *Broker) addTimes(ctx context.Context, told *Log, tp kafka.TopicPartitio
 	}
 	if first, ok := b.options.Replicas.TimestampAt(tp, told.LocalStart); ok && told.Newest >= 0 {
 		told.LocalFrom = max(first, -1)
+	} else if told.Newest >= 0 { // compaction can leave a long run of markers before the first record
+		if first, found, err := log.OffsetForTimestamp(0, log.HighWatermark()); found && err == nil {
+			told.LocalFrom = first.Timestamp
+		}
 	}
 	if told.LocalStart <= told.Start {
 		told.Oldest = told.LocalFrom

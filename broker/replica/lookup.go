@@ -29,8 +29,8 @@ func (m *Manager) Bounds(tp kafka.TopicPartition) (start, highWatermark int64, o
 const maxMarkers = 64
 
 // TimestampAt estimates the timestamp of the record at offset, in Unix milliseconds, from the header of its batch. If
-// that batch is only in the bucket, it uses the first local batch instead. It skips transaction markers, unless no
-// record follows. ok is false if no committed batch can be read.
+// that batch is only in the bucket, it uses the first local batch instead. It skips transaction markers. If no
+// record follows them, it returns the time of the last append. ok is false if no committed record can be found.
 func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp int64, ok bool) {
 	log, found := m.log(tp)
 	if !found {
@@ -38,19 +38,25 @@ func (m *Manager) TimestampAt(tp kafka.TopicPartition, offset int64) (timestamp 
 	}
 	var header [record.HeaderSize]byte
 	batch := record.Batch(header[:])
-	for range maxMarkers + 1 {
-		if !readHeader(log, offset, batch) {
-			break
-		}
-		timestamp, ok = batch.BaseTimestamp(), true
-		if batch.TimestampType() == record.LogAppendTime || batch.HasDeleteHorizon() {
-			timestamp = batch.MaxTimestamp() // in such a batch, the base timestamp is not the first record's timestamp
-		}
-		if offset = batch.NextOffset(); !batch.IsControl() {
-			break
+	for markers := range maxMarkers + 1 {
+		switch found := readHeader(log, offset, batch); {
+		case !found && markers == 0:
+			return 0, false
+		case !found: // the marker of an import may be years old, but its reader is not behind
+			timestamp = batch.MaxTimestamp()
+			for _, segment := range log.Segments() {
+				timestamp = max(timestamp, segment.LastAppendedAt)
+			}
+			return timestamp, true
+		case batch.IsControl():
+			offset = batch.NextOffset()
+		case batch.TimestampType() == record.LogAppendTime || batch.HasDeleteHorizon():
+			return batch.MaxTimestamp(), true // in such a batch, the base timestamp is not the first record's timestamp
+		default:
+			return batch.BaseTimestamp(), true
 		}
 	}
-	return timestamp, ok
+	return 0, false
 }
 
 // readHeader reads the header of the first committed local batch that ends after offset.

@@ -16,8 +16,12 @@ const oldestMarkerTimestamp = 0
 func (l *Log) MarkerTimestamp(producerID int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if active := l.active(); active.state.Size > 0 && active.state.MaxTimestamp < 0 {
+	switch state := &l.active().state; {
+	case state.Size == 0 || state.FirstTimestamp >= 0:
+	case state.MaxTimestamp < 0:
 		return record.NoTimestamp // the segment must still expire by its append time
+	default:
+		return l.NowMs() // only the marker keeps the records without timestamps from expiring with the old ones
 	}
 	if p := l.producers.producers[producerID]; p != nil && p.count > 0 {
 		return p.batches[p.count-1].timestamp

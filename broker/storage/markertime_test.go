@@ -62,3 +62,17 @@ func TestMarkerTimestampOfAnEmptyLogDoesNotExpireRecordsWithoutTimestamps(t *tes
 		t.Errorf("the record is not in a segment without timestamps: %+v", segments)
 	}
 }
+
+func TestMarkerTimestampKeepsRecordsWithoutTimestampsBesideOldOnes(t *testing.T) {
+	m, l := newDisk().open(t, Config{})
+	defer closeManager(t, m)
+	appendBatch(t, l, batchOf(1, 1000), 0, 2*backdatedMs)
+	appendBatch(t, l, batchOf(1, record.NoTimestamp), 0, 2*backdatedMs)
+	if segments := l.Segments(); len(segments) != 2 {
+		t.Errorf("the record shares a segment with an old one: %+v", segments)
+	}
+	appendBatch(t, l, batchOf(1, 1000), 0, 2*backdatedMs)
+	if before := l.NowMs(); l.MarkerTimestamp(7) < before || l.MarkerTimestamp(7) == 1000 {
+		t.Errorf("a marker gets the time %d", l.MarkerTimestamp(7))
+	}
+}

@@ -8,6 +8,9 @@ import (
 	"github.com/firnlog/firn/internal/vfs"
 )
 
+// backdatedMs is how much older than its first append a segment's timestamps must be to count as history.
+const backdatedMs = 10 * 60 * 1000
+
 // pendingRun describes the batches collected so far for one write to the active segment.
 type pendingRun struct {
 	size           int64
@@ -24,11 +27,13 @@ func (l *Log) shouldRoll(pending pendingRun, next noted, now int64) bool {
 	if size == 0 {
 		return false
 	}
+	firstAppendedAt := active.state.FirstAppendedAt
 	if active.state.Size == 0 {
-		first = pending.firstTimestamp
+		first, firstAppendedAt = pending.firstTimestamp, now
 	}
-	if first == oldestMarkerTimestamp && active.state.MaxTimestamp <= first && next.maxTimestamp < 0 {
-		return true // a batch without timestamps would expire at once, together with such a marker
+	if next.maxTimestamp < 0 && !next.control && first >= 0 &&
+		max(first, active.state.MaxTimestamp) <= max(firstAppendedAt-backdatedMs, oldestMarkerTimestamp) {
+		return true // a batch without timestamps would expire together with imported history
 	}
 	if l.config.Linked {
 		first = -1

@@ -126,6 +126,23 @@ func TestRemovalIsNotPromisedWhereMarkersKeepRecords(t *testing.T) {
 	}
 }
 
+// A lookup by time skips both the markers and the record without a timestamp.
+func TestRemovalByTimeStopsAtARecordWithoutATimestampBetweenTransactions(t *testing.T) {
+	t.Parallel()
+	r := newWindowRig(t, feature.ImportMarkerTimes, "")
+	old := fmt.Sprint("produce t --transactional-id x --timestamp ", time.Now().Add(-240*time.Hour).UnixMilli())
+	r.ok(t, "a\n", old)
+	r.await("the marker", func() bool {
+		ends, err := r.admin.ListEndOffsets(t.Context(), "t")
+		return err == nil && ends["t"][0].Offset == 2
+	})
+	r.ok(t, `{"value":"untimed","timestamp":-1}`+"\n", "produce t -f json")
+	r.ok(t, strings.Repeat("b\n", 100), old)
+	if said := firn(t, "", r.args("topic trim t --before @-1d")...).err; !strings.Contains(said, "offset 2 of partition 0 has no timestamp") {
+		t.Error(said)
+	}
+}
+
 func TestRemovalOffersAnUndoForATopicThatIsTieredByDefault(t *testing.T) {
 	t.Parallel()
 	s := startWithAges(t, "firn.remote.storage.default=true")

@@ -178,12 +178,16 @@ const (
 	markerBytes = 78
 )
 
-// Backdated reports whether an item's largest timestamp may be that of a marker much newer than its records: it is not
-// older than the appends, and either some records are, or the item has the size of nothing but markers. Live data and
-// history without transactions fail this test, so showing their times needs no request.
+// Backdated reports whether an item's largest timestamp may be that of a marker much newer than its records. Either
+// some records are older than the appends and that timestamp is nearer to the appends than to them, or it is not older
+// than the appends and the item has the size of nothing but markers. A new replica or a recovery makes the appends seem
+// later than a marker. Live data and most history without transactions fail this test, and need no request.
 func Backdated(s command.Summary) bool {
 	appended := s.FirstAppendedAt - liveMs
-	return s.MaxTimestamp >= max(appended, 0) && (s.MinTimestamp < appended || SizedLikeMarkers(s))
+	if s.MaxTimestamp >= max(appended, 0) {
+		return s.MinTimestamp < appended || SizedLikeMarkers(s)
+	}
+	return s.MinTimestamp >= 0 && s.MaxTimestamp-s.MinTimestamp > appended-s.MaxTimestamp && s.MinTimestamp < appended
 }
 
 // SizedLikeMarkers reports whether an item may have nothing but transaction markers.

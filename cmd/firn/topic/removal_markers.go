@@ -46,6 +46,6 @@ func isFuture(ms int64) bool { return ms > time.Now().Add(time.Minute).UnixMilli
 // trimAdvice says how to remove the expired records that transaction markers keep.
 func trimAdvice(topic string, limit limits) string {
 	before := time.UnixMilli(time.Now().UnixMilli() - limit.ms).UTC().Format(time.RFC3339)
-	return fmt.Sprintf("retention keeps the records after such a marker until the marker is that old too; to remove "+
-		"them now, run `firn topic trim %s --before @%s`", topic, before)
+	return fmt.Sprintf("retention keeps the records in and after the segment of such a marker until the marker is "+
+		"that old too; to remove them now, run `firn topic trim %s --before @%s`", topic, before)
 }
