@@ -58,6 +58,11 @@ func (s Search) timestampOf(place Place) int64 {
 
 // First finds the first record whose timestamp is at least timestamp.
 func (s Search) First(timestamp int64) (found TimestampOffset, ok bool, err error) {
+	return s.first(timestamp, false)
+}
+
+// first implements First. If wholeBatch is true, the record's whole batch must be below UpTo.
+func (s Search) first(timestamp int64, wholeBatch bool) (found TimestampOffset, ok bool, err error) {
 	seen := s.Scanned.older(timestamp, s.From)
 	if seen.end >= s.UpTo {
 		return found, false, nil
@@ -79,7 +84,7 @@ func (s Search) First(timestamp int64) (found TimestampOffset, ok bool, err erro
 		largest := s.timestampOf(place)
 		if largest >= timestamp {
 			if found, ok, err = s.firstInBatch(timestamp); ok || err != nil {
-				return found, ok && found.Offset < s.UpTo, err
+				return found, ok && found.Offset < s.UpTo && (!wholeBatch || place.NextOffset <= s.UpTo), err
 			}
 			largest = timestamp - 1
 		}
@@ -120,7 +125,7 @@ func (s Search) Largest(bound int64) (found TimestampOffset, ok bool, err error)
 		if guess <= best.largest || best.end >= s.UpTo {
 			break
 		}
-		if found, ok, err = s.First(guess); err != nil {
+		if found, ok, err = s.first(guess, true); err != nil {
 			return found, false, err
 		} else if ok {
 			best = peak{stretch{s.From, found.Offset + 1, found.Timestamp}, found.Offset, true}
