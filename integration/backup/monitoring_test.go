@@ -204,6 +204,8 @@ func TestHealthSaysThatTheBackupNeedsItsFeatureLevel(t *testing.T) {
 		c.BeginAt(9, 1)
 		c.ExpectHealth(1, "backup_needs_level", "feature_level")
 		c.RaiseLevel(10)
+		c.ExpectHealth(1, "feature_level")
+		c.RaiseLevel(testbed.NewestLevel)
 		c.ExpectHealth(1)
 	})
 }
