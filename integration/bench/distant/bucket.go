@@ -10,6 +10,7 @@ type object struct {
 	key    string
 	parts  [][]byte
 	size   int64
+	etag   string
 	upload string // the metadata by which firn recognizes its multipart upload
 }
 

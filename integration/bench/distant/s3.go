@@ -60,6 +60,11 @@ func (s *Server) execute(reply http.Header, from *http.Request, body []byte) res
 	return failure(http.StatusNotImplemented, "NotImplemented")
 }
 
+func (s *Server) nextETag() string {
+	s.serial++
+	return fmt.Sprint("v", s.serial)
+}
+
 func (s *Server) object(r request) response {
 	objects := s.buckets[r.bucket]
 	o := objects.get(r.key)
@@ -67,14 +72,16 @@ func (s *Server) object(r request) response {
 	case r.Method == http.MethodPut && o != nil && r.Header.Get("If-None-Match") == "*":
 		return failure(http.StatusPreconditionFailed, "PreconditionFailed")
 	case r.Method == http.MethodPut:
-		s.buckets[r.bucket] = objects.with(&object{key: r.key, parts: [][]byte{r.body}, size: int64(len(r.body))})
+		o = &object{key: r.key, parts: [][]byte{r.body}, size: int64(len(r.body)), etag: s.nextETag()}
+		s.buckets[r.bucket] = objects.with(o)
 		return response{status: http.StatusOK}
 	case r.Method == http.MethodDelete:
 		s.buckets[r.bucket] = objects.without(r.key)
 		return response{status: http.StatusNoContent}
 	case o == nil:
 		return failure(http.StatusNotFound, "NoSuchKey")
-	case r.Header.Get("Range") == "":
+	}
+	if r.reply.Set("Etag", `"`+o.etag+`"`); r.Header.Get("Range") == "" {
 		r.reply.Set(uploadHeader, o.upload)
 		return response{status: http.StatusOK, body: o.parts}
 	}
@@ -103,7 +110,8 @@ func (s *Server) list(r request) response {
 	page, more := s.buckets[r.bucket].list(r.query.Get("prefix"), cmp.Or(token, r.query.Get("start-after")), most)
 	var text []byte
 	for _, o := range page {
-		text = fmt.Appendf(text, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", url.QueryEscape(o.key), o.size)
+		text = fmt.Appendf(text, "<Contents><Key>%s</Key><Size>%d</Size><ETag>%q</ETag></Contents>",
+			url.QueryEscape(o.key), o.size, o.etag)
 	}
 	if more {
 		text = fmt.Appendf(text, "<NextContinuationToken>%s</NextContinuationToken>", url.QueryEscape(page[most-1].key))
@@ -152,7 +160,7 @@ func (s *Server) multipart(r request) response {
 	if xml.Unmarshal(r.body, &wanted) != nil {
 		return failure(http.StatusBadRequest, "MalformedXML")
 	}
-	o := &object{key: r.key, upload: u.name}
+	o := &object{key: r.key, upload: u.name, etag: s.nextETag()}
 	for _, part := range wanted.Part {
 		data, found := u.parts[part.PartNumber]
 		if !found {

@@ -46,7 +46,7 @@ type Server struct {
 	mu      sync.Mutex // guards the fields below
 	buckets map[string]bucket
 	uploads map[string]*upload
-	serial  int // of the last multipart upload
+	serial  int // of the last multipart upload or ETag
 }
 
 // NewServer returns an empty server whose delays are on.
