@@ -40,8 +40,7 @@ type plan struct {
 	seed          uint64
 	with, without []string
 	overlay       bool
-	minimal       bool   // only the parts of every run, and those in with
-	scratch       string // a real directory, whose name must not affect the run
+	minimal       bool // only the parts of every run, and those in with
 }
 
 func (p plan) validate() error {

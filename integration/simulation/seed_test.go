@@ -34,9 +34,6 @@ func TestSeed(t *testing.T) {
 	if p.minimal = *minimalFlag; !given("seed") {
 		p.minimal, p.with = true, append(p.with, "tiered-storage", "kill")
 	}
-	if p.scratch = filepath.Dir(*resultFlag); *resultFlag == "" { // the runner removes it after a failure, too
-		p.scratch = t.TempDir()
-	}
 	if err := p.validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -50,6 +47,13 @@ func TestSeed(t *testing.T) {
 	}
 	cryptotest.SetGlobalRandom(t, p.seed)
 	trace, log := create(t, *traceFlag), create(t, *logFlag)
+	// Workloads keep real files in the working directory, whose name the overlay makes constant.
+	if *resultFlag == "" {
+		t.Chdir(t.TempDir())
+	} else { // the runner removes that directory after a failure, too
+		t.Chdir(filepath.Dir(*resultFlag))
+		*resultFlag = filepath.Base(*resultFlag)
+	}
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(p, newTrace(trace, log))
 		// A failed cluster may be unable to stop, and the bubble would then panic. So the process ends here.

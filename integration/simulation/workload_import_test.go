@@ -10,10 +10,8 @@ import (
 	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -142,9 +140,7 @@ func (j *importJob) addFile(a *actor) {
 	for row := range f.rows {
 		text = fmt.Appendf(text, "{\"id\":%q}\n", f.key(row))
 	}
-	path := filepath.Join(a.plan.scratch, f.name)
-	a.must("write "+f.name, os.WriteFile(path, text, 0o644))
-	a.must("date "+f.name, os.Chtimes(path, f.first, f.first)) // the command sends that time to the brokers
+	a.must("write "+f.name, os.WriteFile(f.name, text, 0o644))
 	j.files = append(j.files, f)
 }
 
@@ -158,7 +154,7 @@ func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) erro
 		"--no-progress", "--batch-size", "1000", "--transaction-size", oneOf(a.random, "1", "1000000"),
 	}
 	for _, f := range files {
-		arguments = append(arguments, filepath.Join(a.plan.scratch, f.name))
+		arguments = append(arguments, f.name)
 	}
 	var output bytes.Buffer
 	command, begun := importer.Command(), time.Now()
@@ -191,8 +187,7 @@ func (j *importJob) run(ctx context.Context, a *actor, files []*importFile) erro
 			files[i].done = begun
 		}
 	}
-	a.tracef("imported %s and %d more files: %+v, %s", files[0].name, len(files)-1, result.Files,
-		strings.ReplaceAll(fmt.Sprint(err), a.plan.scratch, ""))
+	a.tracef("imported %s and %d more files: %+v, %v", files[0].name, len(files)-1, result.Files, err)
 	return err
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ func (j *job) nameRun() string {
 // whose id all runs with this topic and --id share, so that of two runs that start at once, one has to start again and
 // sees the other's pages. reader is a client without a transactional id.
 func (j *job) claim(ctx context.Context, reader *producer) (*producer, error) {
-	random := mathrand.New(mathrand.NewPCG(uint64(time.Now().UnixNano()), uint64(os.Getpid())))
+	random := mathrand.New(mathrand.NewPCG(uint64(time.Now().UnixNano()), 0))
 	for attempt, spread := 1, 2; ; attempt, spread = attempt+1, min(2*spread, maxClaimSpread) {
 		began := time.Now()
 		p, err := j.claimOnce(ctx, reader)
