@@ -309,7 +309,7 @@ var imports = []importRow{
 	},
 	{
 		packages: "cmd/firn/export/...",
-		may: "cluster/tables cmd/firn/cli cmd/firn/consume admin/view " +
+		may: "cluster/tables cmd/firn/cli cmd/firn/consume cmd/firn/httpapi admin/view " +
 			"table/... tiering/bulk tiering/checkpoint tiering/erase/keylist tiering/objectstore tiering/objectstore/open",
 		testsMay: ". firntest",
 		never:    pebbleAndRaft + " " + buckets + " github.com/parquet-go",

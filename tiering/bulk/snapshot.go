@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -29,6 +30,8 @@ type Snapshot struct {
 	// Damaged lists the unreadable checkpoints and segment tails that were skipped, with the reasons.
 	Damaged    []string
 	Partitions []Partition // sorted by partition number
+	// Compacted is true if the topic's cleanup.policy includes compact. Only FromBucket sets it.
+	Compacted bool
 }
 
 // Partition describes a partition's remote offsets, [Start, End).
@@ -95,6 +98,9 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	snapshot := &Snapshot{
 		ClusterID: plan.Cluster, Topic: found.Name, TopicID: found.ID, Origins: found.Origins,
 		WrittenAt: plan.Checkpoint.WrittenAt, Damaged: plan.Damaged,
+	}
+	if config, err := settings.ResolveTopic(found.Configs, plan.Layers().Lookup); err == nil {
+		snapshot.Compacted = config.CleanupCompact
 	}
 	for i := range found.Partitions {
 		from := &found.Partitions[i]

@@ -131,6 +131,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	for _, note := range reading.notes {
 		fmt.Fprintf(notes, "firn: %s\n", note)
 	}
+	warn(notes, c.bucketWarning(ctx, source.snapshot, wanted))
 	c.configure(reading, cmd, output)
 	reader := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
 	index := func(partition int32) records.TimeIndex { return reader.TimeIndex(partition) }

@@ -47,6 +47,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	for _, note := range reading.notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", note)
 	}
+	c.warnOfCompaction(cmd.ErrOrStderr(), admin, cli.SortedKeys(spans))
 	c.configure(reading, cmd, output)
 	if err := reading.findSkipsAtLeaders(admin); err != nil || reading.Finished() {
 		return err

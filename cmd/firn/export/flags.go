@@ -103,9 +103,13 @@ func (f *flags) addPlanFlags() {
 	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
 	set.BoolVar(&f.binary, "binary", false, "the same as --bytes binary")
 	set.Var(&f.splitBytes, "split-size", "size of a split, as stored in the log (default up to 256MiB)")
-	set.DurationVar(&f.lease, "lease", consume.DefaultPinLease,
-		"maximum time for which a plan's objects are pinned; committing the plan releases them")
+	f.addLeaseFlag()
 	f.cmd.ValidArgsFunction = cli.CompleteTopics(f.brokers, 1)
+}
+
+func (f *flags) addLeaseFlag() {
+	f.cmd.Flags().DurationVar(&f.lease, "lease", consume.DefaultPinLease,
+		"how long the objects to read stay pinned without progress; finishing releases them")
 }
 
 func (f *flags) addWorkFlags() {
@@ -140,6 +144,8 @@ func (f *flags) check() error {
 		return errors.New("--no-broker requires the object store: --from-bucket URL")
 	case f.noBroker && slices.ContainsFunc([]string{"brokers", "http", "lease"}, f.changed):
 		return errors.New("--no-broker cannot be combined with --brokers, --http or --lease")
+	case f.changed("lease") && f.lease <= 0:
+		return errors.New("--lease must be positive")
 	case f.changed("jobs") && (f.jobs < 1 || f.jobs > maxJobs):
 		return fmt.Errorf("--jobs must be between 1 and %d", maxJobs)
 	case f.jobs == 0:
@@ -160,8 +166,6 @@ func (f *flags) checkPlan() error {
 		return errors.New("--every must be at least 1s")
 	case f.to == "" && f.catalog == "":
 		return errors.New("--to is missing: specify a directory, or s3://BUCKET/PREFIX")
-	case f.lease <= 0:
-		return errors.New("--lease must be positive")
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
 	}

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/table/export"
 	"github.com/firnlog/firn/tiering/objectstore/open"
 )
@@ -40,6 +42,7 @@ func (s *session) takePin(from map[int32]int64) error {
 	if err := s.flags.server.Send(context.WithoutCancel(s.ctx), path, request, &s.pin); err != nil {
 		return s.doWithoutBucket(err)
 	}
+	s.renewAt = time.Now().Add(s.renewalInterval())
 	if err := s.usePin(); err != nil {
 		s.Release()
 		return s.doWithoutBucket(err)
@@ -67,6 +70,7 @@ func (s *session) Resume(ctx context.Context, plan *export.Plan) error {
 			"was deleted, abandon the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
 	}
 	s.source.Window = plan.Layout.Window
+	s.warnOfCompaction()
 	if err := s.checkOwner(ctx); err != nil || s.client == nil {
 		return err
 	}
@@ -136,7 +140,7 @@ func (s *session) Release() {
 	if err == nil {
 		err = s.flags.server.Delete(ctx, view.PathPins+"/"+s.pin.ID, &view.PinStatus{})
 	}
-	if s.pin = nil; err != nil {
+	if s.pin, s.renewAt = nil, (time.Time{}); err != nil && !errors.As(err, new(httpapi.NotFoundError)) {
 		s.note("failed to release the pin, which expires with its lease: %s", cli.ErrorLine(ctx, err))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -70,6 +71,7 @@ func (s *session) Complete(ctx context.Context, last *export.Plan, request *expo
 		s.note("continuing with the time window of the first run: %s", s.source.Window)
 	}
 	s.continued = true
+	s.warnOfCompaction()
 	if request.Wanted, err = s.wanted(); err != nil {
 		return err
 	}
@@ -84,6 +86,28 @@ func (s *session) Complete(ctx context.Context, last *export.Plan, request *expo
 		}
 	}
 	return s.takePin(from)
+}
+
+// compactionWarning returns a warning if a read of a compacted topic ends in the past, and otherwise "".
+func (s *session) compactionWarning(window records.Window) string {
+	switch {
+	case s.client == nil:
+		return consume.CheckpointWarning(s.snapshot)
+	case consume.EndsInThePast(s.flags.offsets, window, time.Now()):
+		return consume.CompactionWarning(s.client, s.topic)
+	}
+	return ""
+}
+
+// warnOfCompaction prints compactionWarning, once for each command.
+func (s *session) warnOfCompaction() {
+	if s.compactionChecked {
+		return
+	}
+	s.compactionChecked = true
+	if warning := s.compactionWarning(s.source.Window); warning != "" {
+		s.note("%s", warning)
+	}
 }
 
 // wanted resolves -o, -p and the time window to offset ranges, using the partitions' current offsets.

@@ -1,16 +1,21 @@
 package export
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/export"
+	"github.com/firnlog/firn/table/spill"
 )
 
 // SourceFlags are the export's flags for choosing a source and offsets, for reuse by other commands.
@@ -23,7 +28,8 @@ type SourceFlags struct {
 func AddSourceFlags(cmd *cobra.Command) *SourceFlags {
 	f := newFlags(cmd)
 	f.addSourceFlags()
-	f.lease = consume.DefaultPinLease
+	f.addLeaseFlag()
+	cmd.Flags().StringVar(&f.scratch, "scratch", "", "`DIR` for temporary files (default $TMPDIR)")
 	cmd.Flags().StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp)
 	cmd.Flags().Int32SliceVarP(&f.partitions, "partitions", "p", nil, "read only these partitions")
 	cmd.ValidArgsFunction = cli.CompleteTopics(f.brokers, 1)
@@ -75,10 +81,41 @@ func (r *Reader) Wanted(window records.Window) ([]export.Wanted, error) {
 }
 
 // Prepare tries to pin the topic's remote segments, starting at each partition's offset in from, unless --no-broker or
-// --from-brokers is set. It also sets the time window; reads may skip records outside it.
+// --from-brokers is set. It also sets the time window; reads may skip records outside it. It releases any
+// earlier pin, and must not be called during a read.
 func (r *Reader) Prepare(window records.Window, from map[int32]int64) error {
+	r.session.Release()
 	r.session.source.Window = window
 	return r.session.takePin(from)
+}
+
+// RenewPin renews the pin if a quarter of --lease has passed since the last renewal, and otherwise returns at once. Its
+// only error is ErrPinExpired, after which Prepare takes a new pin. Other failures are warnings, and a later call tries
+// again. It may be called during reads, but not concurrently with itself, Prepare or Close.
+func (r *Reader) RenewPin() error { return r.session.renewPin(r.Ctx) }
+
+// CompactionWarning returns a warning if the topic is compacted and the read ends in the past, because of the window,
+// -o or --no-broker. Otherwise it returns "".
+func (r *Reader) CompactionWarning(window records.Window) string {
+	return r.session.compactionWarning(window)
+}
+
+// ScratchDir returns the directory for temporary files.
+func (r *Reader) ScratchDir() string { return cmp.Or(r.session.flags.scratch, os.TempDir()) }
+
+// CheckScratch returns an error unless ScratchDir is writable and has the given number of bytes free.
+func (r *Reader) CheckScratch(bytes int64) error {
+	probe := spill.File{FS: vfs.OS(), Dir: r.ScratchDir()}
+	defer probe.Close()
+	if _, err := probe.Write(nil); err != nil {
+		return err
+	}
+	space, err := probe.FS.Space(probe.Dir)
+	if err == nil && space.FreeBytes < bytes {
+		err = fmt.Errorf("%s has %s free, but temporary files need %s: choose another directory with --scratch", probe.Dir,
+			human.Bytes(space.FreeBytes), human.Bytes(bytes))
+	}
+	return err
 }
 
 // Close releases the pin and the connections.

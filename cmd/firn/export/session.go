@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -41,6 +42,11 @@ type session struct {
 	bucket     *objectstore.Store // nil until it is needed
 	pin        *view.Pin          // the pin of the uncommitted plan, or nil
 	continued  bool               // true after the first plan, so that --every does not repeat the note about -o
+
+	renewAt       time.Time // when the pin is next renewed; zero for a pin that another process took
+	renewalFailed bool      // true if the last renewal failed
+
+	compactionChecked bool // true if the warning about compaction is not needed, or not again
 
 	misfitsNoted bool // true once misfits have been reported; --every then warns only if there are new ones
 
@@ -95,7 +101,7 @@ func (s *session) explain(err error) error {
 
 func (s *session) openDestination() error {
 	s.FS, s.Scratch = vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
-	s.Runner, s.IsDead, s.Note, s.Watch = thisRunner(), isDead, s.note, s.watchProgress
+	s.Runner, s.IsDead, s.Note, s.Watch = thisRunner(), isDead, s.note, s.watchWriting
 	s.Compaction, s.Schemas, s.Overlap = s.compaction, s.schemas, objectstore.MaxRequests
 	if s.destination.catalog != "" {
 		return s.openTable()

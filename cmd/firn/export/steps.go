@@ -128,7 +128,7 @@ func (f *flags) withPlan(name string, do step) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{flags: f, ctx: f.cmd.Context()}
+	s := &session{flags: f, ctx: f.cmd.Context(), compactionChecked: true} // `firn export plan` has warned
 	defer s.close()
 	if s.destination, err = parseDestination(named.To, named.Catalog, named.Table); err != nil {
 		return nil, err

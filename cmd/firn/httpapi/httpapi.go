@@ -45,6 +45,11 @@ type DeniedError string
 
 func (e DeniedError) Error() string { return string(e) }
 
+// NotFoundError is the listener's message for a resource that does not exist.
+type NotFoundError string
+
+func (e NotFoundError) Error() string { return string(e) }
+
 // Client sends requests to one HTTP listener.
 type Client struct {
 	// Address is HOST:PORT, optionally with http:// or https://. Without a scheme, HTTPS is used if TLS is set.
@@ -234,6 +239,8 @@ func (c Client) rejection(a rawResponse) error {
 		return DeniedError(said.Error + "; to send your password or token without TLS, use --http http://" + a.address)
 	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
 		return DeniedError(said.Error)
+	case a.code == http.StatusNotFound:
+		return NotFoundError(said.Error)
 	}
 	return errors.New(said.Error)
 }
