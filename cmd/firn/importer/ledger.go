@@ -157,7 +157,7 @@ func (p *producer) writePositions(as identity, ledgers []*ledger) error {
 	}
 	return p.wait("write the position to group "+ledgers[0].group, func() error {
 		for _, err := range limit.Ordered(p.client.Ctx, limit.Window[groupOffsets]{Items: parallelCommits}, added, commit) {
-			if p.stalled.Reset(p.timeout); err != nil {
+			if p.alive(); err != nil {
 				return err
 			}
 		}

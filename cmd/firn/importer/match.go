@@ -216,7 +216,7 @@ func (j *job) checkLosses(p *producer, pages []*page) error {
 				if losses[i], err = a.findLoss(g.ledger, j.topic.partitions); err != nil {
 					return err
 				}
-				p.stalled.Reset(p.timeout)
+				p.alive()
 			}
 		}
 		return nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/table/rowfile"
 )
@@ -23,8 +26,6 @@ import (
 const (
 	// bufferBytes is the producer's buffer size. The largest row fits into it.
 	bufferBytes = rowfile.MaxRowBytes
-	// maxTransactionTimeout is the default of the brokers' transaction.max.timeout.ms.
-	maxTransactionTimeout = 15 * time.Minute
 	// explicitVersion is the last version of TxnOffsetCommit and EndTxn that keeps the producer epoch across transactions,
 	// and the highest that the import uses. kgo commits offsets only for group members, so the import sends these requests
 	// itself.
@@ -49,69 +50,93 @@ type producer struct {
 	topic     string
 	topicID   kadm.TopicID
 	timeout   time.Duration
-	stalled   *time.Timer // enforces --timeout; reset by each call to wait and each acknowledged batch
-	waiting   atomic.Bool // true while the import waits for the cluster rather than for input
+	recovery  *recovery
+	returned  time.Time     // when wait last returned
+	idle      time.Duration // the time that the caller has spent between transactions
+	stalled   *time.Timer   // enforces --timeout
+	lastAlive atomic.Pointer[time.Time]
+	waiting   atomic.Bool           // true while the import waits for the cluster rather than for input
+	dialError atomic.Pointer[error] // of the last connection attempt that failed since the last progress
 	unwatch   func()
 	failure   atomic.Pointer[error] // the error of the first record that failed
+	broken    error                 // why the open transaction cannot be committed
 	producing bool                  // kgo has a transaction open
-	written   marks                 // offset ranges of the records that the next commit builds on
+	window    window
+	written   marks // offset ranges of the records that the next commit builds on
 }
 
 // connect creates a client. If name is not empty, it initializes that transactional id, which fences its earlier
-// producer and aborts any transaction that it has left.
+// producer and aborts any transaction that it has left. After an outage it fails instead if that is another run's.
 func (j *job) connect(ctx context.Context, name string) (*producer, error) {
-	p := &producer{topic: j.topic.name, topicID: j.topic.id, identity: identity{name: name}, timeout: j.sending.Timeout}
+	p := &producer{topic: j.topic.name, topicID: j.topic.id, identity: identity{name: name}, timeout: j.sending.Timeout,
+		recovery: j.recovery, window: window{size: firstWindow}}
 	var options []kgo.Opt
 	if name != "" {
 		options = append(slices.Clip(j.clientOptions), kgo.ProducerBatchMaxBytes(j.topic.batchBytes),
 			kgo.TransactionalID(name), kgo.ConcurrentTransactionsBackoff(firstPause),
-			kgo.TransactionTimeout(p.transactionTimeout()))
+			kgo.TransactionTimeout(j.recovery.transactionTimeout))
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), explicitVersion)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), explicitVersion)
-	client, release, err := j.brokers.ConnectBeyond(ctx, append(options, kgo.MaxVersions(versions))...)
+	brokers, began := *j.brokers, time.Now()
+	brokers.UnreachableTimeout = 0 // --timeout decides
+	client, release, err := brokers.ConnectBeyond(ctx,
+		append(options, kgo.MaxVersions(versions), kgo.WithHooks(p, &j.recovery.throttle))...)
 	if err != nil {
+		if cli.ExitStatus(err) == cli.ExitFailed {
+			err = outageError{err, began}
+		}
 		return nil, err
 	}
 	defer release()
 	p.client = client
 	p.unwatch = cli.AfterInterruptGrace(ctx, func() { client.Cancel(ctx.Err()) })
-	p.stalled = time.AfterFunc(p.timeout, func() {
-		if p.waiting.Load() {
-			client.Cancel(fmt.Errorf("the cluster has not responded for %v; see the broker's log, or increase --timeout",
-				p.timeout))
-		}
-	})
+	p.stalled = time.AfterFunc(math.MaxInt64, p.checkStall)
 	if name == "" {
 		return p, nil
 	}
-	err = p.ask("begin a transaction of "+p.name, func() (err error) {
-		p.id, p.epoch, err = client.ProducerID(client.Ctx)
-		return err
-	})
-	if err != nil {
+	if err := p.takeID(); err != nil {
 		p.close()
 		return nil, err
 	}
 	return p, nil
 }
 
-func (p *producer) transactionTimeout() time.Duration {
-	return min(max(2*p.timeout, time.Minute), maxTransactionTimeout)
+func (p *producer) takeID() error {
+	r := p.recovery
+	if last, held := r.held[p.name]; held && r.retrying {
+		if err := p.checkHeld(last); err != nil {
+			return err
+		}
+		r.announce()
+	}
+	return p.ask("begin a transaction of "+p.name, func() (err error) {
+		if p.id, p.epoch, err = p.client.ProducerID(p.client.Ctx); err == nil {
+			r.held[p.name] = p.identity
+		}
+		return err
+	})
 }
 
 // fence takes over another transactional id. When it returns, the earlier producer's last transaction is complete, and
 // that producer can commit no other.
-func (p *producer) fence(name string) (taken identity, err error) {
+func (p *producer) fence(name string) (identity, error) { return p.initialize(identity{name, -1, -1}) }
+
+// initialize sends InitProducerId, and returns the new identity. After an error, it returns last.
+func (p *producer) initialize(last identity) (taken identity, err error) {
 	request := kmsg.NewPtrInitProducerIDRequest()
-	request.TransactionalID, request.TransactionTimeoutMillis = &name, int32(p.transactionTimeout().Milliseconds())
-	err = p.ask("begin a transaction of "+name, func() error {
+	request.TransactionalID, request.ProducerID, request.ProducerEpoch = &last.name, last.id, last.epoch
+	request.TransactionTimeoutMillis = int32(p.recovery.transactionTimeout.Milliseconds())
+	taken = last
+	err = p.ask("begin a transaction of "+last.name, func() error {
 		response, err := request.RequestWith(p.client.Ctx, p.client)
 		if err != nil {
 			return err
 		}
-		taken = identity{name, response.ProducerID, response.ProducerEpoch}
+		if response.ErrorCode == 0 {
+			taken = identity{last.name, response.ProducerID, response.ProducerEpoch}
+		}
 		return kerr.ErrorForCode(response.ErrorCode)
 	})
 	return taken, err
@@ -124,13 +149,18 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 		done()
 		return nil
 	}
-	return p.wait("send records", func() error {
-		if !p.producing {
-			if err := p.client.BeginTransaction(); err != nil {
-				return err
-			}
-			p.producing = true
+	if p.broken != nil {
+		return p.broken
+	}
+	p.broken = p.wait("send records", func() error {
+		if err := p.begin(); err != nil {
+			return err
 		}
+		var bytes int64
+		for i := range batch {
+			bytes += records.Size(&batch[i])
+		}
+		p.window.add(max(bytes, int64(len(batch))), time.Now())
 		left := len(batch) // needs no lock: kgo calls one promise at a time
 		promise := func(record *kgo.Record, err error) {
 			if err != nil {
@@ -141,7 +171,7 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 				l.noteSent(record)
 			}
 			if left--; left == 0 {
-				p.stalled.Reset(p.timeout)
+				p.alive()
 				done()
 			}
 		}
@@ -150,6 +180,31 @@ func (p *producer) produce(l *ledger, batch []kgo.Record, done func()) error {
 		}
 		return p.failed()
 	})
+	return p.broken
+}
+
+// begin opens a transaction, unless one is open. It first waits for the end of a throttle, which would otherwise count
+// against the transaction timeout.
+func (p *producer) begin() error {
+	if p.producing {
+		return nil
+	}
+	if left := time.Until(p.recovery.throttle.end()); left > 0 {
+		if err := retry.Sleep(p.client.Ctx, left); err != nil {
+			return err
+		}
+	}
+	err := p.client.BeginTransaction()
+	p.producing = err == nil
+	return err
+}
+
+// flush waits until all records are acknowledged.
+func (p *producer) flush() error {
+	if p.broken == nil {
+		p.broken = p.wait("send records", func() error { return cmp.Or(p.client.Flush(p.client.Ctx), p.failed()) })
+	}
+	return p.broken
 }
 
 func (p *producer) failed() error {
@@ -163,7 +218,8 @@ func (p *producer) failed() error {
 // until consumers can read the records.
 func (p *producer) commit(ledgers []*ledger, last bool) error {
 	ctx := p.client.Ctx
-	err := p.wait("send records", func() error { return cmp.Or(p.client.Flush(ctx), p.failed()) })
+	err := p.flush()
+	p.window.endRound(time.Now(), p.recovery.throttle.end())
 	if err == nil && len(ledgers) > 0 {
 		err = p.ask("find the records in the log", func() error { return cmp.Or(p.markSent(ledgers), p.checkMarks()) })
 	}
@@ -177,10 +233,13 @@ func (p *producer) commit(ledgers []*ledger, last bool) error {
 	case len(ledgers) > 0: // the transaction has only offsets, so kgo is unaware of it and cannot end it
 		err = p.ask("commit", func() error { return p.end(ctx, p.identity, kgo.TryCommit) })
 	}
-	if err != nil {
+	if p.broken = err; err != nil {
 		return err
 	}
 	for _, l := range ledgers {
+		// A Writer that only repeats its state may still be unable to produce.
+		repeated := !p.producing && l.next.State != "" && l.next.State == l.committed.State
+		p.recovery.progressed = p.recovery.progressed || !repeated
 		l.committed, l.marks, l.sent = l.next, l.nextMarks, nil
 		p.written = p.written.join(l.marks)
 	}
@@ -217,19 +276,61 @@ func (p *producer) close() {
 	p.stalled.Stop()
 }
 
+// alive restarts --timeout.
+func (p *producer) alive() {
+	p.lastAlive.Store(new(time.Now()))
+	p.dialError.Store(nil)
+	p.stalled.Reset(p.timeout)
+}
+
+// quietSince returns the time of the cluster's last progress. A throttle counts as progress until it ends.
+func (p *producer) quietSince() time.Time {
+	return later(*p.lastAlive.Load(), p.recovery.throttle.end())
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (p *producer) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err != nil {
+		p.dialError.Store(&err)
+	}
+}
+
+func (p *producer) checkStall() {
+	if !p.waiting.Load() {
+		return
+	}
+	if left := p.timeout - time.Since(p.quietSince()); left > 0 {
+		p.stalled.Reset(left)
+		return
+	}
+	cause := ""
+	if err := p.dialError.Load(); err != nil {
+		cause = fmt.Sprintf(" (%v)", *err)
+	}
+	p.client.Cancel(fmt.Errorf("the cluster has not responded for %v%s; see the broker's log, or increase --timeout",
+		p.timeout, cause))
+}
+
 // wait runs do, and cancels the client if the cluster makes no progress for --timeout.
 func (p *producer) wait(doing string, do func() error) error {
-	p.stalled.Reset(p.timeout)
+	if !p.producing && !p.returned.IsZero() {
+		p.idle += time.Since(p.returned)
+		p.recovery.progressed = p.recovery.progressed || p.idle > p.timeout // a failure now is another outage
+	}
+	p.alive()
 	p.waiting.Store(true)
 	defer p.waiting.Store(false)
 	err := do()
-	if errors.Is(err, context.Canceled) {
+	if p.returned = time.Now(); errors.Is(err, context.Canceled) {
 		err = cmp.Or(context.Cause(p.client.Ctx), err)
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", doing, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if err = fmt.Errorf("%s: %w", doing, err); isFenced(err) || isUnavailable(err) {
+		return outageError{err, p.quietSince()}
+	}
+	return err
 }
 
 // ask is like wait, but retries the request after retriable errors.

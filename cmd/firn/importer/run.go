@@ -31,6 +31,7 @@ type job struct {
 	progress      *cli.Progress
 	noted         map[string]bool
 	began         time.Time
+	recovery      *recovery
 
 	finder    *archive.Finder
 	arguments []string
@@ -55,7 +56,7 @@ func (j *job) run(ctx context.Context) (*imported, error) {
 			in.close()
 		}
 	}()
-	j.noted = map[string]bool{}
+	j.noted, j.recovery = map[string]bool{}, newRecovery(j.sending.Timeout)
 	j.addDirectoryFields(j.inputs)
 	p, err := j.start(ctx)
 	if err != nil {

@@ -41,6 +41,7 @@ type TargetOptions struct {
 func FindTarget(client *cli.Session, o TargetOptions) (_ *Target, err error) {
 	o.Sending.BufferBytes = bufferBytes
 	j := &job{request: &request{sending: o.Sending, force: o.Force}, brokers: o.Brokers, topic: target{name: o.Topic}}
+	j.recovery = newRecovery(j.sending.Timeout)
 	if j.clientOptions, err = j.sending.Options(); err != nil {
 		return nil, err
 	}
@@ -74,6 +75,29 @@ type Writer struct {
 
 	producer *producer
 	ledger   *ledger
+}
+
+// Write calls attempt with a Writer that resumes from the position committed under name, and fences earlier writers of
+// that name. If attempt returns an error of the Writer that an outage can explain, Write calls note once for that
+// outage, and attempt again with a new Writer. A commit that has failed may have taken effect, so attempt must resume
+// from the Writer's State. Write gives up when --timeout passes without progress, or another run has taken over.
+func (t *Target) Write(ctx context.Context, name string, note func(string), attempt func(*Writer) error) error {
+	var commits int64
+	t.job.recovery.retrying = false
+	return t.job.retryOutages(ctx, note, func() error {
+		w, err := t.Open(ctx, name)
+		if err != nil {
+			return err
+		}
+		defer w.Close()
+		if w.ledger.committed.row < commits {
+			return fmt.Errorf("group %s has lost the position that this run has committed, because it has expired, was "+
+				"deleted or was restored; the same command would send records again", w.Group)
+		}
+		err = attempt(w)
+		commits = w.ledger.committed.row
+		return err
+	})
 }
 
 // Open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
@@ -117,6 +141,21 @@ func (w *Writer) checkPosition(topic *target) error {
 func (w *Writer) Committed() (count int64, done bool) {
 	return w.ledger.committed.Records, w.ledger.committed.Done
 }
+
+// Ends returns, for each partition with committed records of any run, the offset after the last of them. Transaction
+// markers do not count.
+func (w *Writer) Ends() map[int32]int64 {
+	ends := make(map[int32]int64, len(w.ledger.marks))
+	for partition, m := range w.ledger.marks {
+		ends[partition] = m.end
+	}
+	return ends
+}
+
+// Room returns how many more bytes, as records.Size counts them, the open transaction should take. The last record may
+// exceed it. If it is not positive, the caller must commit before it produces more. Room may wait for acknowledgements
+// and then grow, so the caller asks again after each Produce. After a failure it is 0, and Commit returns the error.
+func (w *Writer) Room() int64 { return w.producer.room() }
 
 // Produce adds records to the transaction. It calls done once all are acknowledged, so that their memory can be reused.
 // If a record fails, done is not called.
