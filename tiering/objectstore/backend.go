@@ -48,6 +48,9 @@ type Traits struct {
 	MayListAll bool
 	// CreatesAtomically is true if PutIfAbsent is safe against concurrent writers.
 	CreatesAtomically bool
+	// BilledAfterDeletion returns for how long a new object is expected to be billed after its deletion, because of a
+	// minimum storage time. It may be nil.
+	BilledAfterDeletion func(key string, options PutOptions) time.Duration
 }
 
 // Connect creates the Backend that a URL names, without sending a request.

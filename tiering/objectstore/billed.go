@@ -16,22 +16,35 @@ func (m *Metrics) Billed() (writes, reads float64) {
 	return writes, reads
 }
 
+// BilledAfterDeletion returns the byte-seconds that minimum storage times add to the objects written so far.
+func (m *Metrics) BilledAfterDeletion() (byteSeconds float64) {
+	eachCount(m.minimumTime, func(_ string, count float64) { byteSeconds += count })
+	return byteSeconds
+}
+
 func byClass(requests prometheus.Collector) (writes, reads float64) {
+	eachCount(requests, func(kind string, count float64) {
+		begins := func(prefix string) bool { return strings.HasPrefix(kind, prefix) }
+		switch {
+		case begins("delete") || begins("abort"):
+		case slices.ContainsFunc([]string{"get", "head", "stat"}, begins):
+			reads += count
+		default:
+			writes += count
+		}
+	})
+	return writes, reads
+}
+
+// eachCount calls visit with the last label and the value of each counter.
+func eachCount(counters prometheus.Collector, visit func(label string, count float64)) {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(requests)
+	registry.MustRegister(counters)
 	families, _ := registry.Gather() // gathering counters cannot fail
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {
-			kind := metric.GetLabel()[1].GetValue() // label 0 is the bucket, and label 1 the request type
-			begins := func(prefix string) bool { return strings.HasPrefix(kind, prefix) }
-			switch {
-			case begins("delete") || begins("abort"):
-			case slices.ContainsFunc([]string{"get", "head", "stat"}, begins):
-				reads += metric.GetCounter().GetValue()
-			default:
-				writes += metric.GetCounter().GetValue()
-			}
+			labels := metric.GetLabel()
+			visit(labels[len(labels)-1].GetValue(), metric.GetCounter().GetValue())
 		}
 	}
-	return writes, reads
 }

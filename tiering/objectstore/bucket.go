@@ -56,8 +56,8 @@ type PutOptions struct {
 	Sent func(bytes int64)
 	// Segment is true for a remote segment. Only such objects get the storage class named in the store's URL.
 	Segment bool
-	// Lifetime is how long a segment object is expected to be kept. The storage class is not applied if its minimum billed
-	// storage duration is longer.
+	// Lifetime is how long a segment object is expected to be kept. It avoids a storage class whose minimum billed
+	// storage duration is longer, even if that is the bucket's default.
 	Lifetime time.Duration
 }
 

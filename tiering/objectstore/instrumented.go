@@ -12,6 +12,8 @@ type Instrumented struct {
 	bucket  Bucket
 	name    string // value of the bucket label
 	metrics *Metrics
+
+	billedAfterDeletion func(string, PutOptions) time.Duration // see Traits; may be nil
 }
 
 var _ Bucket = (*Instrumented)(nil)
@@ -44,7 +46,17 @@ func (i *Instrumented) Put(ctx context.Context, key string, body io.ReaderAt, si
 		carried = 0 // the number of bytes sent is unknown
 	}
 	i.observe(OpPut, started, carried, err)
+	i.countMinimumTime(key, carried, options)
 	return err
+}
+
+func (i *Instrumented) countMinimumTime(key string, size int64, options PutOptions) {
+	if i.billedAfterDeletion == nil {
+		return
+	}
+	if rest := i.billedAfterDeletion(key, options); rest > 0 {
+		i.metrics.minimumTime.WithLabelValues(i.name).Add(float64(size) * rest.Seconds())
+	}
 }
 
 // PutIfAbsent implements Bucket.
@@ -52,6 +64,9 @@ func (i *Instrumented) PutIfAbsent(ctx context.Context, key string, data []byte)
 	started := time.Now()
 	created, err := i.bucket.PutIfAbsent(ctx, key, data)
 	i.observe(OpPutIfAbsent, started, int64(len(data)), err)
+	if created {
+		i.countMinimumTime(key, int64(len(data)), PutOptions{})
+	}
 	return created, err
 }
 

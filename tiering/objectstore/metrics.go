@@ -18,6 +18,7 @@ import (
 //
 //	firn_objectstore_http_requests_total         by request, as price lists name them
 //	firn_objectstore_repeated_reads_total
+//	firn_objectstore_minimum_time_byte_seconds_total
 //	firn_objectstore_credentials_expire_seconds  in Unix time; 0: never
 //	firn_objectstore_credentials_failures_total
 type Metrics struct {
@@ -29,6 +30,7 @@ type Metrics struct {
 
 	http                *prometheus.CounterVec
 	repeats             *prometheus.CounterVec
+	minimumTime         *prometheus.CounterVec
 	credentialsExpire   *prometheus.GaugeVec
 	credentialsFailures *prometheus.CounterVec
 }
@@ -46,6 +48,8 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 		retries:  counter("retries_total", "Retries.", "operation"),
 		http:     counter("http_requests_total", "Requests sent, as a store bills them.", "request"),
 		repeats:  counter("repeated_reads_total", "Reads and listings that were repeated because they were unusually slow."),
+		minimumTime: counter("minimum_time_byte_seconds_total",
+			"Size of new objects times the time for which a storage class is expected to bill them after their deletion."),
 		credentialsFailures: counter("credentials_failures_total",
 			"Failed attempts to get credentials. The current credentials are used until they expire."),
 		credentialsExpire: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -58,7 +62,7 @@ func NewMetrics(registerer prometheus.Registerer) (*Metrics, error) {
 		}, []string{"bucket", "operation"}),
 	}
 	for _, vec := range []**prometheus.CounterVec{&m.requests, &m.bytes, &m.errors, &m.retries, &m.http,
-		&m.repeats, &m.credentialsFailures} {
+		&m.repeats, &m.minimumTime, &m.credentialsFailures} {
 		if err := register(registerer, vec); err != nil {
 			return nil, err
 		}

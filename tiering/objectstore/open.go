@@ -110,7 +110,9 @@ func wrap(backend Backend, setup Setup) Bucket {
 	setup.Retrier.retry = func(operation Operation) {
 		metrics.retries.WithLabelValues(traits.Label, string(operation)).Inc()
 	}
-	scheduled := NewScheduled(NewInstrumented(backend, traits.Label, metrics), setup.Limiter)
+	instrumented := NewInstrumented(backend, traits.Label, metrics)
+	instrumented.billedAfterDeletion = traits.BilledAfterDeletion
+	scheduled := NewScheduled(instrumented, setup.Limiter)
 	scheduled.OnRepeat = func() { metrics.repeats.WithLabelValues(traits.Label).Inc() }
 	if traits.Local {
 		scheduled.reads, scheduled.listings = nil, nil

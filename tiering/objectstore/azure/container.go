@@ -18,7 +18,7 @@ import (
 type container struct {
 	*remote.Client
 	account, endpoint, name string
-	class                   remote.Class
+	authority               string // the Entra ID host of the account's cloud; empty for the public cloud
 	scope                   string // the encryption scope of new blobs
 	// These fields default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes, blockBytes int64
@@ -31,7 +31,7 @@ type container struct {
 func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) (objectstore.Backend, error) {
 	parameters := location.Query()
 	c := &container{
-		account: location.Account(), endpoint: location.Endpoint(), name: location.Host,
+		account: location.Account(), endpoint: location.Endpoint(), name: location.Host, authority: authorityOf(location),
 		scope: parameters.Get("encryption_scope"), maxSinglePutBytes: maxSinglePutBytes, blockBytes: blockBytes,
 	}
 	switch {
@@ -46,13 +46,14 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 	case parameters.Has("encryption_scope") && !isName(strings.ToLower(c.scope)):
 		return nil, errors.New("encryption_scope in the object store's URL must be the name of a scope")
 	}
-	var err error
-	if c.class, err = remote.ParseClass(parameters, map[string]int{"Hot": 0, "Cool": 30, "Cold": 90}); err != nil {
+	class, err := remote.ParseClass(parameters, "Hot", "Cool", "Cold")
+	if err != nil {
 		return nil, err
 	}
 	c.Client = remote.NewClient(setup, location, c.endpoint, remote.Service{
 		Fetch: c.fetchCredentials, Authorize: c.authorize, ParseError: parseError, RequestKind: requestKind, ETag: "ETag",
 	})
+	c.Classes.Segments, c.Classes.Standard = class, "Hot"
 	return c, nil
 }
 

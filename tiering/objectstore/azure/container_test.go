@@ -91,6 +91,7 @@ func TestCredentialsComeFromTheVariablesOfTheAccount(t *testing.T) {
 		{"CONNECTION_STRING=AccountName=other;AccountKey=ZHVtbXk=", "Bearer", ""},
 		{"CONNECTION_STRING=AccountName=test;AccountKey=topsecret;BlobEndpoint=http://a.example", "", "another endpoint"},
 		{"CONNECTION_STRING=topsecret", "", "neither AccountKey"},
+		{"SAS_TOKEN=sv=1&\x01sig=topsecret", "", "signature contains a line break or another control character"},
 		{"KEY=topsecret!", "", "not valid base64"},
 	} {
 		useWorkloadIdentity(t)
@@ -192,4 +193,99 @@ func TestClassThatAzureRejectsWithAnEncryptionScopeFailsTheProbe(t *testing.T) {
 		return true
 	}
 	m.WantRejected(t, "remove the parameter")
+}
+
+func TestClassOfShortLivedObjectsAvoidsAColdDefault(t *testing.T) {
+	useWorkloadIdentity(t)
+	objectstoretest.RunColdDefault(t, &newMock().Cloud, "Hot", "Cold")
+}
+
+func TestClassThatCannotBeAvoidedIsCountedForTheBill(t *testing.T) {
+	useWorkloadIdentity(t)
+	const day = 24 * time.Hour
+	for rejectsTiers, wantDays := range map[bool]float64{false: 0, true: 30 + 20} {
+		m := newMock()
+		m.DefaultClass = "Cool"
+		m.Intercept = func(w http.ResponseWriter, r *http.Request, serve func()) bool {
+			if rejectsTiers && r.Header.Get(tierHeader) != "" {
+				w.WriteHeader(http.StatusBadRequest)
+			} else {
+				serve()
+			}
+			return true
+		}
+		deps := m.Dependencies()
+		store, err := objectstore.Open(t.Context(), m.Connect, m.URL, deps)
+		if err != nil || strings.Contains(m.Log.String(), "the store rejects Hot") != rejectsTiers {
+			t.Fatalf("%v, logged:\n%s", err, &m.Log)
+		}
+		metrics, _ := objectstore.NewMetrics(deps.Registerer)
+		before := metrics.BilledAfterDeletion()
+		for _, options := range []objectstore.PutOptions{{}, {Segment: true, Lifetime: 10 * day}, {Segment: true, Lifetime: 40 * day}} {
+			if err := store.Put(t.Context(), "key", strings.NewReader("ab"), 2, options); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := (metrics.BilledAfterDeletion() - before) / day.Seconds(); got != 2*wantDays {
+			t.Errorf("rejects tiers: %t: %g byte-days, want %g", rejectsTiers, got, 2*wantDays)
+		}
+		store.Close()
+	}
+}
+
+func TestCredentialsComeFromTheCloudOfTheAccount(t *testing.T) {
+	useWorkloadIdentity(t)
+	for _, c := range []struct{ domain, variable, want string }{
+		{"windows.net", "", "login.microsoftonline.com"},
+		{"usgovcloudapi.net", "", "login.microsoftonline.us"},
+		{"chinacloudapi.cn", "", "login.chinacloudapi.cn"},
+		{"usgovcloudapi.net", "https://login.microsoftonline.com/", "login.microsoftonline.com"},
+	} {
+		t.Setenv("AZURE_AUTHORITY_HOST", c.variable)
+		m, asked := newMock(), ""
+		m.URL += "&endpoint=https://test.blob.core." + c.domain
+		m.Intercept = func(_ http.ResponseWriter, r *http.Request, serve func()) bool {
+			if r.URL.Path == "/tenant/token" {
+				asked = r.URL.Host
+			}
+			serve()
+			return true
+		}
+		if m.Open(t); asked != c.want {
+			t.Errorf("%+v: the token came from %s", c, asked)
+		}
+		if c.variable != "" {
+			m.Serve = func(w http.ResponseWriter, _ *http.Request, _ []byte) { w.WriteHeader(http.StatusBadRequest) }
+			synctest.Test(t, func(t *testing.T) { m.WantRejected(t, "AZURE_AUTHORITY_HOST is") })
+		}
+	}
+}
+
+func TestCredentialsMayEndInALineBreak(t *testing.T) {
+	for name, value := range map[string]string{"KEY": "ZHVtbXk=", "SAS_TOKEN": "sig=abc", "CONNECTION_STRING": "AccountName=test;AccountKey=ZHVtbXk="} {
+		useWorkloadIdentity(t)
+		t.Setenv("AZURE_STORAGE_ACCOUNT", "test\n")
+		t.Setenv("AZURE_STORAGE_"+name, value+"\r\n")
+		m := newMock()
+		if m.Open(t); strings.HasPrefix(m.authorization, "Bearer") {
+			t.Errorf("%s was ignored", name)
+		}
+	}
+}
+
+func TestTablesInAFlatAccountWithSoftDeleteGetAWarning(t *testing.T) {
+	useWorkloadIdentity(t)
+	for _, c := range []struct {
+		hierarchical bool
+		days         int
+		want         bool
+	}{{false, 7, true}, {false, 0, false}, {true, 7, false}} {
+		m := newMock()
+		m.hierarchical, m.SoftDeleteDays = c.hierarchical, c.days
+		store, err := objectstore.OpenAsGuest(t.Context(), m.Connect, m.URL, "_firn", m.Dependencies())
+		if err != nil || strings.Contains(m.Log.String(), "EndpointUnsupportedAccountFeatures") != c.want {
+			t.Fatalf("%+v: %v, logged:\n%s", c, err, &m.Log)
+		}
+		store.Close()
+	}
 }

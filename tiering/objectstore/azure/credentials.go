@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/cloud"
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
@@ -40,7 +41,7 @@ func (c *container) fetchCredentials(ctx context.Context, client *http.Client) (
 	if err != nil || found != (objectstore.Credentials{}) {
 		return found, err
 	}
-	ours := cmp.Or(os.Getenv("AZURE_STORAGE_ACCOUNT"), c.account) == c.account
+	ours := cmp.Or(strings.TrimSpace(os.Getenv("AZURE_STORAGE_ACCOUNT")), c.account) == c.account
 	switch key, signature := os.Getenv("AZURE_STORAGE_KEY"), os.Getenv("AZURE_STORAGE_SAS_TOKEN"); {
 	case ours && key != "":
 		return objectstore.Credentials{Secret: key}, nil
@@ -50,7 +51,18 @@ func (c *container) fetchCredentials(ctx context.Context, client *http.Client) (
 	case ours && signature != "":
 		return objectstore.Credentials{Signature: signature}, nil
 	}
-	return fetchToken(ctx, client)
+	return c.fetchToken(ctx, client)
+}
+
+// authorityOf returns the Entra ID host for an account in the US Government or Chinese cloud, and otherwise "".
+func authorityOf(location storeurl.URL) string {
+	switch host := location.AccountHost(); {
+	case strings.HasSuffix(host, ".usgovcloudapi.net"):
+		return cloud.AzureGovernment.ActiveDirectoryAuthorityHost
+	case strings.HasSuffix(host, ".chinacloudapi.cn"):
+		return cloud.AzureChina.ActiveDirectoryAuthorityHost
+	}
+	return ""
 }
 
 // fromConnectionString extracts the credentials from an Azure connection string. It returns zero credentials if text is
@@ -82,9 +94,10 @@ func (c *container) fromConnectionString(text string) (none objectstore.Credenti
 // fetchToken obtains an Entra ID token. It creates a new credential source on each call, because a reused source would
 // return a rejected token from its cache. That does not help with a managed identity, whose tokens are cached
 // process-wide and by Azure itself.
-func fetchToken(ctx context.Context, client *http.Client) (none objectstore.Credentials, err error) {
+func (c *container) fetchToken(ctx context.Context, client *http.Client) (none objectstore.Credentials, err error) {
 	var source azcore.TokenCredential
 	options := azcore.ClientOptions{Transport: client, Retry: policy.RetryOptions{MaxRetries: -1}}
+	options.Cloud.ActiveDirectoryAuthorityHost = cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), c.authority)
 	if os.Getenv("AZURE_FEDERATED_TOKEN_FILE") != "" && os.Getenv("AZURE_TOKEN_CREDENTIALS") == "" {
 		// With an incomplete workload identity, the default chain would silently use the machine's identity.
 		source, err = azidentity.NewWorkloadIdentityCredential(

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -50,6 +51,11 @@ func (c *container) Explain(err error, rights string) error {
 	response := remote.ResponseOf(err)
 	err = c.NoteSkew(err, response.Code == codeAuthentication, c.Traits().Place)
 	missingHost, _ := errors.AsType[*net.DNSError](err)
+	if host := os.Getenv("AZURE_AUTHORITY_HOST"); host != "" && c.authority != "" &&
+		strings.TrimSuffix(host, "/")+"/" != c.authority &&
+		(response.Renew || objectstore.StatusOf(err) == remote.StatusCredentials) {
+		err = fmt.Errorf("%w; AZURE_AUTHORITY_HOST is %q, but this account's cloud uses %s", err, host, c.authority)
+	}
 	switch {
 	case objectstore.StatusOf(err) == remote.StatusCredentials:
 		return fmt.Errorf("%w; use %s", err, credentialSources)

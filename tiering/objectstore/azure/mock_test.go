@@ -100,6 +100,7 @@ func (m *mock) serve(w http.ResponseWriter, r *http.Request, body []byte) (statu
 	case r.Method == http.MethodGet && found.Class == "Archive":
 		return 409, "BlobArchived"
 	case r.Method != http.MethodDelete:
+		w.Header().Set(tierHeader, found.Class)
 		w.Header().Set(scopeHeader, found.Encryption)
 		w.Header().Set("ETag", `"0x`+found.ID+`"`)
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(found.Data))

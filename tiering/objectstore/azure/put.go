@@ -120,7 +120,7 @@ func (u *upload) whole(ctx context.Context, ifNoneMatch string) error {
 		return err
 	}
 	maps.Copy(request.Header, map[string]string{
-		"X-Ms-Blob-Type": "BlockBlob", tierHeader: u.class.Of(u.options), "If-None-Match": ifNoneMatch,
+		"X-Ms-Blob-Type": "BlockBlob", tierHeader: u.Classes.Of(u.key, u.options), "If-None-Match": ifNoneMatch,
 	})
 	return u.Do(ctx, request)
 }
@@ -136,7 +136,9 @@ func (u *upload) inBlocks(ctx context.Context) error {
 	err = u.Retry(ctx, remote.Request{
 		Operation: u.operation, Key: u.key, Method: http.MethodPut, URL: u.url(u.key, "comp=blocklist"),
 		Body: strings.NewReader(list), Size: int64(len(list)),
-		Header: map[string]string{"Content-Type": "application/xml", scopeHeader: u.scope, tierHeader: u.class.Of(u.options)},
+		Header: map[string]string{
+			"Content-Type": "application/xml", scopeHeader: u.scope, tierHeader: u.Classes.Of(u.key, u.options),
+		},
 	})
 	if remote.ResponseOf(err).Code == "InvalidBlockList" { // another write of the key has discarded the blocks
 		return remote.WithKind(err, objectstore.ErrUnavailable)

@@ -22,7 +22,6 @@ import (
 type bucket struct {
 	*remote.Client
 	endpoint, name string
-	class          remote.Class
 	kmsKey         string
 	// These default to the constants of the same names. Tests lower them.
 	maxSinglePutBytes, chunkBytes int64
@@ -31,6 +30,7 @@ type bucket struct {
 // object is the metadata of an object.
 type object struct {
 	Name, Generation, KMSKeyName string
+	StorageClass                 string
 	Size                         int64  `json:",string"`
 	TimeDeleted                  string // set if the generation is noncurrent
 }
@@ -57,8 +57,7 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 		return nil, errors.New("kms_key in the object store's URL must be " +
 			"projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY")
 	}
-	var err error
-	b.class, err = remote.ParseClass(parameters, map[string]int{"STANDARD": 0, "NEARLINE": 30, "COLDLINE": 90})
+	class, err := remote.ParseClass(parameters, "STANDARD", "NEARLINE", "COLDLINE")
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +68,7 @@ func Connect(_ context.Context, location storeurl.URL, setup objectstore.Setup) 
 		Fetch: b.fetchCredentials, Authorize: authorize, ParseError: parseError, RequestKind: requestKind,
 		StoredEncoding: "X-Goog-Stored-Content-Encoding", ETag: "X-Goog-Generation",
 	})
+	b.Classes.Segments, b.Classes.Standard = class, "STANDARD"
 	return b, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -198,4 +199,39 @@ func TestLifecycleRulesForACustomTimeAreNotReported(t *testing.T) {
 			t.Errorf("%s logged:\n%s", condition, &m.Log)
 		}
 	}
+}
+
+func TestClassOfShortLivedObjectsAvoidsAColdDefault(t *testing.T) {
+	useTokenService(t)
+	objectstoretest.RunColdDefault(t, &newMock().Cloud, "STANDARD", "COLDLINE")
+}
+
+func TestCredentialsWithAReadOnlyScopeAreExplained(t *testing.T) {
+	useTokenService(t)
+	for message, challenge := range map[string]string{
+		"Provided scope(s) are not authorized": "", "Insufficient Permission": "",
+		"Access denied.": `Bearer realm="https://accounts.google.com/", error="insufficient_scope"`,
+	} {
+		m := newMock()
+		m.Intercept = func(w http.ResponseWriter, r *http.Request, serve func()) bool {
+			if strings.HasPrefix(r.URL.Path, "/upload/") {
+				w.Header().Set("Www-Authenticate", challenge)
+				http.Error(w, `{"error":{"message":"`+message+`","errors":[{"reason":"forbidden"}]}}`, http.StatusForbidden)
+			} else {
+				serve()
+			}
+			return true
+		}
+		m.WantRejected(t, "give the machine the scope cloud-platform")
+	}
+}
+
+func TestCredentialsFileMayHaveAByteOrderMark(t *testing.T) {
+	useTokenService(t)
+	file := os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")
+	text, err := os.ReadFile(file)
+	if err = errors.Join(err, os.WriteFile(file, []byte("\ufeff"+string(text)+"\r\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) { newMock().Open(t) })
 }

@@ -1,6 +1,7 @@
 package gcs
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,7 @@ func findCredentials(ctx context.Context) (*google.Credentials, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the file that GOOGLE_APPLICATION_CREDENTIALS names: %w", errors.Unwrap(err))
 	}
+	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	var file struct{ Type google.CredentialsType }
 	if json.Unmarshal(data, &file) != nil {
 		return nil, errors.New("the file that GOOGLE_APPLICATION_CREDENTIALS names is not valid JSON")

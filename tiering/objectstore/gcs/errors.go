@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/remote"
 )
 
-func parseError(e *remote.ResponseError, _ http.Header, body []byte) {
+func parseError(e *remote.ResponseError, header http.Header, body []byte) {
 	var parsed struct {
 		Error struct {
 			Message string
@@ -38,8 +38,15 @@ func parseError(e *remote.ResponseError, _ http.Header, body []byte) {
 	case e.Code == "retentionPolicyNotMet", e.Code == "objectUnderActiveHold", says(http.StatusForbidden, " hold "):
 		e.Kind = objectstore.ErrLocked
 		e.Message += " (release the hold or remove the retention policy, or wait until the retention ends)"
+	case strings.Contains(header.Get("Www-Authenticate"), "insufficient_scope"),
+		says(http.StatusForbidden, "scope(s)"), says(http.StatusForbidden, "authentication scopes"),
+		says(http.StatusForbidden, "Insufficient Permission"):
+		e.Code = codeScope
 	}
 }
+
+// codeScope stands for the several responses to a token whose OAuth scope does not allow the request.
+const codeScope = "insufficientScope"
 
 // limitsOneKey reports whether the message of a 429 response refers to the rate limit of a single object. Only the
 // message distinguishes that limit from the bucket's.
@@ -61,6 +68,9 @@ func (b *bucket) Explain(err error, rights string) error {
 	case errors.Is(err, objectstore.ErrDenied) && !storeurl.IsGoogle(b.endpoint):
 		return fmt.Errorf("%w; tokens are sent only to https://*.googleapis.com: use such an endpoint, and HTTPS_PROXY "+
 			"for a proxy", err)
+	case response.Code == codeScope:
+		return fmt.Errorf("%w; the token's access scope forbids this whatever its roles, and the default scope of a VM or "+
+			"GKE node is read-only: give the machine the scope cloud-platform or storage-rw, or use workload identity", err)
 	case response.Renew, errors.Is(err, objectstore.ErrDenied):
 		return fmt.Errorf("%w; check the credentials (%s), and that they are allowed to %s (roles/storage.objectUser "+
 			"or objectViewer)", err, credentialSources, rights)

@@ -77,7 +77,7 @@ func newMock() *mock {
 }
 
 func describe(g *objectstoretest.Generation) map[string]string {
-	fields := map[string]string{"name": g.Key, "size": strconv.Itoa(len(g.Data)), "generation": g.ID, "kmsKeyName": g.Encryption}
+	fields := map[string]string{"name": g.Key, "size": strconv.Itoa(len(g.Data)), "generation": g.ID, "kmsKeyName": g.Encryption, "storageClass": g.Class}
 	if !g.Current {
 		fields["timeDeleted"] = "2026-01-02T03:04:05.000Z"
 	}

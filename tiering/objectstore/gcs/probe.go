@@ -21,7 +21,7 @@ func (b *bucket) Probe(ctx context.Context, p objectstore.Probe) error {
 	if err := b.probeChunks(ctx, p); err != nil {
 		return err
 	}
-	if err := p.All(ctx, b.class.Name); err != nil {
+	if err := p.All(ctx, b.Classes.Segments.Name); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.Policy.AttemptTimeout)
@@ -63,19 +63,22 @@ func (b *bucket) ensureBucket(ctx context.Context, p objectstore.Probe) error {
 }
 
 // probeChunks writes a probe object with a resumable upload, the method used for large objects. If kms_key is set, it
-// checks that the object was encrypted with a KMS key.
+// checks that the object was encrypted with a KMS key. The object also shows the bucket's default storage class, which
+// needs no permission to read the bucket's settings.
 func (b *bucket) probeChunks(ctx context.Context, p objectstore.Probe) error {
 	body := strings.NewReader(objectstore.ProbeContent)
 	u := &upload{bucket: b, key: objectstore.Below(p.Prefix) + p.PartsKey(), body: body, size: body.Size()}
-	if err := u.inChunks(ctx); err != nil || b.kmsKey == "" {
+	if err := u.inChunks(ctx); err != nil {
 		return err
 	}
 	var found object
-	err := b.Retry(ctx, b.metadata(u.key, &found))
-	if err == nil && found.KMSKeyName == "" {
+	if err := b.Retry(ctx, b.metadata(u.key, &found)); err != nil {
+		return err
+	}
+	if b.kmsKey != "" && found.KMSKeyName == "" {
 		return fmt.Errorf("the store ignores kms_key; remove it from the URL: %w", objectstore.ErrMisbehaves)
 	}
-	return err
+	return b.Classes.ProbeDefault(ctx, p, found.StorageClass, b.Warn)
 }
 
 // settings holds the lifecycle rules and the soft delete policy of a bucket.

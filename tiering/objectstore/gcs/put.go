@@ -97,7 +97,7 @@ func (u *upload) resource(crc uint32) string {
 		"name": u.key, "contentType": objectType,
 		"crc32c": base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc)),
 	}
-	if class := u.class.Of(u.options); class != "" {
+	if class := u.Classes.Of(u.key, u.options); class != "" {
 		fields["storageClass"] = class
 	}
 	text, _ := json.Marshal(fields) // marshaling strings cannot fail

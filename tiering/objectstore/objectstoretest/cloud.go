@@ -36,6 +36,7 @@ type Cloud struct {
 
 	Missing, Versioned, Locked, HidesSettings bool
 	SoftDeleteDays                            int
+	DefaultClass                              string // the class of objects that are written without one
 	Log                                       strings.Builder
 
 	mu       sync.Mutex // guards the fields below, and is held while a request is served
@@ -110,7 +111,7 @@ func (c *Cloud) Add(g Generation) {
 		c.objects = map[string][]*Generation{}
 	}
 	c.Remove(g.Key, "")
-	g.ID, g.Current = strconv.Itoa(c.serial), true
+	g.ID, g.Current, g.Class = strconv.Itoa(c.serial), true, cmp.Or(g.Class, c.DefaultClass)
 	c.objects[g.Key] = append(c.objects[g.Key], &g)
 }
 

@@ -1,6 +1,7 @@
 package objectstoretest
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -23,7 +24,7 @@ func RunCloud(t *testing.T, newCloud func() *Cloud) {
 		"any response may be lost": lostResponses, "throttled requests are retried": throttling,
 		"tokens are renewed": expiringTokens, "a purge deletes versions": purgedVersions,
 		"soft delete is reported": softDelete, "only a missing object is not found": otherResponses,
-		"a truncated read continues": truncatedRead,
+		"a truncated read continues": truncatedRead, "a token that cannot be sent is rejected": unsendableToken,
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { run(t, newCloud()) }) })
 	}
@@ -171,4 +172,57 @@ func truncatedRead(t *testing.T, c *Cloud) {
 		return true
 	}
 	wantObject(t, store, "key", []byte("0123456789"))
+}
+
+func unsendableToken(t *testing.T, c *Cloud) {
+	deps := c.Dependencies()
+	deps.Credentials = func(context.Context) (objectstore.Credentials, error) {
+		return objectstore.Credentials{Token: "topsecret\n"}, nil
+	}
+	_, err := objectstore.Open(t.Context(), c.Connect, c.URL, deps)
+	if err == nil || !strings.Contains(err.Error(), "token contains a line break") ||
+		strings.Contains(err.Error(), "topsecret") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// RunColdDefault checks that short-lived objects get the class standard if the bucket's default is cold, a class with
+// a minimum time of 90 days. The mock's URL must have the prefix "p".
+func RunColdDefault(t *testing.T, c *Cloud, standard, cold string) {
+	const day = 24 * time.Hour
+	c.DefaultClass, c.HidesSettings = standard, true
+	if c.Open(t); strings.Contains(c.Log.String(), "default storage class") {
+		t.Errorf("with the default %s:\n%s", standard, &c.Log)
+	}
+	c.DefaultClass = cold
+	store := c.Open(t)
+	if !strings.Contains(c.Log.String(), "class="+cold+" minimum_days=90") {
+		t.Errorf("with the default %s:\n%s", cold, &c.Log)
+	}
+	guest, err := objectstore.OpenAsGuest(t.Context(), c.Connect, c.URL, "_firn", c.Dependencies())
+	must(t, err)
+	defer guest.Close()
+	for _, test := range []struct {
+		store     *objectstore.Store
+		key, want string
+		options   objectstore.PutOptions
+	}{
+		{store, "checkpoint", standard, objectstore.PutOptions{}},
+		{store, "short.seg", standard, objectstore.PutOptions{Segment: true, Lifetime: 89 * day}},
+		{store, "long.seg", cold, objectstore.PutOptions{Segment: true, Lifetime: 90 * day}},
+		{guest, "v1.metadata.json", standard, objectstore.PutOptions{}},
+		{guest, "data.parquet", cold, objectstore.PutOptions{}},
+	} {
+		for _, size := range []int{1, 1 << 20} {
+			body := strings.NewReader(strings.Repeat("x", size))
+			must(t, test.store.Put(t.Context(), test.key, body, body.Size(), test.options))
+			if got := c.Find("p/"+test.key, "").Class; got != test.want {
+				t.Errorf("%s of %d bytes has the class %s, want %s", test.key, size, got, test.want)
+			}
+		}
+	}
+	_, err = store.PutIfAbsent(t.Context(), "claim", []byte("x"))
+	if must(t, err); c.Find("p/claim", "").Class != standard {
+		t.Errorf("a conditional write has the class %s", c.Find("p/claim", "").Class)
+	}
 }

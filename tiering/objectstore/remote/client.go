@@ -45,7 +45,8 @@ type Service struct {
 type Client struct {
 	objectstore.Setup
 	*Connection
-	Prefix string
+	Prefix  string
+	Classes Classes
 
 	place       string
 	service     Service
@@ -80,7 +81,9 @@ func (c *Client) Label() string { return c.label }
 // Traits implements objectstore.Backend. It always sets CreatesAtomically, so the back end's probe must reject a store
 // without conditional writes.
 func (c *Client) Traits() objectstore.Traits {
-	return objectstore.Traits{Label: c.label, Place: c.place, CreatesAtomically: true}
+	return objectstore.Traits{
+		Label: c.label, Place: c.place, CreatesAtomically: true, BilledAfterDeletion: c.Classes.BilledAfterDeletion,
+	}
 }
 
 // Close implements objectstore.Backend.

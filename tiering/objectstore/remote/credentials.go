@@ -2,8 +2,11 @@ package remote
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -125,6 +128,9 @@ func (c *CredentialCache) renew() (objectstore.Credentials, error) {
 	fetchCtx, cancel := context.WithTimeout(c.lifetime, CredentialsTimeout)
 	defer cancel()
 	found, err := c.fetch(fetchCtx)
+	if err == nil {
+		err = checkSendable(found)
+	}
 	c.observe(found.Expires, err)
 	_, _, usable := c.Look()
 	c.mu.Lock()
@@ -143,6 +149,38 @@ func (c *CredentialCache) renew() (objectstore.Credentials, error) {
 		c.renewAt = found.Expires.Add(-min(renewBefore, found.Expires.Sub(now)/5))
 	}
 	return found, nil
+}
+
+// checkSendable rejects credentials that no HTTP request can carry, which would otherwise look like a network failure.
+// The secret key is never sent, so it may contain anything.
+func checkSendable(found objectstore.Credentials) error {
+	for _, part := range []struct{ name, value string }{
+		{"access key id", found.ID}, {"token", found.Token}, {"shared access signature", strings.TrimSpace(found.Signature)},
+	} {
+		if strings.ContainsFunc(part.value, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
+			return fmt.Errorf("the %s contains a line break or another control character (%s)", part.name, lineBreakAdvice)
+		}
+	}
+	return nil
+}
+
+const lineBreakAdvice = "remove it; `echo` adds a line break, and `printf %s` does not"
+
+// Suspicion returns advice to append to the error for rejected credentials, or "". It points out white space around a
+// key, which is usually a mistake.
+func (c *CredentialCache) Suspicion() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	invisible := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsGraphic(r) }
+	for _, part := range []struct{ name, value string }{
+		{"access key id", c.current.ID}, {"secret key", c.current.Secret}, {"token", c.current.Token},
+	} {
+		if strings.TrimFunc(part.value, invisible) != part.value {
+			return "; the " + part.name + " starts or ends with a line break or another invisible character (" +
+				lineBreakAdvice + ")"
+		}
+	}
+	return ""
 }
 
 // Forget makes the next request fetch credentials again. It reports whether a retry may help, which is not the case if

@@ -5,10 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
-	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -188,34 +185,4 @@ func (c *Client) WarnOfCopies(ctx context.Context, p objectstore.Probe, softDele
 		c.Warn("bucket versioning is enabled: objects that firn deletes are still billed, unless a lifecycle rule " +
 			"removes noncurrent versions")
 	}
-}
-
-// Class is the storage class of segment objects. The zero value is the store's default.
-type Class struct {
-	Name    string
-	minimum time.Duration
-}
-
-// ParseClass returns the storage class named in a URL's parameters. minimumDays maps each allowed class to its minimum
-// billed storage duration in days.
-func ParseClass(parameters url.Values, minimumDays map[string]int) (Class, error) {
-	if !parameters.Has(objectstore.ClassParameter) {
-		return Class{}, nil
-	}
-	for name, days := range minimumDays {
-		if strings.EqualFold(name, parameters.Get(objectstore.ClassParameter)) {
-			return Class{name, time.Duration(days) * 24 * time.Hour}, nil
-		}
-	}
-	return Class{}, fmt.Errorf("%s in the object store's URL must be one of %s; archive classes are not supported",
-		objectstore.ClassParameter, strings.Join(slices.Sorted(maps.Keys(minimumDays)), ", "))
-}
-
-// Of returns the storage class for a new object, or "" for the store's default. c applies only to segments whose
-// expected lifetime reaches its minimum billed duration.
-func (c Class) Of(options objectstore.PutOptions) string {
-	if !options.Segment || options.Lifetime < c.minimum {
-		return ""
-	}
-	return c.Name
 }

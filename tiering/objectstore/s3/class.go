@@ -1,11 +1,12 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -14,25 +15,14 @@ import (
 var errRestoreObject = errors.New("the object is in an archive storage class: restore it (aws s3api restore-object), " +
 	"copy it to a class with instant access, and remove the lifecycle rule that archived it")
 
-// minimumTime returns the minimum billed storage duration of a storage class. instant is true if the class is a known
-// Amazon or Google class whose objects are immediately readable.
-func minimumTime(class string) (minimum time.Duration, instant bool) {
-	const day = 24 * time.Hour
-	switch class {
-	case "STANDARD", "REDUCED_REDUNDANCY", "INTELLIGENT_TIERING":
-		return 0, true
-	case "STANDARD_IA", "ONEZONE_IA", "NEARLINE":
-		return 30 * day, true
-	case "GLACIER_IR", "COLDLINE":
-		return 90 * day, true
-	}
-	return 0, false
-}
-
 // mayArchive reports whether a lifecycle transition to a class may make objects unreadable.
 func mayArchive(class string) bool {
-	_, instant := minimumTime(class)
-	return class != "" && !instant
+	switch class {
+	case "", "STANDARD", "REDUCED_REDUNDANCY", "INTELLIGENT_TIERING", "STANDARD_IA", "ONEZONE_IA", "GLACIER_IR",
+		"NEARLINE", "COLDLINE":
+		return false
+	}
+	return true
 }
 
 // parseClass returns the storage class named in a URL's parameters. It rejects archive classes but accepts unknown
@@ -51,10 +41,18 @@ func parseClass(parameters url.Values) (string, error) {
 	return class, nil
 }
 
-// classOf returns the storage class of a new object, or "" for the store's default.
-func (s *S3) classOf(options objectstore.PutOptions) string {
-	if minimum, _ := minimumTime(s.config.StorageClass); !options.Segment || options.Lifetime < minimum {
-		return ""
+// probeDefaultClass reads the bucket's default storage class, which only Google Cloud Storage has.
+func (s *S3) probeDefaultClass(ctx context.Context, p objectstore.Probe) error {
+	if s.traffic.product() != googleStorage {
+		return nil
 	}
-	return s.config.StorageClass
+	var class string
+	// Ignore a failure: the lifecycle rules need the same permission, and cause a warning if they cannot be read.
+	_ = s.retrier.Do(ctx, objectstore.Attempt{Operation: objectstore.OpList}, func(ctx context.Context) error {
+		if err := s.request(ctx, http.MethodGet, "", url.Values{"storageClass": {""}}, &class); err != nil {
+			return s.failure(ctx, objectstore.OpList, "", err)
+		}
+		return nil
+	})
+	return s.classes.ProbeDefault(ctx, p, strings.TrimSpace(class), s.warn)
 }

@@ -129,3 +129,35 @@ func TestSplitClass(t *testing.T) {
 		}
 	}
 }
+
+func TestClassOfShortLivedObjectsAvoidsAColdDefaultAtGoogle(t *testing.T) {
+	eachScheme(t, func(t *testing.T, location string, network *standIn) {
+		sent := ""
+		network.intercept = func(request *http.Request, _ []byte) *http.Response {
+			if request.URL.Query().Has("storageClass") {
+				return answer(http.StatusOK, "<StorageClass>COLDLINE</StorageClass>")
+			}
+			if request.Method == http.MethodPut {
+				sent = request.Header.Get(classHeader)
+			}
+			return nil
+		}
+		network.after = func(_ *http.Request, response *http.Response) *http.Response {
+			response.Header.Set("Server", "UploadServer")
+			return response
+		}
+		store, logged, err := openWith(t, location, network)
+		if err != nil || !strings.Contains(logged.String(), "class=COLDLINE minimum_days=90") {
+			t.Fatalf("%v, logged:\n%s", err, logged)
+		}
+		if _, err := store.PutIfAbsent(t.Context(), "claim", []byte("x")); err != nil || sent != "STANDARD" {
+			t.Errorf("a conditional write has the class %q: %v", sent, err)
+		}
+		for lifetime, want := range map[time.Duration]string{time.Hour: "STANDARD", objectstore.Forever: ""} {
+			err := store.Put(t.Context(), "key", strings.NewReader("x"), 1, objectstore.PutOptions{Segment: true, Lifetime: lifetime})
+			if err != nil || sent != want {
+				t.Errorf("a segment for %s has the class %q: %v", lifetime, sent, err)
+			}
+		}
+	})
+}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,6 +135,34 @@ func TestCredentialRenewalEndsWhenTheStoreIsClosed(t *testing.T) {
 		store := &S3{credentials: cache, connection: remote.NewConnection(objectstore.Setup{}, "", nil)}
 		if err := store.Close(); err != nil || !errors.Is(result, context.Canceled) {
 			t.Errorf("Close returned %v, and the renewal %v", err, result)
+		}
+	})
+}
+
+func TestCredentialsWithALineBreakStopANewStoreWithTheCause(t *testing.T) {
+	for variable, want := range map[string]string{
+		"AWS_ACCESS_KEY_ID": "the access key id contains a line break", "AWS_SESSION_TOKEN": "the token contains a line break",
+		"AWS_SECRET_ACCESS_KEY": "the secret key starts or ends with a line break", "AWS_REGION": `the region "a\n" contains a line break`,
+	} {
+		eachScheme(t, func(t *testing.T, location string, network *standIn) {
+			if t.Setenv(variable, "topsecret\n"); variable == "AWS_REGION" {
+				t.Setenv(variable, "a\n")
+			}
+			network.intercept = func(*http.Request, []byte) *http.Response { return rejection(403, "SignatureDoesNotMatch", "no") }
+			_, logged, err := openWith(t, location, network)
+			if text := fmt.Sprint(err, logged); err == nil || !strings.Contains(text, want) || strings.Contains(text, "topsecret") {
+				t.Errorf("%s: %s", variable, text)
+			}
+		})
+	}
+}
+
+// A self-hosted store may have been given its password from the same file.
+func TestCredentialsWithALineBreakInTheSecretWorkIfTheStoreAcceptsThem(t *testing.T) {
+	eachScheme(t, func(t *testing.T, location string, network *standIn) {
+		t.Setenv("AWS_SECRET_ACCESS_KEY", "secret\n")
+		if store, _, err := openWith(t, location, network); err != nil || !store.Probed() {
+			t.Error(err)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -31,6 +32,10 @@ func Connect(ctx context.Context, location storeurl.URL, setup objectstore.Setup
 	if err != nil {
 		return nil, err
 	}
+	if strings.ContainsFunc(cfg.Region, unicode.IsControl) { // the region is part of each request's signature
+		return nil, fmt.Errorf("the region %q contains a line break or another control character: correct region= in the "+
+			"URL or AWS_REGION", cfg.Region)
+	}
 	s := newS3(library, cache, cfg, setup)
 	s.connection, s.traffic, s.prefix = connection, traffic, location.Prefix()
 	s.place = fmt.Sprintf("%s (endpoint %s, region %s)", strings.TrimSuffix(s.name()+"/"+s.prefix, "/"),
@@ -40,7 +45,10 @@ func Connect(ctx context.Context, location storeurl.URL, setup objectstore.Setup
 
 // Traits implements Backend.
 func (s *S3) Traits() objectstore.Traits {
-	return objectstore.Traits{Label: s.name(), Place: s.place, CreatesAtomically: s.conditional.Load()}
+	return objectstore.Traits{
+		Label: s.name(), Place: s.place, CreatesAtomically: s.conditional.Load(),
+		BilledAfterDeletion: s.classes.BilledAfterDeletion,
+	}
 }
 
 // AbortUploads implements Backend.

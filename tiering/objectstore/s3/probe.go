@@ -28,6 +28,9 @@ func (s *S3) Probe(ctx context.Context, p objectstore.Probe) error {
 	if err := s.withoutChecksumsIfNeeded(ctx, func() error { return p.Put(ctx) }); err != nil {
 		return err
 	}
+	if err := s.probeDefaultClass(ctx, p); err != nil {
+		return err
+	}
 	if err := s.probeEncryption(ctx, objectstore.Below(p.Prefix)+p.Key()); err != nil {
 		return err
 	}
@@ -134,6 +137,9 @@ func (s *S3) Explain(err error, rights string) error {
 		return nil
 	}
 	advice := s.advice(err, rights)
+	if errors.Is(err, objectstore.ErrDenied) || isExpired(codeOf(err)) || codeOf(err) == codeBadRegion {
+		advice = s.credentials.Suspicion() + advice
+	}
 	if s.setup.Foreign { // the URL does not come from the setting, and a new bucket would have nothing to read
 		advice = strings.NewReplacer(" (firn.object.store)", "", "create the bucket or correct its", "correct the bucket's").
 			Replace(advice)

@@ -68,7 +68,7 @@ func requestKind(request *http.Request) string {
 	case query.Has("delete"):
 		return "delete_objects"
 	case query.Has("versioning"), query.Has("lifecycle"), query.Has("location"), query.Has("replication"),
-		query.Has("intelligent-tiering"):
+		query.Has("intelligent-tiering"), query.Has("storageClass"):
 		return "get_bucket"
 	}
 	return strings.ToLower(request.Method) + "_object"

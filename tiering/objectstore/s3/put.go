@@ -45,7 +45,8 @@ func (s *S3) Put(ctx context.Context, key string, body io.ReaderAt, size int64, 
 	if err != nil {
 		return s.failure(ctx, objectstore.OpPut, key, err)
 	}
-	if err := s.putObject(ctx, key, body, size, crc, putOnly{sent: options.Sent, class: s.classOf(options)}); err != nil {
+	only := putOnly{sent: options.Sent, class: s.classes.Of(key, options)}
+	if err := s.putObject(ctx, key, body, size, crc, only); err != nil {
 		return s.failure(ctx, objectstore.OpPut, key, err)
 	}
 	return nil
@@ -68,7 +69,7 @@ func (s *S3) putMultipart(
 ) error {
 	name := fmt.Sprintf("%016x%016x", s.retrier.Random(), s.retrier.Random())
 	u := &upload{s: s, key: key, name: name, body: body, size: size, sent: options.Sent}
-	if err := u.create(ctx, s.classOf(options)); err != nil {
+	if err := u.create(ctx, s.classes.Of(key, options)); err != nil {
 		return err
 	}
 	parts, crc, err := u.sendParts(ctx)

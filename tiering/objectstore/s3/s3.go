@@ -63,6 +63,7 @@ type S3 struct {
 	setup         objectstore.Setup
 	connection    *remote.Connection
 	traffic       *recognizer
+	classes       remote.Classes
 	prefix, place string
 	checksums     atomic.Bool  // true if uploads include a CRC32C
 	conditional   atomic.Bool  // true if If-None-Match is believed to work
@@ -81,6 +82,7 @@ func newS3(library sdk, credentials *remote.CredentialCache, config Config, setu
 	s := &S3{sdk: library, credentials: credentials, config: config, retrier: setup.Retrier, logger: setup.Logger,
 		setup: setup, traffic: &recognizer{},
 		maxSinglePutBytes: maxSinglePutBytes, partBytes: partBytes}
+	s.classes.Segments, s.classes.Standard = remote.ClassNamed(config.StorageClass), "STANDARD"
 	s.checksums.Store(config.Checksums)
 	s.conditional.Store(true)
 	return s
@@ -317,6 +319,7 @@ type putOnly struct {
 
 // putBytes is putObject for a byte slice.
 func (s *S3) putBytes(ctx context.Context, key string, data []byte, only putOnly) error {
+	only.class = s.classes.Of(key, objectstore.PutOptions{})
 	return s.putObject(ctx, key, bytes.NewReader(data), int64(len(data)), crc32.Checksum(data, objectstore.Castagnoli),
 		only)
 }
