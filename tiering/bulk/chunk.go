@@ -20,10 +20,9 @@ type Chunk struct {
 	Decoded int64
 
 	data []byte // the split's raw bytes
-	// head is the checksum of the bytes from the preceding checksum chunk boundary to the start of the split. edge is the
-	// checksum of the bytes from the last such boundary to the end of the split. A split's edge must equal the next
-	// split's head; see readSplit.
-	head, edge uint32
+	// head holds the bytes from the preceding checksum chunk boundary to the start of the split, and edge those from the
+	// last such boundary to the end of the split. A split's edge must equal the next split's head; see readSplit.
+	head, edge []byte
 }
 
 // Wants reports whether an offset is within the split's range.

@@ -50,6 +50,7 @@ type history struct {
 	snapshot *Snapshot
 	records  []known
 	serial   uint64 // of the next object
+	packs    bool   // whether the next objects are packed
 }
 
 // known is a record, or the marker of a transaction, as it must come out.
@@ -172,6 +173,9 @@ func (h *history) add(partition int32, hole int64, interval int, batches []recor
 	tail.DataBytes = int64(len(data))
 	object, err := segment.New(context.Background(), bytes.NewReader(data), tail)
 	must(h.t, err)
+	if h.packs {
+		object = h.pack(object)
+	}
 	must(h.t, h.bucket.Put(context.Background(), object.Tail.Key().String(), object, object.Size(),
 		objectstore.PutOptions{}))
 	p.End, p.Items = end, append(p.Items, object.Tail.Entry())

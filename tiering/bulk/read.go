@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"bytes"
 	"context"
 	"iter"
 
@@ -94,7 +95,7 @@ func (r *Reader) verified(ctx context.Context, ranges []Range, room *room) iter.
 		for p, err := range limit.Ordered(ctx, window, r.pieces(ctx, ranges, room), r.readPiece) {
 			if held != nil {
 				if err == nil {
-					err = r.compare(ctx, held, p)
+					err = r.join(ctx, held, p)
 				}
 				if !pass(held, err) {
 					return
@@ -134,13 +135,18 @@ func (r *Reader) readPiece(ctx context.Context, p *piece) (*piece, error) {
 	return p, p.err
 }
 
-// compare checks that two consecutive splits have the same bytes where they overlap. If not, the first one is read
-// again and verified by itself.
-func (r *Reader) compare(ctx context.Context, first, second *piece) error {
-	if first.chunk.edge == second.chunk.head {
+// join completes the first of two consecutive splits with the verified bytes of the chunk that they share. In a packed
+// object it copies them. Otherwise it compares them, and if they differ, reads and verifies the first split by itself.
+func (r *Reader) join(ctx context.Context, first, second *piece) (err error) {
+	if first.split.borrows() {
+		copy(first.chunk.edge, second.chunk.head)
+		first.chunk, err = r.parse(first.split, first.split.tail, first.chunk.data)
+		return err
+	}
+	if bytes.Equal(first.chunk.edge, second.chunk.head) {
 		return nil
 	}
 	first.split.chained = false
-	_, err := r.readPiece(ctx, first)
+	_, err = r.readPiece(ctx, first)
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -120,8 +119,8 @@ func (b *buffer) of(size int64) []byte {
 
 // readSplit reads a split into a buffer, which the chunk aliases. Checksums cover whole object chunks, so the range
 // is rounded outward to chunk boundaries. If the next split is read too, it verifies the chunk that the two share, so
-// it suffices to check that both saw the same overlapping bytes. That shortcut does not apply to a packed object,
-// whose chunks can only be read whole.
+// it suffices to check that both saw the same overlapping bytes. In a packed object only the next split reads that
+// chunk, and the result has no batches until Reader.join has completed it.
 func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chunk, error) {
 	if split.Size == 0 {
 		return &Chunk{Split: split, Next: split.To}, nil
@@ -145,11 +144,13 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	for attempt := 1; ; attempt++ {
 		var chunk *Chunk
 		err := r.readRange(ctx, split.Key, tail, begin, data, verified-begin)
-		if err == nil {
-			chunk, err = r.parse(split, tail, data[split.Position-begin:end-begin])
+		if own := data[split.Position-begin : end-begin]; err == nil && split.borrows() {
+			chunk = &Chunk{data: own}
+		} else if err == nil {
+			chunk, err = r.parse(split, tail, own)
 		}
 		if err == nil {
-			chunk.head, chunk.edge = checksum(data[:split.Position-begin]), checksum(data[edge-begin:end-begin])
+			chunk.head, chunk.edge = data[:split.Position-begin], data[edge-begin:end-begin]
 			return chunk, nil
 		}
 		if attempt == maxAttempts || !segment.IsCorrupt(err) {
@@ -158,20 +159,19 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	}
 }
 
-// readRange fills data from the object at position, and checks the checksums of data[:verified].
+// readRange fills data from the object at position, and checks the checksums of data[:verified]. For a packed object it
+// fills only data[:verified].
 func (r *Reader) readRange(ctx context.Context, key string, tail *segment.Tail, position int64, data []byte,
 	verified int64,
 ) error {
-	if verified == int64(len(data)) {
-		return r.codec.Read(ctx, r.bucket, key, tail, position, data)
+	if verified == int64(len(data)) || tail.IsPacked() {
+		return r.codec.Read(ctx, r.bucket, key, tail, position, data[:verified])
 	}
 	if _, err := r.bucket.Get(ctx, key, position, data); err != nil {
 		return err
 	}
 	return tail.VerifyChunks(position, data[:verified])
 }
-
-func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
 
 // readWhole reads and parses a split that covers an entire small object, fetching the data and the segment.Tail
 // together.

@@ -33,11 +33,15 @@ type Split struct {
 // whole reports whether the split covers an entire small object, whose data and segment.Tail are read together.
 func (s *Split) whole() bool { return s.Position == 0 && s.Size == s.Entry.DataBytes && s.tail == nil }
 
-// span returns the byte range [begin, end) to download for the split. The object's chunk checksums can verify the bytes
-// in [begin, verified).
+// borrows reports whether the split's last bytes are copied from the next split instead of downloaded, because the
+// chunks of a packed object can only be read whole.
+func (s *Split) borrows() bool { return s.chained && s.tail.IsPacked() }
+
+// span returns the byte range [begin, end) that the split's buffer holds. The object's chunk checksums can verify the
+// bytes in [begin, verified).
 func (s *Split) span(tail *segment.Tail) (begin, verified, end int64) {
 	begin, end = s.Position/tail.ChunkBytes*tail.ChunkBytes, s.Position+s.Size
-	if s.chained && !tail.IsPacked() {
+	if s.chained {
 		return begin, end / tail.ChunkBytes * tail.ChunkBytes, end
 	}
 	end = min((end+tail.ChunkBytes-1)/tail.ChunkBytes*tail.ChunkBytes, tail.DataBytes)
