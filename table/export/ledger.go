@@ -31,6 +31,8 @@ type Ledger struct {
 	// Cursor, if not nil, shortens listings of the ledger. Newest, Last, Commit, GiveUp and Trim update it, and must then
 	// not be called concurrently.
 	Cursor *Cursor
+	// Part, if not nil, allows reading plans without their other splits. Such a plan must be used only for RunSplits.
+	Part *SplitRange
 }
 
 // Cursor remembers plan numbers between runs, so that listings can start there. Otherwise each listing of a versioned
@@ -92,7 +94,7 @@ func (l Ledger) Newest(ctx context.Context) (*Plan, error) {
 // Plan reads and validates the plan with the given number.
 func (l Ledger) Plan(ctx context.Context, number int) (*Plan, error) {
 	var plan Plan
-	switch found, err := l.read(ctx, planKey(number), &plan); {
+	switch found, err := l.readPlan(ctx, planKey(number), &plan); {
 	case err != nil:
 		return nil, err
 	case !found || plan.Number != number:

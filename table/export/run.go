@@ -55,10 +55,16 @@ type Progress struct {
 	Rows, Files   atomic.Int64
 }
 
-// RunSplit writes the files of split n of the plan. It also fails if the log has changed so that the files must not be
-// committed.
-func (e *Export) RunSplit(ctx context.Context, plan *Plan, n, jobs int) (Totals, error) {
-	totals, err := e.Run(ctx, plan, plan.Splits[n].Ranges, jobs)
+// RunSplits writes the files of some splits of the plan. It also fails if the log has changed so that the files must
+// not be committed.
+func (e *Export) RunSplits(ctx context.Context, plan *Plan, splits SplitRange, jobs int) (Totals, error) {
+	var ranges []Range
+	for _, split := range plan.Splits {
+		if splits.From <= split.N && split.N < splits.To {
+			ranges = append(ranges, split.Ranges...)
+		}
+	}
+	totals, err := e.Run(ctx, plan, ranges, jobs)
 	return totals, e.checkRead(ctx, plan, totals, err)
 }
 

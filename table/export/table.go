@@ -31,6 +31,8 @@ type Table struct {
 	Catalog iceberg.Catalog
 	// SelfMaintained means that the catalog's service maintains the table, so firn must not.
 	SelfMaintained bool
+	// Part is like Ledger.Part.
+	Part *SplitRange
 
 	loaded  *iceberg.Table // nil until loaded, or if the table does not exist
 	guessed bool           // true if the export position came from the table properties, not from a snapshot
@@ -70,7 +72,7 @@ func IsOwn(table *iceberg.Table) bool { return table.Properties[keyVersion] != "
 // Loaded returns the table as it was last seen, or nil if it has not been loaded or does not exist.
 func (t *Table) Loaded() *iceberg.Table { return t.loaded }
 
-func (t *Table) ledger() Ledger { return Ledger{Bucket: t.loaded.Storage.Bucket} }
+func (t *Table) ledger() Ledger { return Ledger{Bucket: t.loaded.Storage.Bucket, Part: t.Part} }
 
 // openPlanKey returns the object key of the uncommitted plan that follows the plan with the id previous. The key is
 // predictable because a catalog's credentials may not allow listing objects.
@@ -105,7 +107,7 @@ func (t *Table) Last(ctx context.Context) (_ *Plan, committed bool, err error) {
 
 func (t *Table) openPlan(ctx context.Context, key string) (*Plan, error) {
 	var plan Plan
-	found, err := t.ledger().read(ctx, key, &plan)
+	found, err := t.ledger().readPlan(ctx, key, &plan)
 	if !found {
 		return nil, err
 	}

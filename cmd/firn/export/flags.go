@@ -50,6 +50,7 @@ type flags struct {
 	splitBytes   cli.BytesFlag
 	lease        time.Duration
 
+	splits   *export.SplitRange // set only for `export run`
 	jobs     int
 	limit    rateFlag
 	progress string

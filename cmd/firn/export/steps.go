@@ -1,10 +1,14 @@
 package export
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"math"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,31 +24,63 @@ const planHelp = "PLAN is a file with the output of `firn export plan`, or the d
 func runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run PLAN --split N",
-		Short: "Write the files of one split of a plan",
-		Long: "Write the files of one split. It is safe to repeat, on any machine, and to run twice concurrently. Dead\n" +
-			"letters and gaps do not affect the exit status: `firn export commit` reports them.\n\n" + planHelp,
-		Example: "  firn export run plan.json --split 17",
-		Args:    cli.Takes(cobra.ExactArgs(1)),
+		Short: "Write the files of one or more splits of a plan",
+		Long: "Write the files of one split, or of a range of splits. It is safe to repeat, on any machine, and to run\n" +
+			"twice concurrently. It reads only its own part of the plan, and renews the plan's pin. Dead letters and\n" +
+			"gaps do not affect the exit status: `firn export commit` reports them.\n\n" + planHelp,
+		Example: "  firn export run plan.json --split 17\n" +
+			"  firn export run plan.json --splits 100:200",
+		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
 	f.addSourceFlags()
 	f.addWorkFlags()
 	split := cmd.Flags().Int("split", 0, "split number, starting at 0")
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*result, error) {
-		if !f.changed("split") {
-			return nil, cli.UsageError(cmd, errors.New("--split is missing"))
+	splits := cmd.Flags().String("splits", "", "`range` of splits: FROM:TO with TO excluded, FROM: for all from FROM on, "+
+		"or FIRST-LAST")
+	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (_ *result, err error) {
+		f.splits = &export.SplitRange{From: *split, To: *split + 1}
+		switch {
+		case f.changed("split") && f.changed("splits"):
+			err = errors.New("--split and --splits are mutually exclusive")
+		case f.changed("splits"):
+			*f.splits, err = parseSplits(*splits)
+		case !f.changed("split"):
+			err = errors.New("--split is missing: specify a split's number, or a range with --splits FROM:TO")
 		}
-		return f.withPlan(args[0], func(s *session, plan *export.Plan, committed bool) (*result, error) {
-			return s.runSplit(plan, committed, *split)
-		})
+		if err != nil {
+			return nil, cli.UsageError(cmd, err)
+		}
+		return f.withPlan(args[0], (*session).runSplits)
 	})
 }
 
-func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, error) {
+// parseSplits parses the value of --splits.
+func parseSplits(text string) (export.SplitRange, error) {
+	from, to, excluded := strings.Cut(text, ":")
+	if excluded {
+		from, to = cmp.Or(from, "0"), cmp.Or(to, strconv.Itoa(math.MaxInt32))
+	} else if from, to, _ = strings.Cut(text, "-"); from == text {
+		to = from
+	}
+	first, fromErr := strconv.ParseUint(from, 10, 31)
+	end, toErr := strconv.ParseUint(to, 10, 31)
+	if !excluded {
+		end++
+	}
+	if fromErr != nil || toErr != nil || end <= first {
+		return export.SplitRange{}, fmt.Errorf("--splits %q is not a range of splits: use 0:100 or 0-99 for the first 100",
+			text)
+	}
+	return export.SplitRange{From: int(first), To: int(end)}, nil
+}
+
+// runSplits writes the splits that the flags select. Their range may extend beyond the plan's last split.
+func (s *session) runSplits(plan *export.Plan, committed bool) (*result, error) {
 	// An Iceberg table does not keep a committed plan's splits.
-	if (n < 0 || n >= len(plan.Splits)) && (!committed || s.Table == nil) {
+	if n := s.flags.splits.From; (n < 0 || n >= plan.SplitCount()) && (!committed || s.Table == nil) {
 		return nil, cli.UsageError(s.flags.cmd, fmt.Errorf("there is no split %d: the plan has %d, numbered from 0", n,
-			len(plan.Splits)))
+			plan.SplitCount()))
 	}
 	done := s.newResult(plan.Topic)
 	if done.brief = true; committed {
@@ -57,7 +93,7 @@ func (s *session) runSplit(plan *export.Plan, committed bool, n int) (*result, e
 	if err := s.Resume(s.ctx, plan); err != nil {
 		return nil, err
 	}
-	totals, err := s.RunSplit(s.ctx, plan, n, s.flags.jobs)
+	totals, err := s.RunSplits(s.ctx, plan, *s.flags.splits, s.flags.jobs)
 	if err != nil {
 		return nil, s.explain(err)
 	}
@@ -119,7 +155,7 @@ func (s *session) commit(plan *export.Plan, giveUp bool) (*result, error) {
 type step func(s *session, plan *export.Plan, committed bool) (*result, error)
 
 // withPlan loads an export plan, and calls do with it. name is either a file with the output of `firn export plan`, or
-// a destination, whose newest plan is used. In both cases the full plan is read from the destination.
+// a destination, whose newest plan is used. In both cases the plan itself is read from the destination.
 func (f *flags) withPlan(name string, do step) (*result, error) {
 	if err := f.check(); err != nil {
 		return nil, cli.UsageError(f.cmd, err)
@@ -164,6 +200,9 @@ func (f *flags) withPlan(name string, do step) (*result, error) {
 
 // findPlan loads the named plan from the destination, or the newest plan if named has no id.
 func (s *session) findPlan(named printedPlan) (plan *export.Plan, committed bool, err error) {
+	if s.Ledger.Part = s.flags.splits; s.Table != nil {
+		s.Table.Part = s.flags.splits
+	}
 	switch {
 	case named.ID != "" && named.Number == 0:
 		return &export.Plan{ID: named.ID, Topic: named.Topic}, false, nil
@@ -189,9 +228,31 @@ func readPlanArgument(name string) (named printedPlan, err error) {
 		return named, fmt.Errorf("read the plan: %w", err)
 	}
 	defer file.Close()
-	if json.NewDecoder(textfile.NewReader(file)).Decode(&named) != nil || named.ID == "" ||
-		named.To+named.Catalog == "" {
+	if decodePlanName(textfile.NewReader(file), &named) != nil || named.ID == "" || named.To+named.Catalog == "" {
 		return named, fmt.Errorf("%s is not the JSON that `firn export plan` prints", name)
 	}
 	return named, nil
+}
+
+// decodePlanName decodes the fields that identify a printed plan. They precede the splits, which it does not read
+// unless another program has reordered the fields.
+func decodePlanName(r io.Reader, named *printedPlan) error {
+	decoder, fields := json.NewDecoder(r), map[string]json.RawMessage{}
+	if _, err := decoder.Token(); err != nil {
+		return err
+	}
+	for previous := ""; decoder.More(); {
+		token, err := decoder.Token()
+		name, _ := token.(string)
+		if name == "splits" && previous == "columns" && fields["topic"] != nil {
+			break
+		}
+		var value json.RawMessage
+		if err := cmp.Or(err, decoder.Decode(&value)); err != nil {
+			return err
+		}
+		fields[name], previous = value, name
+	}
+	text, err := json.Marshal(fields)
+	return cmp.Or(err, json.Unmarshal(text, named))
 }
