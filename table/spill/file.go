@@ -28,9 +28,13 @@ func (f *File) Write(data []byte) (n int, err error) {
 		n, err = f.file.WriteAt(data, f.size)
 	}
 	if f.size += int64(n); err != nil {
-		return n, fmt.Errorf("write a scratch file: %w; choose another directory with --scratch", err)
+		return n, writeFailed(err)
 	}
 	return n, nil
+}
+
+func writeFailed(err error) error {
+	return fmt.Errorf("write a scratch file: %w; choose another directory with --scratch", err)
 }
 
 func (f *File) create() error {
