@@ -322,7 +322,7 @@ var imports = []importRow{
 	{
 		packages: "cmd/firn/replay",
 		may: "broker/record table/export cmd/firn/cli cmd/firn/consume cmd/firn/export cmd/firn/importer " +
-			"cmd/firn/produce cmd/firn/topic",
+			"cmd/firn/group cmd/firn/produce cmd/firn/topic table/spill",
 		testsMay: ". firntest cmd/firn/schemas",
 	},
 	{packages: "cmd/firn/reassign", may: "cmd/firn/cli cluster/balance/..."},

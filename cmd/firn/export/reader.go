@@ -3,19 +3,15 @@ package export
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
-	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/table/export"
-	"github.com/firnlog/firn/table/spill"
 )
 
 // SourceFlags are the export's flags for choosing a source and offsets, for reuse by other commands.
@@ -102,21 +98,6 @@ func (r *Reader) CompactionWarning(window records.Window) string {
 
 // ScratchDir returns the directory for temporary files.
 func (r *Reader) ScratchDir() string { return cmp.Or(r.session.flags.scratch, os.TempDir()) }
-
-// CheckScratch returns an error unless ScratchDir is writable and has the given number of bytes free.
-func (r *Reader) CheckScratch(bytes int64) error {
-	probe := spill.File{FS: vfs.OS(), Dir: r.ScratchDir()}
-	defer probe.Close()
-	if _, err := probe.Write(nil); err != nil {
-		return err
-	}
-	space, err := probe.FS.Space(probe.Dir)
-	if err == nil && space.FreeBytes < bytes {
-		err = fmt.Errorf("%s has %s free, but temporary files need %s: choose another directory with --scratch", probe.Dir,
-			human.Bytes(space.FreeBytes), human.Bytes(bytes))
-	}
-	return err
-}
 
 // Close releases the pin and the connections.
 func (r *Reader) Close() {

@@ -4,7 +4,6 @@ package export
 
 import (
 	"errors"
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -89,17 +88,5 @@ func TestReaderRenewsItsPinAndReplacesAnExpiredOne(t *testing.T) {
 	c.checkLease(time.Hour)
 	if notes.Len() > 0 {
 		t.Errorf("unexpected warnings: %s", notes)
-	}
-}
-
-func TestReaderChecksItsScratchDirectory(t *testing.T) {
-	c := start(t)
-	r, _ := c.reader("--scratch .")
-	must(t, r.CheckScratch(1))
-	missing, _ := c.reader("--scratch missing")
-	for _, err := range []error{r.CheckScratch(math.MaxInt64), missing.CheckScratch(1)} {
-		if err == nil || !strings.Contains(err.Error(), "choose another directory with --scratch") {
-			t.Errorf("got %v", err)
-		}
 	}
 }

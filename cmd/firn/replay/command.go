@@ -2,12 +2,9 @@ package replay
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"runtime/debug"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +19,8 @@ import (
 
 // heapBytes is the Go runtime's soft memory limit, chosen to keep the process within 256 MiB.
 const heapBytes = 170 << 20
+
+const defaultLead = 5 * time.Minute
 
 // request holds the flags of `firn replay`.
 type request struct {
@@ -41,6 +40,11 @@ type request struct {
 	rate               rateFlag
 	dryRun, noProgress bool
 
+	inOrder   bool
+	paceGroup string
+	lead      time.Duration
+	speed     speedFlag
+
 	repartition, keepPartitions, newTimestamps bool
 	force, ignoreSchemas, allowMissing         bool
 }
@@ -57,8 +61,11 @@ func Command() *cobra.Command {
 			"After a failure, run the same command again: it continues where it stopped, and read_committed consumers\n" +
 			"see each record once. After a success, it adds nothing. The target recognises a replay by its topics,\n" +
 			"its selection and --id, for offsets.retention.minutes (a week). Relative times keep their first meaning.\n\n" +
+			"For a job with windows, --pace-group merges the partitions by timestamp, and sends at most --lead of event\n" +
+			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
 			"Before the first write, the command checks the target's partitions, retention and schema ids.",
 		Example: "  firn replay orders --to orders-fixed --since 2026-12-29T14:00Z --until 1h --rate 500\n" +
+			"  firn replay orders --to orders-rerun --since 2026-01-01 --pace-group revenue --lead 5m\n" +
 			"  firn replay orders --to orders --to-brokers staging:9092 --key 4711 --from-bucket\n" +
 			"  firn replay orders --to copy --create --filter-header type=refund --dry-run",
 		Args: cli.Takes(cobra.ExactArgs(1)),
@@ -87,6 +94,13 @@ func (r *request) addFlags(flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&r.settings, "config", "c", nil, "with --create: topic setting KEY=VALUE (repeatable)")
 	flags.StringVar(&r.id, "id", "", "name of this replay; use a new name to copy the same records again")
 	flags.Var(&r.rate, "rate", "maximum records a second, or bytes with a unit, such as 500 or 10MB/s")
+	flags.BoolVar(&r.inOrder, "in-order", false,
+		"merge the partitions by timestamp; the default with --repartition, --pace-group and --speed")
+	flags.StringVar(&r.paceGroup, "pace-group", "",
+		"stay at most --lead ahead of what this consumer `GROUP` has committed in the target")
+	flags.DurationVar(&r.lead, "lead", defaultLead,
+		"event time to send beyond the group's commits; keep it below the job's grace period")
+	flags.Var(&r.speed, "speed", "send this much event time a second, such as 10x for ten seconds")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "count and check the records of a new replay, and write nothing")
 	flags.BoolVar(&r.noProgress, "no-progress", false, "do not show progress on a terminal")
 	flags.BoolVar(&r.repartition, "repartition", false, "partition by key, like the Java producer")
@@ -113,6 +127,9 @@ func (j *job) settle() (err error) {
 	case given("no-broker") && given("brokers"):
 		return errors.New("--no-broker cannot be combined with --brokers: name the target with --to-brokers")
 	}
+	if err := j.checkPacing(); err != nil {
+		return err
+	}
 	if _, err = j.sending.Options(); err != nil {
 		return err
 	}
@@ -132,27 +149,18 @@ func (j *job) settle() (err error) {
 	return nil
 }
 
-// rateFlag is the value of --rate, in records or bytes per second. Zero means no limit.
-type rateFlag struct {
-	perSecond int64
-	inBytes   bool
-}
+func (r *request) paced() bool { return r.paceGroup != "" || r.speed > 0 }
 
-// Set implements pflag.Value.
-func (r *rateFlag) Set(text string) error {
-	var size cli.BytesFlag
-	amount := strings.TrimSuffix(text, "/s")
-	_, notNumber := strconv.ParseInt(amount, 10, 64)
-	r.inBytes = strings.HasSuffix(strings.ToLower(amount), "b") // require the B, because 5k could mean records or bytes
-	if size.Set(amount) != nil || notNumber != nil && !r.inBytes {
-		return fmt.Errorf("%q is not a rate: use records a second, such as 500, or bytes, such as 10MB/s", text)
+func (r *request) checkPacing() error {
+	switch given := r.cmd.Flags().Changed; {
+	case given("pace-group") && r.paceGroup == "":
+		return errors.New("--pace-group is empty: name the job's consumer group")
+	case r.lead < time.Millisecond:
+		return errors.New("--lead must be at least 1ms")
+	case given("lead") && !r.paced() && !r.inOrder:
+		return errors.New("--lead requires --pace-group")
+	case r.paced() && given("in-order") && !r.inOrder:
+		return errors.New("--pace-group and --speed cannot be combined with --in-order=false")
 	}
-	r.perSecond = int64(size)
 	return nil
 }
-
-// String implements pflag.Value.
-func (r *rateFlag) String() string { return cli.Decimal(r.perSecond) }
-
-// Type implements pflag.Value.
-func (*rateFlag) Type() string { return "rate" }

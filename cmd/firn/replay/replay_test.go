@@ -319,8 +319,8 @@ func TestReplayRateCountsRecordsOrBytes(t *testing.T) {
 	for text, want := range map[string][2]int64{"500": {50, 50}, "3/s": {1, 1}, "10KiB/s": {2, 1024}, "1B": {1, 512}} {
 		var rate rateFlag
 		err := rate.Set(text)
-		if step, _, cost := rate.step(all); err != nil || [2]int64{int64(len(step)), cost} != want {
-			t.Errorf("--rate %s sends %d records at a cost of %d: %v", text, len(step), cost, err)
+		if count, cost := rate.step(all, 1<<20); err != nil || [2]int64{int64(count), cost} != want {
+			t.Errorf("--rate %s sends %d records at a cost of %d: %v", text, count, cost, err)
 		}
 	}
 }

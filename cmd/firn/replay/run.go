@@ -34,23 +34,28 @@ type job struct {
 	plan     plan
 	progress *cli.Progress
 	result   replayed
+	began    time.Time
+	follower *follower // nil without --pace-group
+	sender   *sender   // nil until the first run or resume is ready to send
 
 	expiryNotes []string // what delays the expiry of the records in the target
 }
 
 // replayed is the result of `firn replay`.
 type replayed struct {
-	Topic   string   `json:"topic"`
-	To      string   `json:"to"`
-	Group   string   `json:"group"`   // consumer group that stores the progress; empty in a dry run
-	Records int64    `json:"records"` // committed by this run, or counted by a dry run
-	Bytes   int64    `json:"bytes"`   // size of the keys, values and headers counted in Records
-	Earlier int64    `json:"earlier"` // records that earlier runs have committed
-	Missing int64    `json:"missing_offsets"`
-	Done    bool     `json:"done"`
-	DryRun  bool     `json:"dry_run"`
-	Seconds float64  `json:"seconds"`
-	Notes   []string `json:"notes"`
+	Topic   string `json:"topic"`
+	To      string `json:"to"`
+	Group   string `json:"group"`   // consumer group that stores the progress; empty in a dry run
+	Records int64  `json:"records"` // committed by this run, or counted by a dry run
+	Bytes   int64  `json:"bytes"`   // size of the keys, values and headers counted in Records
+	Earlier int64  `json:"earlier"` // records that earlier runs have committed
+	Missing int64  `json:"missing_offsets"`
+	// Records of this run that a merge sent more than --lead before or after their time.
+	OutOfOrder int64    `json:"out_of_order"`
+	Done       bool     `json:"done"`
+	DryRun     bool     `json:"dry_run"`
+	Seconds    float64  `json:"seconds"`
+	Notes      []string `json:"notes"`
 }
 
 func (r *replayed) WriteText(w io.Writer) error {
@@ -67,7 +72,7 @@ func (r *replayed) WriteText(w io.Writer) error {
 }
 
 func (j *job) run(topic string) (_ *replayed, err error) {
-	began := time.Now()
+	j.began = time.Now()
 	j.result, j.schemas = replayed{Topic: topic, To: j.to, DryRun: j.dryRun, Notes: []string{}}, j.compareSchemas()
 	if j.source, err = j.from.Open(topic); err != nil {
 		return nil, err
@@ -76,6 +81,11 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 	if j.decode {
 		if j.decoder, err = j.sourceRegistry(); err == nil && j.decoder == nil {
 			err = errors.New("--decode finds no schema registry: use --registry URL")
+		}
+	}
+	if err == nil && j.paceGroup != "" {
+		if j.follower, err = j.follow(); err == nil {
+			defer j.follower.client.Close()
 		}
 	}
 	if err == nil {
@@ -87,13 +97,16 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 	j.restartProgress()
 	defer func() {
 		j.progress.End()
-		j.result.Seconds = time.Since(began).Seconds()
+		j.result.Seconds = time.Since(j.began).Seconds()
 	}()
 	if !j.dryRun {
 		return j.replay()
 	}
 	if err = j.begin(); err == nil {
-		j.noteExpiry()
+		_, err = j.findScratch()
+	}
+	if err == nil {
+		j.noteRisks()
 		j.result.Records, j.result.Bytes, err = j.preview()
 	}
 	if err != nil {
@@ -104,11 +117,39 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 
 // replay starts a new replay, or resumes the one whose progress is stored in the target cluster.
 func (j *job) replay() (*replayed, error) {
-	writer, err := j.target.Open(j.cmd.Context(), nameOf(j.cmd.Flags(), j.source.Topic, j.source.TopicID, j.target.ID))
-	if err != nil {
+	name := nameOf(j.cmd.Flags(), j.source.Topic, j.source.TopicID, j.target.ID)
+	err := j.target.Write(j.cmd.Context(), name, j.say, func(writer *importer.Writer) (err error) {
+		if j.sender == nil {
+			err = j.start(writer)
+		} else {
+			err = j.sender.recover(writer)
+		}
+		if err != nil || j.result.Done {
+			return err
+		}
+		return j.sender.send(writer)
+	})
+	switch {
+	case j.sender == nil && err != nil:
 		return nil, err
+	case j.sender != nil:
+		for _, text := range j.sender.committed.disorder.notes(j.lead) {
+			j.note(text)
+		}
 	}
-	defer writer.Close()
+	if err != nil {
+		j.note("the replay is not finished: the same command continues it")
+		return &j.result, err
+	}
+	if j.result.Missing > 0 {
+		return &j.result, cli.Partial(fmt.Errorf("the replay lacks %s that the source no longer had",
+			human.Count(int(j.result.Missing), "offset")))
+	}
+	return &j.result, nil
+}
+
+// start makes or loads the plan, and sets j.sender unless the replay is done.
+func (j *job) start(writer *importer.Writer) (err error) {
 	j.result.Group = writer.Group
 	if j.result.Earlier, j.result.Done = writer.Committed(); writer.MayRepeat {
 		j.note(fmt.Sprintf("topic %s was restored: if this replay ran before, and the restore was not exact, records "+
@@ -116,25 +157,23 @@ func (j *job) replay() (*replayed, error) {
 	}
 	if writer.State != "" {
 		err = j.resume(writer)
-	} else if err = j.begin(); err == nil && j.needsPreview() {
+	} else {
+		err = j.begin()
+	}
+	if err != nil || j.result.Done {
+		return err
+	}
+	scratch, err := j.findScratch()
+	if err == nil && writer.State == "" && j.needsPreview() {
 		_, _, err = j.preview()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if !j.result.Done {
-		j.noteExpiry()
-		j.restartProgress()
-		if err := j.send(writer); err != nil {
-			j.note("the replay is not finished: the same command continues it")
-			return &j.result, err
-		}
-	}
-	if j.result.Missing > 0 {
-		return &j.result, cli.Partial(fmt.Errorf("the replay lacks %s that the source no longer had",
-			human.Count(int(j.result.Missing), "offset")))
-	}
-	return &j.result, nil
+	j.noteRisks()
+	j.restartProgress()
+	j.sender = j.newSender(scratch)
+	return nil
 }
 
 func (j *job) begin() error {
@@ -169,6 +208,11 @@ func (j *job) resume(writer *importer.Writer) (err error) {
 	default:
 		j.note(fmt.Sprintf("continuing %s after %s", which, human.Count(int(j.result.Earlier), "record")))
 	}
+	return j.prepare()
+}
+
+// prepare checks and pins the records that an earlier run or attempt has left.
+func (j *job) prepare() error {
 	if err := j.checkSource(j.plan.pending()); err != nil {
 		return err
 	}
@@ -189,15 +233,32 @@ func (j *job) changedFlag() string {
 	return ""
 }
 
+// note prints a warning, and adds it to the result.
 func (j *job) note(text string) {
-	j.progress.End()
 	j.result.Notes = append(j.result.Notes, text)
+	j.say(text)
+}
+
+// say prints a message about the progress.
+func (j *job) say(text string) {
+	j.progress.End()
 	fmt.Fprintf(j.cmd.ErrOrStderr(), "firn: %s\n", text)
 }
 
-func (j *job) noteExpiry() {
+// noteRisks warns, before the first record is sent, of what may surprise the user.
+func (j *job) noteRisks() {
 	for _, text := range j.expiryNotes {
 		j.note(text)
+	}
+	if warning := j.source.CompactionWarning(j.plan.Window); warning != "" {
+		j.note(warning)
+	}
+	if j.follower == nil {
+		return
+	}
+	if state, active := j.follower.state(); !active {
+		j.say(fmt.Sprintf("group %s %s: the replay waits until it reads topic %s from the beginning", j.paceGroup, state,
+			j.to))
 	}
 }
 
@@ -207,11 +268,15 @@ func (j *job) restartProgress() {
 	}
 }
 
-func (j *job) showProgress(verb string, count, bytes int64) {
+func (j *job) showProgress(verb string, count, bytes int64, left func() time.Duration) {
 	const width = 20
 	j.progress.Tick(time.Now(), func(elapsed time.Duration) string {
 		done := j.plan.fraction()
-		return fmt.Sprintf("[%-*s] %3.0f%%  %s %s, %s", width, strings.Repeat("=", int(done*width)), 100*done,
+		line := fmt.Sprintf("[%-*s] %3.0f%%  %s %s, %s", width, strings.Repeat("=", int(done*width)), 100*done,
 			human.Count(int(count), "record"), verb, cli.PerSecond(bytes, elapsed))
+		if left := left(); left >= time.Second {
+			line += ", " + roughly(left) + " left"
+		}
+		return line
 	})
 }

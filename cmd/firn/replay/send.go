@@ -2,11 +2,10 @@ package replay
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/importer"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
@@ -15,36 +14,89 @@ import (
 const (
 	// transactionInterval is the time between commits, and so the delay for read_committed consumers of the target.
 	transactionInterval = time.Second
-	// stepsPerSecond is the number of portions in which a rate-limited replay sends each second's records, to avoid
-	// bursts.
-	stepsPerSecond = 10
+	// A merge writes to all partitions in each transaction, and each gets a marker. So it commits less often if that
+	// would be more than markersPerSecond, but at least every longestTransaction.
+	markersPerSecond, longestTransaction = 200, 10 * time.Second
+	// keepAliveInterval is how often a waiting replay commits its position again, which would otherwise expire.
+	keepAliveInterval = time.Minute
 )
+
+// tally describes the records that this run has sent.
+type tally struct {
+	records, bytes int64
+	disorder       disorder
+}
 
 // sender produces the remaining records of a plan to the target. It never commits progress past a selected record that
 // has not been produced.
 type sender struct {
 	scan
-	writer  *importer.Writer
-	pace    *limit.Bytes
-	due     time.Time // when the next commit is due
-	changed bool      // there is progress since the last commit
-	failure error     // the writer's error; nothing may be committed after it
+	from     map[int32]int64 // where this run starts in each partition
+	interval time.Duration   // between commits
+	bucket   *limit.Bytes    // enforces --rate
+	pace     *pace
+	estimate estimate
 
-	from            map[int32]int64 // where this run starts in each partition
-	sent, sentBytes int64
+	// The state of the current writer.
+	writer     *importer.Writer
+	lastCommit time.Time
+	changed    bool  // there is progress since the last commit
+	failure    error // the writer's error; nothing may be committed after it
+
+	sent, committed tally
+	attempted       tally // what the last commit covers, which may have taken effect although it failed
+}
+
+func (j *job) newSender(scratch *scratch) *sender {
+	s := &sender{
+		scan: j.newScan(scratch), from: j.plan.pending(), interval: transactionInterval,
+		bucket: limit.NewBytes(float64(j.rate.perSecond)), pace: newPace(j.lead, float64(j.speed), j.follower != nil),
+	}
+	if scratch != nil {
+		partitions := time.Duration(cmp.Or(int(j.plan.Repartition), len(s.from)))
+		s.interval = min(max(partitions*time.Second/markersPerSecond, transactionInterval), longestTransaction)
+	}
+	return s
+}
+
+// recover takes the progress from a writer that replaces a failed one.
+func (s *sender) recover(writer *importer.Writer) (err error) {
+	if writer.State == "" {
+		s.plan.rewind()
+	} else if s.plan, err = parsePlan(writer.State); err != nil {
+		return err
+	}
+	count, done := writer.Committed()
+	if writer.Lost {
+		s.note("the target has lost all records of this replay, so they are sent again")
+		s.plan.rewind()
+		s.from, s.result.Earlier, s.committed = s.plan.pending(), 0, tally{}
+		err = s.prepare()
+	} else if count == s.result.Earlier+s.attempted.records {
+		s.committed = s.attempted
+	}
+	s.sent, s.attempted = s.committed, s.committed
+	s.publish(done)
+	return err
 }
 
 // send commits the plan, and then copies its records. If anything but the writer fails, it still commits the records
 // sent so far.
-func (j *job) send(writer *importer.Writer) error {
-	s := &sender{
-		scan: scan{j, make(chan *chunk, spareChunks)}, writer: writer, pace: limit.NewBytes(float64(j.rate.perSecond)),
+func (s *sender) send(writer *importer.Writer) error {
+	s.writer, s.failure = writer, nil
+	s.pace.restart(writer.Ends())
+	// A wait for the group does not renew the pin, which blocks erasures. So the pin expires after --lease without
+	// progress. Erasures may then have changed what was read ahead, so that is read again.
+	tick := func() error { return cmp.Or(s.tick(), s.source.RenewPin()) }
+	err := s.commit(false)
+	for err == nil {
+		if err = s.Run(s.take, tick); !errors.Is(err, export.ErrPinExpired) {
+			break
+		}
+		if err = s.commit(false); err == nil {
+			err = s.prepare()
+		}
 	}
-	s.from = j.plan.pending()
-	if err := s.commit(false); err != nil {
-		return err
-	}
-	err := s.Run(s.take, s.tick)
 	if s.failure == nil {
 		err = cmp.Or(err, s.commit(err == nil))
 	}
@@ -66,7 +118,7 @@ func (s *sender) take(c *chunk) error {
 	}
 	if len(c.records) == 0 {
 		s.release(c)
-	} else if err := s.produce(c, at); err != nil {
+	} else if err := s.produce(c); err != nil {
 		return err
 	}
 	if deleted != nil {
@@ -78,19 +130,21 @@ func (s *sender) take(c *chunk) error {
 	return nil
 }
 
-func (s *sender) produce(c *chunk, at *span) error {
-	for rest := c.records; len(rest) > 0; {
-		step, bytes, done := rest, c.size, func() { s.release(c) }
-		if s.rate.perSecond > 0 {
-			var cost int64
-			step, bytes, cost = s.rate.step(rest)
-			if err := s.await(cost); err != nil {
-				return err
-			}
-			done = func() {} // do not reuse the chunk: it is sent in parts, which may still be in flight
+// produce sends the records of a chunk, in as many steps as the rate, the pace and the size of transactions require.
+func (s *sender) produce(c *chunk) error {
+	for first, all := 0, len(c.records); first < all; {
+		end, err := s.awaitStep(c, first)
+		if err != nil {
+			return err
 		}
-		rest, at.next, s.changed = rest[len(step):], step[len(step)-1].Offset+1, true
-		s.sent, s.sentBytes = s.sent+int64(len(step)), s.sentBytes+bytes
+		step, done := c.records[first:end], func() {}
+		if len(step) == all { // otherwise do not reuse the chunk, because other parts may still be in flight
+			done = func() { s.release(c) }
+		}
+		for i, from := range c.origins[first:end] {
+			s.plan.Spans[from.span].next, s.sent.bytes = from.offset+1, s.sent.bytes+records.Size(&step[i])
+		}
+		s.sent.records, s.changed, first = s.sent.records+int64(len(step)), true, end
 		if s.failure = s.writer.Produce(step, done); s.failure != nil {
 			return s.failure
 		}
@@ -98,48 +152,34 @@ func (s *sender) produce(c *chunk, at *span) error {
 	return nil
 }
 
-// step returns the records to send in the next rate-limiting step: the shortest non-empty prefix of all whose cost
-// reaches perSecond/stepsPerSecond, or the whole slice. cost is their count or size, depending on the rate's unit.
-func (r *rateFlag) step(all []kgo.Record) (first []kgo.Record, bytes, cost int64) {
-	n := 0
-	for ; n < len(all) && (n == 0 || cost < r.perSecond/stepsPerSecond); n++ {
-		bytes += records.Size(&all[n])
-		if cost++; r.inBytes {
-			cost = bytes
-		}
-	}
-	return all[:n], bytes, cost
-}
-
-// await waits until the rate limit allows cost. It keeps committing meanwhile, because the wait for a large record may
-// exceed the transaction timeout.
-func (s *sender) await(cost int64) error {
-	for s.source.Ctx.Err() == nil {
-		if err := s.tick(); err != nil {
-			return err
-		}
-		ctx, cancel := context.WithTimeout(s.source.Ctx, transactionInterval)
-		_, err := s.pace.Spend(ctx, cost)
-		if cancel(); err == nil {
-			return nil
-		}
-	}
-	return context.Cause(s.source.Ctx)
-}
-
 func (s *sender) tick() error {
-	s.showProgress("sent", s.sent, s.sentBytes)
-	if !s.changed || time.Now().Before(s.due) {
+	s.showProgress("sent", s.sent.records, s.sent.bytes, func() time.Duration {
+		return s.estimate.left(s.position(), time.Now())
+	})
+	if idle := time.Since(s.lastCommit); idle < s.interval || !s.changed && idle < keepAliveInterval {
 		return nil
 	}
 	return s.commit(false)
 }
 
 func (s *sender) commit(done bool) error {
+	s.attempted = s.sent
 	if s.failure = s.writer.Commit(s.plan.encode(), done); s.failure != nil {
 		return s.failure
 	}
-	s.changed, s.due = false, time.Now().Add(transactionInterval)
-	s.result.Records, s.result.Bytes, s.result.Missing, s.result.Done = s.sent, s.sentBytes, s.plan.Missing, done
+	if s.sent.records > s.committed.records && s.follower != nil {
+		s.pace.committed(s.writer.Ends())
+	} else if s.changed && s.follower == nil && !done {
+		s.noteEstimate()
+	}
+	s.changed, s.lastCommit, s.committed = false, time.Now(), s.sent
+	s.publish(done)
 	return nil
+}
+
+// publish puts what is committed into the result.
+func (s *sender) publish(done bool) {
+	r, t := &s.result, &s.committed
+	r.Records, r.Bytes, r.Missing, r.Done = t.records, t.bytes, s.plan.Missing, done
+	r.OutOfOrder = t.disorder.late.count + t.disorder.early.count
 }

@@ -207,7 +207,7 @@ func (j *job) address(c *chunk) {
 // preview reads and checks the records of a new plan without writing them.
 func (j *job) preview() (count, bytes int64, err error) {
 	defer j.plan.rewind()
-	s, sizes := scan{j, make(chan *chunk, spareChunks)}, map[int32]int64{}
+	s, sizes := j.newScan(nil), map[int32]int64{}
 	err = s.Run(func(c *chunk) error {
 		defer s.release(c)
 		count, bytes, j.plan.Spans[c.span].next = count+int64(len(c.records)), bytes+c.size, c.next
@@ -224,7 +224,8 @@ func (j *job) preview() (count, bytes int64, err error) {
 		}
 		return nil
 	}, func() error {
-		j.showProgress("checked", count, bytes)
+		j.showProgress("checked", count, bytes, func() time.Duration { return 0 })
+		_ = j.source.RenewPin() // without the pin, the records come from the brokers
 		return nil
 	})
 	return count, bytes, err

@@ -1,0 +1,116 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/group"
+	"github.com/firnlog/firn/internal/human"
+)
+
+const (
+	// The group is polled after a twentieth of the time for which the replay has waited, within these limits.
+	shortestPoll, longestPoll = 10 * time.Millisecond, time.Second
+	// pollTimeout limits one request about the group, so that the replay keeps reporting during an outage.
+	pollTimeout = 10 * time.Second
+	// A group that does not advance is reported after firstReport, and then at most every reportInterval.
+	firstReport, reportInterval = 30 * time.Second, time.Minute
+)
+
+// follower watches the committed offsets of the group that --pace-group names.
+type follower struct {
+	client      *cli.Session
+	name, topic string
+
+	offsets  map[int32]int64
+	failure  error     // of the last poll
+	moved    time.Time // when the offsets last changed, or the replay began to wait
+	reported time.Time
+}
+
+// follow connects to the target cluster, and fails if the group's offsets cannot be read.
+func (j *job) follow() (*follower, error) {
+	client, err := j.brokers.Connect(j.source.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	f := &follower{client: client, name: j.paceGroup, topic: j.to}
+	if err := f.poll(); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// poll reads the group's offsets. It returns only errors that waiting will not cure. Offsets of a transaction that is
+// still open are not returned, so an exactly-once job needs no special treatment.
+func (f *follower) poll() error {
+	client := f.client.Within(pollTimeout)
+	defer client.Cancel(nil)
+	fetched, err := cli.RetryCoordinator(client, func() (kadm.OffsetResponses, error) {
+		return client.Admin.FetchOffsets(client.Ctx, f.name)
+	})
+	offsets := map[int32]int64{}
+	for partition, offset := range fetched[f.topic] {
+		if err = cmp.Or(err, offset.Err); offset.At >= 0 {
+			offsets[partition] = offset.At
+		}
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		err = nil
+	}
+	if f.failure = err; err == nil && !maps.Equal(offsets, f.offsets) {
+		f.offsets, f.moved = offsets, time.Now()
+	}
+	switch code, isKafka := errors.AsType[*kerr.Error](err); {
+	case f.client.Ctx.Err() != nil:
+		return context.Cause(f.client.Ctx)
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return fmt.Errorf("--pace-group needs the Describe permission on group %s: %w", f.name, err)
+	case isKafka && !code.Retriable:
+		return fmt.Errorf("read the offsets of group %s: %w", f.name, err)
+	}
+	return nil
+}
+
+// state describes the group, and reports whether it has members.
+func (f *follower) state() (text string, active bool) {
+	client := f.client.Within(pollTimeout)
+	defer client.Cancel(nil)
+	switch state, members, err := group.State(client, f.name); {
+	case errors.Is(err, kerr.GroupIDNotFound):
+		return "does not exist", false
+	case err != nil:
+		return "cannot be described (" + cli.ErrorLine(client.Ctx, err) + ")", false
+	default:
+		return fmt.Sprintf("is %s with %s", state, human.Count(members, "member")), members > 0
+	}
+}
+
+// report describes a group that has not advanced for long, if that is due. awaited is the commit that it has to pass.
+func (f *follower) report(awaited commit, eventTime int64, now time.Time) string {
+	if now.Sub(f.moved) < firstReport || now.Sub(f.reported) < reportInterval {
+		return ""
+	}
+	f.reported = now
+	text := fmt.Sprintf("waiting for group %s at event time %s: ", f.name, cli.TimeText(eventTime))
+	if f.failure != nil {
+		return text + "reading its offsets failed: " + cli.ErrorLine(f.client.Ctx, f.failure)
+	}
+	partition, _ := awaited.slowest(f.offsets)
+	at := "has no committed offset"
+	if offset, found := f.offsets[partition]; found {
+		at = fmt.Sprint("is at offset ", offset)
+	}
+	state, _ := f.state()
+	return text + fmt.Sprintf("it has not advanced for %s, and %s; its slowest partition is %d of topic %s, where it "+
+		"%s and must reach %d", roughly(now.Sub(f.moved)), state, partition, f.topic, at, awaited.ends[partition])
+}
