@@ -33,7 +33,7 @@ $(BIN)/tools/versitygw: integration/tools/go.mod integration/tools/go.sum
 	@touch $@
 
 GOPEERS := integration/clients/gopeers
-# Prometheus' own parser reads the alerts and the dashboard's queries there.
+# Prometheus' own parser reads the alerts and the dashboard's queries there, and promtool tests the alerts.
 PROMQL := integration/tools/promql
 
 .PHONY: gopeers

@@ -1,4 +1,5 @@
 # Alerting rules for firn. docs/reference/metrics.md and docs/guides/troubleshooting.md say what to do.
+# Each cluster needs a job of its own. All brokers export the same health findings, so their rules take the maximum.
 groups:
   - name: firn
     rules:
@@ -7,21 +8,50 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} is not responding"}
+      # These two rules cover every finding of `firn cluster health` that has no rule of its own below.
+      - alert: FirnHealthCritical
+        expr: >-
+          max by (job, check) (firn_health_findings{severity="critical",
+          check!~"partitions_offline|quorum_without_leader|partitions_below_min_isr|objects_damaged"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "health reports {{ $labels.check }}: run `firn cluster health`"}
+      - alert: FirnHealthWarning
+        expr: >-
+          max by (job, check) (firn_health_findings{severity="warning",
+          check!~"partitions_under_replicated|replication_failing|directories_failed|disks_nearly_full",
+          check!~"backup_behind|logs_set_aside|certificates_ending|link_(stopped|waiting|behind|source_written)"})
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "health reports {{ $labels.check }}: run `firn cluster health`"}
+      - alert: FirnHealthUnchecked
+        expr: >-
+          max by (job) (up{job="firn"}) == 1
+          unless on(job) firn_health_complete == 1
+          unless on(job) firn_health_findings{check="quorum_without_leader"}
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "no broker can check the whole cluster, so other alerts may be missing: run `firn cluster health`"}
       - alert: FirnOfflinePartitions
-        expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0
+        expr: max by (job, check) (firn_health_findings{check="partitions_offline"})
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $value }} partitions have no leader"}
       - alert: FirnNoController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 0
+        expr: max by (job, check) (firn_health_findings{check="quorum_without_leader"})
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "there is no active controller, so partition leaders cannot be elected"}
+        annotations: {summary: "a node finds no active controller: the quorum is lost, or that node is cut off"}
       - alert: FirnUnderMinISR
-        expr: kafka_server_replicamanager_underminisrpartitioncount > 0
+        expr: max by (job, check) (firn_health_findings{check="partitions_below_min_isr"})
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions led by {{ $labels.instance }} reject acks=all: the ISR is smaller than min.insync.replicas"}
+        annotations: {summary: "{{ $value }} partitions reject acks=all: the ISR is smaller than min.insync.replicas"}
+      - alert: FirnObjectsLostOrDamaged
+        expr: max by (job, check) (firn_health_findings{check="objects_damaged"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} objects in the bucket are missing or corrupt: run `firn cluster health`"}
       - alert: FirnUnderReplicated
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
         for: 10m
@@ -41,7 +71,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} fails to replicate some partitions from their leaders"}
       - alert: FirnFollowerFallsBehind
-        expr: min_over_time(kafka_server_replicafetchermanager_maxlag[15m]) > 0 and deriv(kafka_server_replicafetchermanager_maxlag[15m]) > 0
+        # A lag grows if its lowest recent value exceeds its highest earlier one. `for` outlasts a single step upwards.
+        expr: >-
+          min_over_time(kafka_server_replicafetchermanager_maxlag[5m])
+          > max_over_time(kafka_server_replicafetchermanager_maxlag[5m] offset 10m)
+        for: 8m
         labels: {severity: warning}
         annotations: {summary: "the replication lag of {{ $labels.instance }} keeps growing"}
       - alert: FirnOfflineLogs
@@ -56,14 +90,22 @@ groups:
         annotations: {summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanize1024 }}B free"}
       - alert: FirnProduceRefused
         expr: increase(firn_storage_reserve_refusals_total[5m]) > 0
-        labels: {severity: critical}
+        labels: {severity: warning} # a disk that stays full is the critical finding disks_full
         annotations: {summary: "{{ $labels.instance }} rejects produce requests because its disk is full"}
       - alert: FirnUploadsFallBehind
-        expr: min_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[30m]) > 0 and deriv(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[30m]) > 0
+        expr: >-
+          min_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[10m])
+          > max_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[10m] offset 20m)
+        for: 15m
         labels: {severity: warning}
         annotations: {summary: "the upload backlog of {{ $labels.instance }} keeps growing"}
       - alert: FirnUploadErrors
-        expr: increase(kafka_server_brokertopicmetrics_remotecopyerrors_total{topic=""}[10m]) > 10
+        # Many uploads fail, or all of them do, however few there are.
+        expr: >-
+          increase(kafka_server_brokertopicmetrics_remotecopyerrors_total{topic=""}[10m]) > 10
+          or (increase(kafka_server_brokertopicmetrics_remotecopyerrors_total{topic=""}[5m]) > 0
+          unless increase(kafka_server_brokertopicmetrics_remotecopybytes_total{topic=""}[5m]) > 0)
+        for: 2m
         labels: {severity: warning}
         annotations: {summary: "uploads of {{ $labels.instance }} are failing repeatedly"}
       - alert: FirnRecordsAtRisk
@@ -81,17 +123,25 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "the continuous backup has taken no complete restore point for {{ $value | humanizeDuration }}"}
-      - alert: FirnObjectsLostOrDamaged
-        expr: firn_tier_missing_objects_total > 0 or firn_tier_corrupt_objects_total > 0
-        labels: {severity: critical}
-        annotations: {summary: "objects in the bucket are missing or corrupt: see the log of {{ $labels.instance }}"}
+      # Health reports neither objects that were repaired at once, nor those of a read replica's source.
+      - alert: FirnReadsFoundDamage
+        expr: >-
+          sum by (job) (increase(firn_tier_missing_objects_total[15m]) + increase(firn_tier_corrupt_objects_total[15m])) > 0
+          unless on(job) max_over_time(firn_health_findings{check="objects_damaged"}[20m])
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "reads have found missing or corrupt objects in the bucket: see the logs of the nodes"}
       - alert: FirnUncleanableLogs
         expr: sum by (instance) (kafka_log_logcleanermanager_uncleanable_partitions_count) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} logs of {{ $labels.instance }} are uncleanable"}
       - alert: FirnConsumerLagGrows
-        expr: min_over_time(kafka_consumergroup_lag_sum[30m]) > 0 and deriv(kafka_consumergroup_lag_sum[30m]) > 0
+        # A lag that the group reads in less than a minute is left out.
+        expr: >-
+          min_over_time(kafka_consumergroup_lag_sum[10m]) > max_over_time(kafka_consumergroup_lag_sum[10m] offset 20m)
+          unless kafka_consumergroup_lag_sum < 60 * deriv(kafka_consumergroup_current_offset_sum[10m])
+        for: 15m
         labels: {severity: warning}
         annotations: {summary: "the lag of group {{ $labels.consumergroup }} in {{ $labels.topic }} keeps growing"}
       - alert: FirnCertificateExpiresSoon
