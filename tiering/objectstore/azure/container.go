@@ -66,6 +66,9 @@ func Properties(_ context.Context, location storeurl.URL) (map[string]string, er
 	properties := map[string]string{"adls.account-name": location.Account()}
 	if !storeurl.IsAzure(location.Endpoint()) {
 		properties["adls.connection-string."+location.AccountHost()] = location.Endpoint()
+	} else if host := strings.Replace(location.AccountHost(), ".dfs.", ".blob.", 1); !strings.HasSuffix(host,
+		".core.windows.net") { // PyIceberg assumes the public cloud, whatever the location says
+		properties["adls.account-host"] = host
 	}
 	return properties, nil
 }
