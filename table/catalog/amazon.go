@@ -15,7 +15,7 @@ func (c config) isGlue() bool { return c["rest.signing-name"] == "glue" }
 // explainCreation adds the likely causes to a catalog's rejection of a new table.
 func (r *rest) explainCreation(err error, definition iceberg.Definition) error {
 	switch {
-	case r.to != nil:
+	case r.to != nil || strings.Contains(strings.ToLower(err.Error()), "table properties"):
 	case r.config.isGlue() && !r.selfMaintained():
 		err = fmt.Errorf("%w; Glue needs the table's location: pass --to", err)
 	default:

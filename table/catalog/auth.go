@@ -40,9 +40,20 @@ type tokens struct {
 	renewAt time.Time // if zero, the token is renewed only when the catalog rejects it
 }
 
+// authType returns rest.auth.type in lower case. Iceberg's Java library also accepts the class that implements a type,
+// and Google's guide uses that form.
+func (c config) authType() string {
+	return cmp.Or(map[string]string{
+		"org.apache.iceberg.gcp.auth.GoogleAuthManager": "google",
+		"org.apache.iceberg.aws.RESTSigV4AuthManager":   "sigv4",
+		"org.apache.iceberg.rest.auth.OAuth2Manager":    "oauth2",
+		"org.apache.iceberg.rest.auth.NoopAuthManager":  "none",
+	}[c["rest.auth.type"]], strings.ToLower(c["rest.auth.type"]))
+}
+
 func newTokens(c config, client *client) (*tokens, error) {
 	t := &tokens{client: client, token: c["token"], server: cmp.Or(c["oauth2-server-uri"], c["uri"]+"/v1/oauth/tokens")}
-	if t.google = strings.EqualFold(c["rest.auth.type"], "google"); t.google && !storeurl.IsGoogle(c["uri"]) {
+	if t.google = c.authType() == "google"; t.google && !storeurl.IsGoogle(c["uri"]) {
 		return nil, errors.New("rest.auth.type=google sends its tokens only to https://*.googleapis.com: correct uri, or " +
 			"use token or credential")
 	}

@@ -103,7 +103,7 @@ func newClient(ctx context.Context, c config) (*client, error) {
 			cl.headers.Set(header, value)
 		}
 	}
-	kind := strings.ToLower(c["rest.auth.type"])
+	kind := c.authType()
 	if !slices.Contains([]string{"", "none", "oauth2", "sigv4", "google"}, kind) {
 		return nil, errors.New("this rest.auth.type is not supported: use google, token, credential or rest.sigv4-enabled")
 	}

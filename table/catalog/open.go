@@ -37,6 +37,8 @@ type Handle struct {
 	// SelfMaintained is true if the catalog service (S3 Tables) compacts the table and expires its snapshots, so firn must
 	// not.
 	SelfMaintained bool
+	// ASCIINames is true for the catalogs of Athena and BigQuery, which reject other characters in some column names.
+	ASCIINames bool
 
 	close func() error
 }

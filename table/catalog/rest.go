@@ -67,6 +67,7 @@ func openREST(ctx context.Context, options Options, to *storeurl.URL) (*Handle, 
 	}
 	return &Handle{
 		Catalog: r, URI: c["uri"], Warehouse: c["warehouse"], SelfMaintained: r.selfMaintained(), close: r.close,
+		ASCIINames: r.config.isAmazon() || r.config.isBigLake(),
 	}, nil
 }
 
@@ -154,24 +155,33 @@ func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceb
 	if err := r.ensureNamespace(ctx, r.namespace); err != nil {
 		return nil, err
 	}
-	properties := map[string]string{"format-version": "2"}
+	optional := map[string]string{}
 	if !r.selfMaintained() { // otherwise the catalog keeps a metadata file for every commit, forever
-		properties[iceberg.PropertyDeleteVersions] = "true"
-		properties[iceberg.PropertyPreviousVersions] = "10"
+		optional[iceberg.PropertyDeleteVersions], optional[iceberg.PropertyPreviousVersions] = "true", "10"
 	}
-	maps.Copy(properties, definition.Properties)
 	request := map[string]any{
-		"name": r.name, "schema": schema, "partition-spec": spec, "properties": properties, "stage-create": false,
+		"name": r.name, "schema": schema, "partition-spec": spec, "stage-create": false,
 	}
 	if r.to != nil {
 		request["location"] = r.to.Location()
 	}
 	var response tableResponse
-	// A repeated creation does no harm: at most one succeeds.
-	err = r.withCredentials(func(c *client) error {
+	send := func(c *client) error {
+		// A repeated creation does no harm: at most one succeeds.
 		return retry.Do(ctx, while(isTemporary), func() error {
 			return c.post(ctx, r.namespacePath(r.namespace)+"/tables", request, &response)
 		})
+	}
+	err = r.withCredentials(func(c *client) error {
+		for {
+			properties := map[string]string{"format-version": "2"}
+			maps.Copy(properties, optional)
+			maps.Copy(properties, definition.Properties)
+			request["properties"] = properties
+			if err := send(c); !dropRejected(optional, err) {
+				return err
+			}
+		}
 	})
 	if statusOf(err) == http.StatusBadRequest {
 		return nil, r.explainCreation(err, definition)
@@ -179,6 +189,16 @@ func (r *rest) Create(ctx context.Context, definition iceberg.Definition) (*iceb
 		return nil, err
 	}
 	return r.table(ctx, &response)
+}
+
+// dropRejected deletes the table properties that a catalog names in its rejection of a request, and reports whether
+// there were any. Unity Catalog rejects the properties that it manages itself.
+func dropRejected(properties map[string]string, err error) bool {
+	count := len(properties)
+	if statusOf(err) == http.StatusBadRequest {
+		maps.DeleteFunc(properties, func(name, _ string) bool { return strings.Contains(err.Error(), name) })
+	}
+	return len(properties) < count
 }
 
 func (r *rest) ensureNamespace(ctx context.Context, levels []string) error {
@@ -219,7 +239,7 @@ func (r *rest) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.C
 		return nil, fmt.Errorf("%w: %w", iceberg.ErrConflict, err)
 	case err != nil:
 		_ = retry.Sleep(ctx, retryAfter(err)) // if ctx is cancelled, the next request reports it
-		return nil, r.explainCommit(err)
+		return nil, r.config.explainSize(r.explainCommit(err), base)
 	case response.Metadata == nil:
 		return nil, errors.New("the catalog's response to a commit has no metadata")
 	}
@@ -240,6 +260,6 @@ func (r *rest) table(ctx context.Context, response *tableResponse) (*iceberg.Tab
 func (r *rest) tableIn(storage *iceberg.Storage, response *tableResponse) *iceberg.Table {
 	return &iceberg.Table{
 		Metadata: response.Metadata, MetadataLocation: response.MetadataLocation, Storage: storage,
-		LowerCase: r.config.isAmazon(),
+		LowerCase: r.config.isAmazon(), MaxMetadataBytes: r.config.maxMetadataBytes(),
 	}
 }

@@ -33,7 +33,7 @@ type Evidence struct {
 func (s Schema) Follow(evidence Evidence, reserved ...string) Schema {
 	f := follower{Evidence: evidence, changed: map[string]bool{}}
 	f.limits = merger{room: maxDeclaredLeaves - s.Leaves() + Typed(Binary).Leaves(), depth: maxDeclaredDepth}
-	s = s.Clone()
+	s, reserved = s.Clone(), withSystemNames(reserved)
 	for _, fields := range evidence.Versions {
 		s = f.members(s, fields, spot{declared: true}, reserved)
 	}

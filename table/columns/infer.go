@@ -1,12 +1,6 @@
 package columns
 
-import (
-	"cmp"
-	"slices"
-	"strconv"
-	"strings"
-	"unicode"
-)
+import "slices"
 
 const (
 	// maxLeaves limits the leaf columns inferred from JSON, which can have any number of distinct member names. Every
@@ -15,8 +9,7 @@ const (
 	// maxDeclaredLeaves limits a table's leaf columns for fields, including those from record schemas. The schema registry
 	// accepts schemas with that many fields.
 	maxDeclaredLeaves = 5000
-	// maxNameBytes limits a field name. It leaves room for a suffix within the 255 bytes that data warehouses allow for a
-	// column name.
+	// maxNameBytes limits the name of a field that gets a column, because it is stored with every table version.
 	maxNameBytes = 240
 	// shortBytes is the length of the longest sampled string for which a column is still marked Short. It covers codes and
 	// names, which repeat, but not ids.
@@ -35,7 +28,7 @@ const (
 func (s *Sample) Extend(schema Schema, reserved ...string) Schema {
 	fields := schema.Leaves() - Typed(Binary).Leaves()
 	room := maxLeaves - fields - s.newLeaves
-	extended := s.root.extend(schema, &room, reserved)
+	extended := s.root.extend(schema, &room, withSystemNames(reserved))
 	if fields == 0 {
 		return slices.Concat(extended[len(schema):], schema)
 	}
@@ -126,48 +119,4 @@ func (s *shape) usualType() Type {
 
 func (s *shape) isMap() bool {
 	return len(s.names) > maxLeaves || len(s.names) > mapNames && s.named*mapSparseness < len(s.names)*s.seen[Struct]
-}
-
-// giveNames gives each unnamed column a name that is unique regardless of case, and not in reserved. Fields whose names
-// are valid as they are get priority, so that "id" stays "id" and "_id" becomes "id_2".
-func giveNames(schema Schema, reserved []string) {
-	taken := map[string]bool{}
-	for _, name := range reserved {
-		taken[FoldName(name)] = true
-	}
-	for i := range schema {
-		taken[FoldName(schema[i].Name)] = true
-	}
-	for _, ownOnly := range []bool{true, false} {
-		for i := range schema {
-			if schema[i].Name != "" {
-				continue
-			}
-			base := portable(schema[i].Field)
-			name := base
-			for n := 2; taken[FoldName(name)]; n++ {
-				name = base + "_" + strconv.Itoa(n)
-			}
-			if !ownOnly || name == schema[i].Field {
-				schema[i].Name, taken[FoldName(name)] = name, true
-			}
-		}
-	}
-}
-
-// FoldName case-folds a column name, so that names that any query engine considers equal have the same result. Engines
-// disagree on letters such as µ, ς and İ, whose lower case in Java has a combining dot.
-func FoldName(name string) string {
-	return strings.ReplaceAll(strings.ToLower(strings.ToUpper(name)), "\u0307", "")
-}
-
-// portable converts a field name to a column name that every engine accepts. Iceberg and BigQuery reserve names that
-// begin with an underscore.
-func portable(field string) string {
-	return cmp.Or(strings.TrimLeft(strings.Map(func(r rune) rune {
-		if unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark) {
-			return r
-		}
-		return '_'
-	}, field), "_"), "field")
 }

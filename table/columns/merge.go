@@ -13,7 +13,7 @@ func (s Schema) Merge(fields Schema, widen bool, reserved ...string) Schema {
 	if fields.Leaves() > maxDeclaredLeaves {
 		m.depth = maxDepth
 	}
-	merged := m.members(s, fields, 0, reserved)
+	merged := m.members(s, fields, 0, withSystemNames(reserved))
 	if known == 0 {
 		return slices.Concat(merged[len(s):], s)
 	}

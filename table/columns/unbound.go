@@ -26,9 +26,10 @@ func (s Schema) Bind(fields Schema) Schema {
 	return bound
 }
 
-// IsNamed reports whether the column's name equals field, or the sanitized column name derived from it, ignoring case.
+// IsNamed reports whether the column's name equals field, or a column name derived from it, ignoring case.
 func (c *Column) IsNamed(field string) bool {
-	return strings.EqualFold(c.Name, field) || strings.EqualFold(c.Name, portable(field))
+	return strings.EqualFold(c.Name, field) || strings.EqualFold(c.Name, withoutPunctuation(field)) ||
+		strings.EqualFold(c.Name, portable(field)) || strings.EqualFold(c.Name, portableASCII(field))
 }
 
 func (c *Column) bindTo(field *Column) {

@@ -211,17 +211,25 @@ func (e *Export) Open(ctx context.Context, topic Topic, request Request) (plan *
 		e.reportProperties(request.Layout.Properties)
 		return plan, false, err
 	}
-	e.note("resuming uncommitted plan %d", last.Number)
-	if err = topic.Resume(ctx, last); err == nil {
-		err = e.Verify(ctx, last)
-	}
-	if !errors.Is(err, errStale) {
+	if err = e.resume(ctx, topic, last, request); !errors.Is(err, errStale) {
 		return last, true, err
 	}
 	if err := e.drop(ctx, topic, last, err); err != nil {
 		return nil, false, err
 	}
 	return e.Open(ctx, topic, request)
+}
+
+// resume prepares to finish an uncommitted plan. It fails with errStale if the plan must be dropped.
+func (e *Export) resume(ctx context.Context, topic Topic, plan *Plan, request Request) error {
+	if e.Table != nil && request.replaces(plan) {
+		return fmt.Errorf("%w: it is for an earlier topic named %s", errStale, plan.Topic)
+	}
+	e.note("resuming uncommitted plan %d", plan.Number)
+	if err := topic.Resume(ctx, plan); err != nil {
+		return err
+	}
+	return e.Verify(ctx, plan)
 }
 
 // last returns the destination's newest plan, and fails if the request is incompatible with it.
@@ -233,6 +241,9 @@ func (e *Export) last(ctx context.Context, request Request) (last *Plan, committ
 	}
 	if load(); err == nil {
 		err = e.Table.protectFiles(ctx, request.Layout.Properties)
+	}
+	if err == nil {
+		err = e.Table.makeRoom(ctx, request.Layout)
 	}
 	if err != nil {
 		return nil, false, err
@@ -258,14 +269,16 @@ func (e *Export) accept(last *Plan, request Request) error {
 	if same && request.TopicID != (kafka.TopicID{}) { // an undo may have renamed the topic
 		last.Topic = request.Topic
 	}
-	if !same && last.TopicID != "" && last.Topic == request.Topic {
-		return fmt.Errorf("the table has an earlier topic named %s, with the id %s: check -b; if the topic was deleted and "+
-			"recreated, export it to another table", last.Topic, last.TopicID)
+	if err := e.Table.acceptTopicID(last, request); err != nil {
+		return err
 	}
 	return last.Accepts(request.Topic, request.Layout)
 }
 
 func (e *Export) begin(ctx context.Context, topic Topic, last *Plan, request Request) (plan *Plan, err error) {
+	if e.Table != nil && last != nil && request.replaces(last) {
+		e.leaveTopic(last)
+	}
 	if plan, err = e.planNext(ctx, topic, last, request); err != nil || plan.Number == 0 {
 		if topic.Release(); err == nil {
 			err = e.Table.remember(ctx, plan)

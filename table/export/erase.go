@@ -59,6 +59,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if x.last, err = e.Table.committed(); err != nil {
 		return 0, err
 	}
+	request.ContinueAfter = "" // only an export moves the table to a recreated topic
 	if err := e.accept(x.last, request); errors.Is(err, ErrOtherTopic) {
 		return 0, nil
 	} else if err != nil {
@@ -74,7 +75,7 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	if err := x.findLost(ctx); err != nil {
 		return 0, err
 	}
-	dead := DeadLetterPrefix + request.TopicID.Hex()
+	dead := append(earlierTopics(e.Table.loaded), request.TopicID.Hex())
 	letters, err := x.countDeadLetters(ctx, dead)
 	if err != nil {
 		return 0, err

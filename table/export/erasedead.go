@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -24,23 +25,27 @@ const (
 	deadFiles = 32
 )
 
-// eachDeadFile calls visit concurrently for each dead-letter file under prefix.
-func (x *erasing) eachDeadFile(ctx context.Context, prefix string,
+// eachDeadFile calls visit concurrently for each dead-letter file of the given topics.
+func (x *erasing) eachDeadFile(ctx context.Context, topicIDs []string,
 	visit func(context.Context, objectstore.ObjectInfo) error,
 ) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(deadFiles)
-	err := x.Work().Bucket.List(ctx, prefix, "", func(info objectstore.ObjectInfo) error {
-		group.Go(func() error { return visit(ctx, info) })
-		return ctx.Err()
-	})
-	return cmp.Or(group.Wait(), err)
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(topicIDs))) {
+		if err := x.Work().Bucket.List(ctx, DeadLetterPrefix+id, "", func(info objectstore.ObjectInfo) error {
+			group.Go(func() error { return visit(ctx, info) })
+			return ctx.Err()
+		}); err != nil {
+			return cmp.Or(group.Wait(), err)
+		}
+	}
+	return group.Wait()
 }
 
-// countDeadLetters counts the records that the erasure selects in the dead-letter files under prefix.
-func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (int64, error) {
+// countDeadLetters counts the records that the erasure selects in the dead-letter files of the given topics.
+func (x *erasing) countDeadLetters(ctx context.Context, topicIDs []string) (int64, error) {
 	var count atomic.Int64
-	err := x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
+	err := x.eachDeadFile(ctx, topicIDs, func(ctx context.Context, info objectstore.ObjectInfo) error {
 		erased, err := x.copyDeadFile(ctx, info, io.Discard)
 		count.Add(erased)
 		return err
@@ -48,10 +53,10 @@ func (x *erasing) countDeadLetters(ctx context.Context, prefix string) (int64, e
 	return count.Load(), err
 }
 
-// filterDeadLetters rewrites the dead-letter files under prefix without the erased records, and deletes files that
-// become empty.
-func (x *erasing) filterDeadLetters(ctx context.Context, prefix string) error {
-	return x.eachDeadFile(ctx, prefix, func(ctx context.Context, info objectstore.ObjectInfo) error {
+// filterDeadLetters rewrites the dead-letter files of the given topics without the erased records, and deletes
+// files that become empty.
+func (x *erasing) filterDeadLetters(ctx context.Context, topicIDs []string) error {
+	return x.eachDeadFile(ctx, topicIDs, func(ctx context.Context, info objectstore.ObjectInfo) error {
 		bucket, kept := x.Work().Bucket, spill.File{FS: x.FS, Dir: x.Scratch}
 		defer kept.Close()
 		switch _, err := x.copyDeadFile(ctx, info, &kept); {

@@ -178,7 +178,10 @@ func (t *Table) protectFiles(ctx context.Context, requested map[string]string) e
 		return nil
 	}
 	properties := map[string]string{}
-	for _, name := range []string{iceberg.PropertyGC, iceberg.PropertyDeleteVersions, iceberg.PropertyPreviousVersions} {
+	for _, name := range []string{
+		iceberg.PropertyGC, iceberg.PropertyDeleteVersions, iceberg.PropertyPreviousVersions,
+		iceberg.PropertyMaxSnapshotAge, iceberg.PropertyMinSnapshots,
+	} {
 		if value, set := requested[name]; set {
 			properties[name] = value
 		}

@@ -34,6 +34,19 @@ func (e *Export) maintainIdle(ctx context.Context, layout Layout) error {
 	return e.Maintain(ctx, layout)
 }
 
+// makeRoom expires snapshots before a run's first commit if the table's metadata is close to its catalog's limit.
+// Maintenance normally prevents that, but it follows a commit, which the catalog may no longer accept.
+func (t *Table) makeRoom(ctx context.Context, requested Layout) (err error) {
+	if t == nil || t.loaded == nil || t.loaded.MaxMetadataBytes == 0 || oldestNeeded(t.loaded) == 0 ||
+		requested.or(layoutOf(t.loaded)).Maintain == "false" {
+		return nil
+	}
+	if t.loaded, err = maintain.MakeRoom(ctx, t.Catalog, t.loaded, maintain.Options{Needed: oldestNeeded}); err != nil {
+		return fmt.Errorf("expire snapshots to keep the table's metadata under the catalog's limit: %w", err)
+	}
+	return nil
+}
+
 // startsDay reports whether the current snapshot was committed on a different UTC day than its parent. If so,
 // maintenance looks for orphan files. It returns false if the parent is missing.
 func startsDay(table *iceberg.Table) bool {
@@ -94,7 +107,7 @@ func carriedPosition(table *iceberg.Table) (map[string]string, error) {
 	if err != nil || p.plan == "" {
 		return nil, err
 	}
-	return carryMisfits(p.summary(nil), table), nil
+	return carryMisfits(p.summary(table, nil), table), nil
 }
 
 // oldestNeeded returns the id of the oldest snapshot that expiry must keep: the most recent one on the main branch

@@ -98,3 +98,20 @@ func TestNamesThatOnlySomeEnginesDistinguishGetASuffix(t *testing.T) {
 	w.export()
 	w.checkColumn("\u03bcs_2", "long: - 2")
 }
+
+func TestNamesOfNewColumnsAreASCIIIfTheCatalogNeedsIt(t *testing.T) {
+	w := newTableWorld(t, 1)
+	w.request.Layout.Schema, w.request.Layout.PartitionBy, w.request.Layout.TypeChanges = SchemaInfer, "año", "add"
+	for _, value := range []string{`{"año":1,"größe":2}`, `{"año":1,"größe":2.5,"né":3}`} {
+		w.add(0, value)
+		e := w.process(w.bucket)
+		e.Table.ASCIINames = true
+		_, err := e.All(t.Context(), cluster{w}, w.wanted())
+		must(t, err)
+	}
+	w.checkColumn("ano", "long: 1")
+	w.checkColumn("grosse", "long: 2 -")
+	w.checkColumn("grosse_2", "double: - 2.5")
+	w.checkColumn("ne", "long: - 3")
+	w.checkInOther(0)
+}

@@ -35,6 +35,9 @@ type Request struct {
 	Once bool
 	// NamedRegistry sets Layout.NamedRegistry if the table has SchemaRegistry, and is ignored otherwise.
 	NamedRegistry bool
+	// ContinueAfter is the hexadecimal id of an earlier topic with the same name. A table that was last written from that
+	// topic continues with this one. Otherwise it has no effect.
+	ContinueAfter string
 }
 
 // Wanted is the requested offset range of a partition. From is ignored once the partition has an export position.
@@ -252,6 +255,7 @@ func (p *Plan) settleColumns(seen *sampled, table *Table) (err error) {
 	case SchemaConnect, SchemaRegistry:
 		p.Columns = p.Columns.Merge(seen.fields, table != nil, reserved...)
 	}
+	p.Columns = table.withAllowedNames(p.Columns)
 	return nil
 }
 

@@ -111,9 +111,11 @@ func (p *position) values() map[string]string {
 }
 
 // summary returns the position as snapshot summary entries. With many partitions, it usually lists only those in moved.
-func (p *position) summary(moved Marks) map[string]string {
+// It lists all if the table's catalog limits the metadata, because a partial summary keeps earlier ones from expiring.
+func (p *position) summary(table *iceberg.Table, moved Marks) map[string]string {
 	values := p.values()
-	if len(p.next) > maxSummaryPartitions && (len(moved) == 0 || p.number%fullSummaryInterval != 1) {
+	if len(p.next) > maxSummaryPartitions && table.MaxMetadataBytes == 0 &&
+		(len(moved) == 0 || p.number%fullSummaryInterval != 1) {
 		next := Marks{}
 		for partition := range moved {
 			next[partition] = p.next[partition]
@@ -177,7 +179,7 @@ func positionOf(table *iceberg.Table) (p position, guessed bool, err error) {
 		return p, false, err
 	case p.plan == "":
 		return undone, !known && last.plan != "", nil
-	case p.plan != undone.plan:
+	case p.plan != undone.plan || p.topicID != undone.topicID:
 		return p, false, errLostPosition
 	}
 	p.next = undone.next

@@ -55,7 +55,7 @@ func (l Layout) rewritesIn(table *iceberg.Table) bool {
 func deviation(name, value string, inDirectory bool) (instead string, follows bool) {
 	is := func(values ...string) bool { return slices.Contains(values, strings.ToLower(value)) }
 	switch name {
-	case "history.expire.max-snapshot-age-ms", "history.expire.min-snapshots-to-keep":
+	case iceberg.PropertyMaxSnapshotAge, iceberg.PropertyMinSnapshots:
 		return "", true
 	case iceberg.PropertyGC, iceberg.PropertyDeleteVersions:
 		return "it counts as false", is("true", "false")

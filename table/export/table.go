@@ -33,6 +33,8 @@ type Table struct {
 	SelfMaintained bool
 	// Part is like Ledger.Part.
 	Part *SplitRange
+	// ASCIINames means that new columns must have ASCII names.
+	ASCIINames bool
 
 	loaded  *iceberg.Table // nil until loaded, or if the table does not exist
 	guessed bool           // true if the export position came from the table properties, not from a snapshot

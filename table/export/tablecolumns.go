@@ -104,6 +104,14 @@ func (t *Table) takenNames() []string {
 	return t.loaded.TakenNames()
 }
 
+// withAllowedNames returns schema with names for its new columns that the table's catalog allows. t may be nil.
+func (t *Table) withAllowedNames(schema columns.Schema) columns.Schema {
+	if t == nil || !t.ASCIINames {
+		return schema
+	}
+	return schema.WithASCIINames(t.takenNames()...)
+}
+
 // separateNames repairs a table in which an older firn release gave a column the same name as a partition field. It
 // reports whether the table has changed.
 func (e *Export) separateNames(ctx context.Context) (changed bool, _ error) {

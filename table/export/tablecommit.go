@@ -64,7 +64,10 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 			return nil, err
 		}
 		totals = &counted
-		plan.describe(change, counted)
+		plan.describe(change, table, counted)
+		if err := plan.describeRecreation(change, table); err != nil {
+			return nil, err
+		}
 		addMisfits(change, table, counted.Misfits)
 		moveStart(change, table, counted.Gaps)
 		if len(plan.Table.Diverged) > 0 {
@@ -111,9 +114,9 @@ func (t *Table) checkOpen(ctx context.Context, plan *Plan) (done bool, err error
 
 // describe records the plan's export position, options, gaps and dead letter count in the snapshot summary and table
 // properties of change.
-func (p *Plan) describe(change *iceberg.Change, totals Totals) {
+func (p *Plan) describe(change *iceberg.Change, table *iceberg.Table, totals Totals) {
 	next := position{p.ID, p.Number, p.Partitions, p.TopicID, p.Table.PlannedMs, p.Table.Next}
-	change.Summary = overlay(change.Summary, next.summary(p.Table.From))
+	change.Summary = overlay(change.Summary, next.summary(table, p.Table.From))
 	change.Properties = overlay(change.Properties, p.options())
 	for key, value := range next.values() {
 		change.Properties[key] = value

@@ -123,7 +123,7 @@ func (e *Export) follow(ctx context.Context, plan *Plan, seen *sampled, evidence
 		}
 		return reason == "" && err == nil
 	}
-	followed = plan.Columns.Follow(evidence, e.Table.takenNames()...)
+	followed = e.Table.withAllowedNames(plan.Columns.Follow(evidence, e.Table.takenNames()...))
 	known := map[string]bool{}
 	for _, place := range plan.Columns.Places() {
 		known[place.Path] = true

@@ -136,6 +136,10 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 	if err != nil {
 		return current, err
 	}
+	recreated, lost := before.precedes(plan), plan.Table.Diverged
+	if recreated {
+		before, lost = position{}, before.next.fromStart()
+	}
 	options := upsert.Options{
 		Columns: plan.Columns, Topic: plan.Topic, Decoder: u.decoder,
 		Files: rewrite.Rewriter{
@@ -143,21 +147,24 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 		},
 		RewriteFiles: plan.Layout.rewritesIn(table), RememberRemovals: plan.Partitions > 1,
 		From: before.next.offsets(), NewFields: newFields(table, plan.Columns),
-		LostEnds:          lostEnds(table, plan.Table.Diverged).offsets(),
+		LostEnds:          lostEnds(table, lost).offsets(),
 		IgnoreAlterations: plan.Layout.FillDefaults == "false",
 		HasMarks:          slices.ContainsFunc(MisfitsOf(table), func(m columns.Misfit) bool { return m.Kind != "" }),
 	}
-	for _, lost := range plan.Table.Diverged {
-		options.From[lost.Partition] = lost.From
+	for _, r := range lost {
+		options.From[r.Partition] = r.From
 	}
 	u.history, u.repartitioned = u.Table.historyFile(), before.plan != "" && before.partitions < plan.Partitions
 	if l := plan.Layout; options.RememberRemovals || l.Mode == ModeDebezium || l.Schema == SchemaConnect ||
-		l.Schema == SchemaRegistry {
+		l.Schema == SchemaRegistry || recreated {
 		if options.History, err = u.history.read(ctx); err != nil {
 			return current, err
 		}
 	}
-	if u.changes = upsert.New(options); plan.Table.Previous == "" {
+	if recreated { // the history describes the earlier topic's log
+		options.History = upsert.History{}
+	}
+	if u.changes = upsert.New(options); plan.Table.Previous == "" || recreated {
 		return time.Now(), nil
 	}
 	return time.UnixMilli(before.plannedMs), nil

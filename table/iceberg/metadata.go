@@ -109,6 +109,12 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 // ByFirn reports whether this package wrote the snapshot.
 func (s *Snapshot) ByFirn() bool { return s.Summary[summaryEngine] == engineName }
 
+// Size returns the size of the metadata as compact JSON.
+func (m *Metadata) Size() int {
+	data, _ := json.Marshal(m) // it cannot fail
+	return len(data)
+}
+
 // Schema returns the current schema.
 func (m *Metadata) Schema() *Schema {
 	for i := range m.Schemas {

@@ -14,6 +14,8 @@ const (
 	PropertyGC               = "gc.enabled"
 	PropertyDeleteVersions   = "write.metadata.delete-after-commit.enabled"
 	PropertyPreviousVersions = "write.metadata.previous-versions-max"
+	PropertyMaxSnapshotAge   = "history.expire.max-snapshot-age-ms"
+	PropertyMinSnapshots     = "history.expire.min-snapshots-to-keep"
 )
 
 // allVersions, as a number of metadata versions to keep or list, means no limit.

@@ -44,6 +44,8 @@ type Table struct {
 	Storage          *Storage
 	InDirectory      bool // its catalog is a Directory
 	LowerCase        bool // its catalog requires lower-case names, so new columns get them
+	// MaxMetadataBytes is its catalog's limit for Size, or 0 if no limit is known that a table is likely to reach.
+	MaxMetadataBytes int
 }
 
 // LoadOrCreate returns the table, and creates it if it does not exist. An existing one may differ from the definition.

@@ -31,7 +31,20 @@ func (o Options) tooOld(t *iceberg.Table) ([]*iceberg.Snapshot, error) {
 	if o.Needed != nil {
 		needed = o.Needed(t)
 	}
-	return planExpiry(t.Metadata, time.Now().UnixMilli(), needed)
+	return planExpiry(t, time.Now().UnixMilli(), needed)
+}
+
+// MakeRoom expires the snapshots that are due if a table's metadata is too close to its catalog's limit, where the
+// catalog may reject any other commit. It returns the updated table, or table itself if there was nothing to do.
+func MakeRoom(ctx context.Context, catalog iceberg.Catalog, table *iceberg.Table, options Options) (
+	*iceberg.Table, error,
+) {
+	if table.MaxMetadataBytes == 0 || table.Size() <= table.MaxMetadataBytes*limitPercent/100 {
+		return table, nil
+	}
+	r := &run{Options: options, catalog: catalog, table: table, expiring: options.tooOld}
+	err := r.expire(ctx)
+	return r.table, err
 }
 
 func (r *run) planExpiry(t *iceberg.Table) ([]*iceberg.Snapshot, error) {

@@ -111,12 +111,12 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 		"the table's shorter age":   {history(6, time.Second, 0, property(propertyMaxAge, "0")), 0, 4, 5},
 		"shared files":              {history(6, 2*day, 0, property("gc.enabled", "false")), 0, 0, 1},
 	} {
-		expired := must(planExpiry(test.table, test.table.Snapshots[len(test.table.Snapshots)-1].TimestampMs, test.needed))
+		expired := must(planExpiry(&iceberg.Table{Metadata: test.table}, test.table.Snapshots[len(test.table.Snapshots)-1].TimestampMs, test.needed))
 		if len(expired) != test.expired || slices.Contains(expired, test.table.Snapshot(test.stays)) {
 			t.Errorf("%s: %d snapshots expire, want %d without %d", name, len(expired), test.expired, test.stays)
 		}
 	}
-	if _, err := planExpiry(history(6, day, 0, property(propertyMaxAge, "7d")), 0, 0); err == nil {
+	if _, err := planExpiry(&iceberg.Table{Metadata: history(6, day, 0, property(propertyMaxAge, "7d"))}, 0, 0); err == nil {
 		t.Error("an invalid age was accepted")
 	}
 }

@@ -19,19 +19,36 @@ const (
 	// rewrites, stays under about 2 MB. They do not apply if the table sets propertyMaxAge.
 	maxSnapshots     = 1000
 	maxSnapshotBytes = 1_600_000
+	// limitPercent is the share of a catalog's size limit that a table's metadata may use before snapshots expire. The
+	// rest is for the commits until the next expiry, and for the catalog's own formatting.
+	limitPercent = 75
 	// snapshotOverhead is about the size of a snapshot's JSON and log entry without summary and path.
 	snapshotOverhead = 260
 	// batchShare makes snapshots expire in batches instead of one per commit: the snapshot age, count and size limits each
 	// have a slack of 1/batchShare.
 	batchShare = 10
 
-	propertyMaxAge   = "history.expire.max-snapshot-age-ms"
-	propertyMinCount = "history.expire.min-snapshots-to-keep"
+	propertyMaxAge   = iceberg.PropertyMaxSnapshotAge
+	propertyMinCount = iceberg.PropertyMinSnapshots
 )
+
+// snapshotBudget returns the size that a table's snapshots may have. Under a catalog's limit, they share the space with
+// the schemas and properties.
+func snapshotBudget(t *iceberg.Table) int {
+	if t.MaxMetadataBytes == 0 {
+		return maxSnapshotBytes
+	}
+	budget := t.MaxMetadataBytes*limitPercent/100 - t.Size()
+	for _, s := range t.Snapshots {
+		budget += sizeOf(s)
+	}
+	return min(budget, maxSnapshotBytes)
+}
 
 // planExpiry returns the snapshots to expire. If needed is the id of a snapshot on the main branch, that snapshot and
 // all later ones on the branch are kept.
-func planExpiry(m *iceberg.Metadata, nowMs, needed int64) (expired []*iceberg.Snapshot, err error) {
+func planExpiry(t *iceberg.Table, nowMs, needed int64) (expired []*iceberg.Snapshot, err error) {
+	m := t.Metadata
 	if m.SharesFiles() {
 		return nil, nil
 	}
@@ -53,14 +70,14 @@ func planExpiry(m *iceberg.Metadata, nowMs, needed int64) (expired []*iceberg.Sn
 		ages[s.ID], replacedMs = nowMs-replacedMs, s.TimestampMs
 	}
 	held := heldSnapshots(m, ages, maxAge, minCount, needed)
-	bytes, due := 0, false
+	bytes, budget, due := 0, snapshotBudget(t), false
 	for i, s := range newestFirst {
 		bytes += sizeOf(s)
 		limited := ownMaxAge == 0
-		nearLimit := i >= maxSnapshots-maxSnapshots/batchShare || bytes > maxSnapshotBytes-maxSnapshotBytes/batchShare
+		nearLimit := i >= maxSnapshots-maxSnapshots/batchShare || bytes > budget-budget/batchShare
 		if !held[s.ID] && (ages[s.ID] > maxAge || limited && nearLimit) {
 			expired = append(expired, s)
-			due = due || limited && (i >= maxSnapshots || bytes > maxSnapshotBytes) ||
+			due = due || limited && (i >= maxSnapshots || bytes > budget) ||
 				ages[s.ID] > maxAge+maxAge/batchShare
 		}
 	}

@@ -40,6 +40,7 @@ type flags struct {
 	iceberg      bool
 	catalog      string
 	table        string
+	earlierTopic string
 	every        time.Duration
 	offset       string
 	offsets      records.OffsetRange
@@ -97,6 +98,8 @@ func (f *flags) addPlanFlags() {
 	set.StringVar(&f.catalog, "catalog", "",
 		"`URL` of an Iceberg REST catalog, or a file with its properties; implies --iceberg, and makes --to optional")
 	set.StringVar(&f.table, "table", "", "catalog: the table's `NAMESPACE.TABLE`; both are created if missing")
+	set.StringVar(&f.earlierTopic, "continue-after", "",
+		"continue an Iceberg table although its topic was recreated; `ID` is the earlier topic's, as the error shows it")
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.window.Add(set)

@@ -53,7 +53,7 @@ func (s *session) request() export.Request {
 	return export.Request{
 		To: s.destination.url.String(), Topic: s.topic, TopicID: s.topicID, Partitions: s.partitions,
 		Layout: s.flags.layout, SplitBytes: int64(s.flags.splitBytes), Jobs: s.flags.jobs,
-		NamedRegistry: s.flags.registry.Named(), Once: s.flags.every == 0,
+		NamedRegistry: s.flags.registry.Named(), Once: s.flags.every == 0, ContinueAfter: s.flags.earlierTopic,
 	}
 }
 

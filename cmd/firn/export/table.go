@@ -57,7 +57,7 @@ func (s *session) openTable() (err error) {
 		return err
 	}
 	s.opened = append(s.opened, s.catalog)
-	s.Table = &export.Table{Catalog: s.catalog, SelfMaintained: s.catalog.SelfMaintained}
+	s.Table = &export.Table{Catalog: s.catalog, SelfMaintained: s.catalog.SelfMaintained, ASCIINames: s.catalog.ASCIINames}
 	if s.flags.iceberg || d.catalog != "" {
 		return nil
 	}

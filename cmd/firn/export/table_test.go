@@ -72,10 +72,16 @@ func TestATableIsRememberedAndOtherDestinationsAreRejected(t *testing.T) {
 		c.export(line, cli.ExitUsage, want)
 	}
 
-	_, err := c.admin.DeleteTopic(t.Context(), "t")
+	topics, err := c.admin.ListTopics(t.Context(), "t")
+	must(t, err)
+	deleted := fmt.Sprintf("%x", [16]byte(topics["t"].ID))
+	_, err = c.admin.DeleteTopic(t.Context(), "t")
 	must(t, err)
 	c.create()
 	c.export("t --to lake", cli.ExitFailed, "deleted and recreated")
+	c.export("t --to lake --continue-after 00", cli.ExitFailed, "once with --continue-after "+deleted)
+	c.export("t --to lake --continue-after "+deleted, 0, "")
+	c.export("t --to lake", 0, "")
 }
 
 func TestTheStepsOfAnExportWorkForTables(t *testing.T) {

@@ -54,7 +54,9 @@ func (t *table) open(ctx context.Context) (err error) {
 	if t.handle, err = t.OpenTable(ctx, options); err != nil {
 		return err
 	}
-	t.destination = &export.Table{Catalog: permitted{t.handle, t.permit}, SelfMaintained: t.handle.SelfMaintained}
+	t.destination = &export.Table{
+		Catalog: permitted{t.handle, t.permit}, SelfMaintained: t.handle.SelfMaintained, ASCIINames: t.handle.ASCIINames,
+	}
 	return nil
 }
 
