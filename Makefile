@@ -19,7 +19,7 @@ NPM ?= npm
 FUZZTIME ?= 20s
 # The scenarios of one cluster in fake time.
 SCENARIOS := ./integration $(addprefix ./integration/,replication restore tiered quorum recovery repair undo groups \
-	cleaner httpapi erasure security registry)
+	cleaner httpapi erasure security registry importing)
 # The packages whose tests need no other program, even with the tag integration.
 IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.

@@ -171,7 +171,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	options = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
-		kgo.Dialer(dialer(cfg.TLS)),
+		kgo.Dialer(dialer(ctx, cfg.TLS)),
 		kgo.SoftwareNameAndVersion(Software()),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // with kgo's default, a new topic could appear missing for 5 s
@@ -199,8 +199,22 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	return s, nil
 }
 
+// DialFunc opens a connection to a broker.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+type dialKey struct{}
+
+// WithDial returns a context whose commands reach brokers through dial, such as over the network of a test in fake
+// time.
+func WithDial(ctx context.Context, dial DialFunc) context.Context {
+	return context.WithValue(ctx, dialKey{}, dial)
+}
+
 // dialer returns a dial function for broker connections, which uses TLS unless config is nil.
-func dialer(config *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
+func dialer(ctx context.Context, config *tls.Config) DialFunc {
+	if dial, ok := ctx.Value(dialKey{}).(DialFunc); ok {
+		return dial
+	}
 	plain := &net.Dialer{Timeout: dialTimeout}
 	if config == nil {
 		return plain.DialContext

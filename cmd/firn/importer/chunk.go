@@ -22,12 +22,54 @@ type chunk struct {
 	piece    rowfile.Piece
 	decoded  sync.WaitGroup // done when the fields below are set
 	records  []kgo.Record
+	ends     []rowEnd // by record
 	bytes    int64
+	last     int64 // the number of the last row
+	shared   bool  // it was split, so its memory is not reused
 	rejected []rejectedRow
 	// sum is the checksum of the rows, and the others are those of the first and the last row.
 	sum, firstSum, lastSum uint32
 	first                  bool  // the chunk has the first rows of its input
 	err                    error // if set, this chunk is not sent; io.EOF at the end of the input
+}
+
+// rowEnd is the number of a record's row, with the checksum of its chunk's rows up to it.
+type rowEnd struct {
+	row int64
+	sum uint32
+}
+
+// split removes the first rows from the chunk, until their records have room bytes, and returns them. If that takes all
+// its records, it returns the chunk itself.
+func (c *chunk) split(room int64) *chunk {
+	if c.err != nil || c.bytes <= room {
+		return c
+	}
+	n, bytes := 0, int64(0)
+	for ; bytes < room; n++ {
+		bytes += records.Size(&c.records[n])
+	}
+	if n == len(c.records) {
+		return c
+	}
+	end := c.ends[n-1]
+	rejected, _ := slices.BinarySearchFunc(c.rejected, end.row, func(r rejectedRow, row int64) int {
+		return cmp.Compare(r.number(), row)
+	})
+	head := &chunk{in: c.in, records: c.records[:n], bytes: bytes, rejected: c.rejected[:rejected], last: end.row,
+		sum: end.sum, firstSum: c.firstSum, first: c.first, shared: true}
+	c.records, c.ends, c.bytes, c.rejected = c.records[n:], c.ends[n:], c.bytes-bytes, c.rejected[rejected:]
+	c.sum, c.first, c.shared = c.sum-end.sum, false, true
+	for i := range c.ends {
+		c.ends[i].sum -= end.sum
+	}
+	return head
+}
+
+func (s *sender) reuse(c *chunk) {
+	if !c.shared {
+		s.spare.Put(c)
+	}
 }
 
 // cutInputs splits the inputs into chunks in their order, and starts to decode each. It stops after an error.
@@ -69,7 +111,7 @@ func (s *sender) cut(ctx context.Context, in *input) (c *chunk) {
 func (s *sender) decode(c *chunk) {
 	defer c.decoded.Done()
 	m, now, in, castagnoli := s.mapping, time.Now(), c.in, crc32.MakeTable(crc32.Castagnoli)
-	c.records = slices.Grow(c.records, c.piece.Len())
+	c.records, c.ends, c.last = slices.Grow(c.records, c.piece.Len()), c.ends[:0], c.piece.Last()
 	var fields fieldCheck
 	c.err = in.reader.Decode(&c.piece, func(row *rowfile.Row) error {
 		if row.Number <= in.start.row {
@@ -97,7 +139,7 @@ func (s *sender) decode(c *chunk) {
 		if record.Topic = s.topic.name; record.Timestamp.IsZero() && !s.dryRun && m.time == noField {
 			record.Timestamp = now
 		}
-		c.records, c.bytes = with, c.bytes+records.Size(record)
+		c.records, c.ends, c.bytes = with, append(c.ends, rowEnd{row.Number, c.sum}), c.bytes+records.Size(record)
 		return s.checkDumpTopic(in, row)
 	})
 	c.err = cmp.Or(c.err, s.checkFields(in, &fields))

@@ -121,6 +121,9 @@ func (j *job) fenceOwners(p *producer) (pages, used []*page, err error) {
 		before := len(fenced)
 		for _, g := range used {
 			if owner := g.committed.Owner; !fenced[owner] && strings.HasPrefix(owner, namePrefix) {
+				if j.resuming {
+					return nil, nil, takenOver(j.runName)
+				}
 				if _, err := p.fence(owner); err != nil {
 					return nil, nil, err
 				}
@@ -155,7 +158,9 @@ func (j *job) arrange(pages, used []*page) []*page {
 			g.layout = j.found
 		}
 	}
-	joinPages(used[:max(len(used)-separatePages, 0)])
+	if !j.resuming { // the finished inputs, which it would have to move too, are left out
+		joinPages(used[:max(len(used)-separatePages, 0)])
+	}
 	written, next := slices.Clone(used), 0
 	var last *page
 	var bytes int64

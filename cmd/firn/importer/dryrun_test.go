@@ -48,6 +48,8 @@ func TestDryRunDoesNotFenceARunningImport(t *testing.T) {
 	const line = "import t n --create --transaction-size 200k"
 	u.onMessage = func(text string) {
 		if strings.Contains(text, "rejected line") {
+			// A dry run does not wait for the markers of the first commit, as a consumer does.
+			(&user{T: t}).firn("consume t --isolation read_committed -n 1", 0)
 			(&user{T: t}).firn(line+" --dry-run", 3, "in earlier runs")
 		}
 	}

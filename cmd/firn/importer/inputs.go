@@ -34,6 +34,7 @@ type input struct {
 	sums       map[int64]uint32 // the results of sumRows, by row
 	placement
 	at, committed progress // after the last row sent, and in the last commit
+	firstStart    *int64   // after a retry, the records at which the first attempt started
 	notes         []string // warnings and parsing decisions about this input, for the command's result
 	doubts        []rowfile.Doubt
 

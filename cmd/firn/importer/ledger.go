@@ -157,9 +157,10 @@ func (p *producer) writePositions(as identity, ledgers []*ledger) error {
 	}
 	return p.wait("write the position to group "+ledgers[0].group, func() error {
 		for _, err := range limit.Ordered(p.client.Ctx, limit.Window[groupOffsets]{Items: parallelCommits}, added, commit) {
-			if p.alive(); err != nil {
+			if err != nil {
 				return err
 			}
+			p.alive()
 		}
 		return nil
 	})

@@ -29,6 +29,14 @@ func (in *input) begin() {
 	in.at, in.committed = in.start, in.start
 }
 
+// earlier returns the number of records that earlier runs have committed.
+func (in *input) earlier() int64 {
+	if in.firstStart != nil {
+		return *in.firstStart
+	}
+	return in.start.records
+}
+
 // pending returns the inputs that have rows to send.
 func (j *job) pending() (inputs []*input) {
 	for _, in := range j.inputs {

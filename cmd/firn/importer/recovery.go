@@ -80,7 +80,7 @@ func newRecovery(timeout time.Duration) *recovery {
 func (j *job) retryOutages(ctx context.Context, note func(string), attempt func() error) error {
 	r, backoff := j.recovery, retry.Backoff{Min: firstRetryPause, Max: longestPause}
 	var spent time.Duration
-	for ; ; r.retrying, r.progressed = true, false {
+	for r.retrying = false; ; r.retrying, r.progressed = true, false {
 		err := attempt()
 		outage, ok := errors.AsType[outageError](err)
 		if !ok || ctx.Err() != nil {

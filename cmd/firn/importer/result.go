@@ -66,7 +66,8 @@ type preview struct {
 
 // tally sums up records. Only a dry run fills its preview.
 type tally struct {
-	bytes int64
+	bytes    int64
+	lastTime time.Time // see sender
 	preview
 }
 
@@ -102,8 +103,8 @@ func (j *job) result(complete bool) *imported {
 		if stopped && end == (progress{}) {
 			continue
 		}
-		file := importedFile{File: in.name, Format: owner.format, Records: end.records - in.start.records,
-			Earlier: in.start.records, Rejected: end.rejected, Done: owner.committed.done,
+		file := importedFile{File: in.name, Format: owner.format, Records: end.records - in.earlier(),
+			Earlier: in.earlier(), Rejected: end.rejected, Done: owner.committed.done,
 			Notes: append([]string{}, in.notes...), Doubts: append([]rowfile.Doubt{}, in.doubts...)}
 		if owner.page != nil {
 			file.Group = owner.page.group

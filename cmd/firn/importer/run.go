@@ -37,6 +37,7 @@ type job struct {
 	arguments []string
 	inputs    []*input
 	runName   string             // the transactional id; empty until the topic exists
+	resuming  bool               // inputs has only the unfinished ones, which the run claims again after an outage
 	singles   map[*input]*ledger // the positions of release 0.6
 	counted   []marks            // the offset ranges of all positions that the run has read
 
@@ -47,7 +48,10 @@ type job struct {
 	sizing      bool // the partitions that the rows name decide those of a new topic
 	samples     rowfile.Samples
 
-	sent tally // of the records that this run has committed
+	sent        tally // of the records that this run has committed
+	doubt       *doubtfulCommit
+	stoppedAt   *input // where sending has failed
+	stoppedUnit string // "line" or "row"; empty if that input was not open
 }
 
 func (j *job) run(ctx context.Context) (*imported, error) {
@@ -57,19 +61,19 @@ func (j *job) run(ctx context.Context) (*imported, error) {
 		}
 	}()
 	j.noted, j.recovery = map[string]bool{}, newRecovery(j.sending.Timeout)
+	j.sent.ByPartition = map[int32]int64{}
 	j.addDirectoryFields(j.inputs)
 	p, err := j.start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if p != nil {
-		defer p.close()
-	}
 	j.noteSkipped()
 	if !j.noProgress {
 		j.progress = cli.NewProgress(j.messages, j.began)
 	}
-	err = j.sendAll(ctx, p)
+	if err = j.sendThroughOutages(ctx, p); err != nil {
+		j.reportStop()
+	}
 	j.progress.End()
 	j.warnOfOverlap()
 	result := j.result(err == nil)
@@ -101,7 +105,10 @@ func (j *job) start(ctx context.Context) (p *producer, err error) {
 	case j.dryRun:
 		err = j.settleProgress(ctx, reader, h.pages, h.used)
 	case j.found == dumpLayout, slices.ContainsFunc(j.inputs, func(in *input) bool { return in.stream == nil }):
-		p, err = j.claim(ctx, reader)
+		err = j.retryOutages(ctx, j.note, func() (err error) {
+			p, err = j.claim(ctx, reader)
+			return err
+		})
 	default:
 		p, err = j.connect(ctx, j.runName)
 	}

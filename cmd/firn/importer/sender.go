@@ -42,8 +42,7 @@ type sender struct {
 }
 
 func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
-	j.sent.ByPartition = map[int32]int64{}
-	if len(inputs) == 0 {
+	if j.settleDoubt(); len(inputs) == 0 {
 		return nil
 	}
 	for _, in := range inputs {
@@ -54,25 +53,35 @@ func (j *job) send(ctx context.Context, p *producer, inputs []*input) error {
 			p.written = p.written.join(in.page.marks)
 		}
 	}
-	s := &sender{job: j, producer: p, spare: sync.Pool{New: func() any { return new(chunk) }}}
+	s := &sender{job: j, producer: p, lastTime: j.sent.lastTime, spare: sync.Pool{New: func() any { return new(chunk) }}}
 	defer s.rejects.close()
 	err := s.Run(ctx, inputs)
 	if err == nil {
 		return nil
 	}
-	in := cmp.Or(s.current, inputs[0])
-	if in.reader != nil {
-		s.reportDoubts(in)
-		if in.stream == nil && in.committed.row > 0 && !j.dryRun {
-			condition := "the rows up to it are unchanged"
-			if in.page.single {
-				condition = "the whole file is unchanged. If it is damaged, import only the rest of the repaired file"
-			}
-			j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if %s", in.name,
-				in.reader.Unit(), in.committed.row, condition))
-		}
+	j.stoppedAt, j.stoppedUnit = cmp.Or(s.current, inputs[0]), ""
+	if in := j.stoppedAt; in.reader != nil {
+		in.collectDoubts()
+		j.stoppedUnit = in.reader.Unit()
 	}
-	return fmt.Errorf("%s: %w", in.name, err)
+	return fmt.Errorf("%s: %w", j.stoppedAt.name, err)
+}
+
+// reportStop says how far a failed run has come.
+func (j *job) reportStop() {
+	in := j.stoppedAt
+	if in == nil || j.stoppedUnit == "" {
+		return
+	}
+	j.reportDoubts(in)
+	if in.stream == nil && in.committed.row > 0 && !j.dryRun {
+		condition := "the rows up to it are unchanged"
+		if in.page != nil && in.page.single {
+			condition = "the whole file is unchanged. If it is damaged, import only the rest of the repaired file"
+		}
+		j.note(fmt.Sprintf("%s: imported up to %s %d; the same command resumes from there if %s", in.name,
+			j.stoppedUnit, in.committed.row, condition))
+	}
 }
 
 // Run sends and commits the remaining rows of the inputs. If interrupt is canceled, it commits the rows sent so far and
@@ -99,7 +108,7 @@ func (s *sender) Run(interrupt context.Context, inputs []*input) error {
 		select {
 		case c := <-chunks:
 			c.decoded.Wait()
-			err = s.take(c)
+			err = s.takeInParts(ctx, c)
 		case <-due.C:
 			err = s.commit(false)
 		case <-ctx.Done():
@@ -110,6 +119,26 @@ func (s *sender) Run(interrupt context.Context, inputs []*input) error {
 		return err
 	}
 	return s.commit(s.wrote)
+}
+
+// takeInParts takes a chunk in parts that fit the room in the transaction, and commits when none is left.
+func (s *sender) takeInParts(ctx context.Context, c *chunk) error {
+	if s.dryRun {
+		return s.take(c)
+	}
+	for ctx.Err() == nil {
+		if room := s.producer.room(); room > 0 {
+			part := c.split(room)
+			if err := s.take(part); err != nil || part == c {
+				return err
+			}
+		} else if s.producer.broken != nil {
+			return s.producer.broken
+		} else if err := s.commit(false); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(s.commit(false), ctx.Err())
 }
 
 // take saves a chunk's rejected rows and sends its records. It commits when the transaction reaches its size limit, and
@@ -127,7 +156,7 @@ func (s *sender) take(c *chunk) error {
 		s.moved = append(s.moved, in)
 	}
 	if at.done {
-		s.spare.Put(c)
+		s.reuse(c)
 		return nil
 	}
 	s.pending += c.bytes
@@ -161,8 +190,10 @@ func (s *sender) advance(c *chunk) (progress, error) {
 		}
 	}
 	for _, text := range in.reader.Notes() {
-		s.note(in.name + ": " + text)
-		in.notes = append(in.notes, text)
+		if !slices.Contains(in.notes, text) { // a retry reads the input again
+			s.note(in.name + ": " + text)
+			in.notes = append(in.notes, text)
+		}
 	}
 	if c.err == io.EOF {
 		at.done = true
@@ -177,7 +208,7 @@ func (s *sender) advance(c *chunk) (progress, error) {
 	if at.cut { // the row was not the last after all
 		at.sum, at.rejectedBytes = at.sum+s.rejects.cutSum, s.rejects.size
 	}
-	at.row, at.sum, at.records, at.cut = c.piece.Last(), at.sum+c.sum, at.records+int64(len(c.records)), false
+	at.row, at.sum, at.records, at.cut = c.last, at.sum+c.sum, at.records+int64(len(c.records)), false
 	if len(c.rejected) == 0 {
 		return at, nil
 	}
@@ -188,6 +219,7 @@ func (s *sender) advance(c *chunk) (progress, error) {
 func (s *sender) enter(in *input, hasRows bool) error {
 	s.rejects = rejects{}
 	switch {
+	case s.recovery.retrying:
 	case in.start.row > 0:
 		s.note(fmt.Sprintf("%s: resuming after %s %d", in.name, in.reader.Unit(), in.start.row))
 	case in.stream != nil && !s.dryRun:
@@ -204,6 +236,7 @@ func (s *sender) leave(in *input) error {
 	if in.at.row == 0 && in.at.rejected == 0 {
 		s.note(in.name + ": it has no rows")
 	}
+	in.collectDoubts()
 	s.reportDoubts(in)
 	in.close()
 	for _, f := range in.files {
@@ -213,11 +246,25 @@ func (s *sender) leave(in *input) error {
 	return s.rejects.sync()
 }
 
-func (s *sender) reportDoubts(in *input) {
-	in.doubts = in.reader.Doubts()
+// collectDoubts adds the reader's doubts to those of earlier attempts. These have partly read the same rows, so the
+// highest count stands.
+func (in *input) collectDoubts() {
+	for _, doubt := range in.reader.Doubts() {
+		at := slices.IndexFunc(in.doubts, func(d rowfile.Doubt) bool {
+			return d.Column == doubt.Column && d.Reason == doubt.Reason
+		})
+		if at < 0 {
+			in.doubts = append(in.doubts, doubt)
+		} else {
+			in.doubts[at].Count = max(in.doubts[at].Count, doubt.Count)
+		}
+	}
+}
+
+func (j *job) reportDoubts(in *input) {
 	for _, doubt := range in.doubts {
 		if doubt.Count > 1 { // the first occurrence was already reported
-			s.note(fmt.Sprintf("%s: %d times in total: %s", in.name, doubt.Count, doubt.Reason))
+			j.note(fmt.Sprintf("%s: %d times in total: %s", in.name, doubt.Count, doubt.Reason))
 		}
 	}
 }
@@ -251,7 +298,7 @@ func (s *sender) produce(c *chunk) error {
 		for i := range c.records {
 			s.sent.add(&c.records[i])
 		}
-		s.spare.Put(c)
+		s.reuse(c)
 		return nil
 	}
 	for i := 0; i < len(c.records) && s.mapping.time != noField; i++ {
@@ -265,7 +312,7 @@ func (s *sender) produce(c *chunk) error {
 	if s.wrote = s.wrote || len(c.records) > 0; c.in.page != nil {
 		l = c.in.page.ledger
 	}
-	return s.producer.produce(l, c.records, func() { s.spare.Put(c) })
+	return s.producer.produce(l, c.records, func() { s.reuse(c) })
 }
 
 // commit commits the transaction with the progress of its inputs. It first syncs the file of rejected rows, because a
@@ -291,12 +338,16 @@ func (s *sender) commit(last bool) error {
 			return err
 		}
 		if err := s.producer.commit(ledgers, last); err != nil {
+			if n := len(s.moved); n > 0 {
+				s.doubt = &doubtfulCommit{s.moved[n-1], s.moved[n-1].at, s.pending, s.lastTime}
+			}
 			return err
 		}
 	}
 	for _, in := range s.moved {
 		in.committed = in.at
 	}
+	s.sent.lastTime = s.lastTime
 	s.sent.bytes, s.pending, s.moved = s.sent.bytes+s.pending, 0, s.moved[:0]
 	return nil
 }

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	// that is still far below the transaction timeout.
 	slowRound = 8 * time.Second
 )
+
+var errThrottled = errors.New("a quota has delayed the transaction beyond its timeout")
 
 // throttle is a kgo hook that remembers until when the brokers throttle the run.
 type throttle struct {

@@ -83,7 +83,6 @@ type Writer struct {
 // from the Writer's State. Write gives up when --timeout passes without progress, or another run has taken over.
 func (t *Target) Write(ctx context.Context, name string, note func(string), attempt func(*Writer) error) error {
 	var commits int64
-	t.job.recovery.retrying = false
 	return t.job.retryOutages(ctx, note, func() error {
 		w, err := t.Open(ctx, name)
 		if err != nil {
