@@ -32,12 +32,14 @@ func newSurvey(b *base.Base, h *history, p *partitions, deps Dependencies) *surv
 			}
 			return total, free
 		},
-		StoreRequests: func() (writes, reads float64) {
+		Controller: b.Meta,
+		StoreUse: func() (writes, reads, minimumTime float64) {
 			// NewMetrics returns the metrics that the store has already registered.
 			if metrics, err := objectstore.NewMetrics(deps.Registry); err == nil {
-				return metrics.Billed()
+				writes, reads = metrics.Billed()
+				minimumTime = metrics.BilledAfterDeletion()
 			}
-			return 0, 0
+			return writes, reads, minimumTime
 		},
 	}, p.questions)
 }

@@ -107,12 +107,14 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 	for i, one := range rows {
 		shown.Topics[i] = one.HistoryRow
 	}
-	for _, node := range look.Nodes(r.Context()) {
+	nodes := look.Nodes(r.Context())
+	for _, node := range nodes {
 		shown.Requests.Writes += node.StoreWrites * hoursOfAMonth
 		shown.Requests.Reads += node.StoreReads * hoursOfAMonth
 	}
 	shown.Requests.Cost = a.cost(0, shown.Requests.Writes, shown.Requests.Reads)
 	shown.Total.Cost = a.cost(shown.Total.RemoteBytes, shown.Total.Uploads, 0)
+	shown.Bill = a.gatherBill(r.Context(), look.Image, shown.Risk, nodes)
 	shown.Prices, shown.Silent, shown.Actions = (*view.Prices)(a.Prices), look.Silent(), actions(c)
 	return shown, nil
 }

@@ -32,8 +32,11 @@ type Options struct {
 	// Disks returns the total and free bytes of the disk under each log directory, summed over the directories. A
 	// directory whose sizes are unknown counts as 0.
 	Disks func() (total, free int64)
-	// StoreRequests returns the number of object store requests since the node started.
-	StoreRequests func() (writes, reads float64)
+	// StoreUse returns the number of object store requests since the node started, and the byte-seconds that minimum
+	// storage times add to its writes.
+	StoreUse func() (writes, reads, minimumTime float64)
+	// Controller serves the RPCs that other nodes send to the active controller.
+	Controller rpc.Server
 }
 
 // Broker reports one node's logs, groups, traffic, quota use and denials. It serves the RPCs that a Look sends.
@@ -52,6 +55,7 @@ func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 	stampsRPC.Serve(brokers, b.stamps)
 	sealRPC.Serve(brokers, b.seal)
 	nodeRPC.Serve(brokers, b.node)
+	controllerRPC.Serve(options.Controller, b.node)
 	quotasRPC.Serve(brokers, func(context.Context, bool) (quotasAnswer, error) {
 		return quotasAnswer{Uses: b.traffic.last().uses}, nil
 	})
@@ -64,10 +68,11 @@ func NewBroker(options Options, brokers rpc.Brokers) *Broker {
 func (b *Broker) node(context.Context, bool) (Node, error) {
 	node := Node{ID: b.options.NodeID, Traffic: b.traffic.last().samples}
 	node.TotalBytes, node.FreeBytes = b.options.Disks()
-	writes, reads := b.options.StoreRequests()
+	writes, reads, minimumTime := b.options.StoreUse()
 	// Average over at least an hour, so that the burst of requests at startup is not extrapolated.
 	hours := max(time.Since(b.began).Hours(), 1)
 	node.StoreWrites, node.StoreReads = writes/hours, reads/hours
+	node.DeletedBytesBilled = minimumTime / (hours * time.Hour.Seconds())
 	return node, nil
 }
 

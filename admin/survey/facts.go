@@ -18,6 +18,8 @@ const (
 	quotasRPC  = rpc.Method[bool, quotasAnswer](rpc.SurveyQuotas)
 	denialsRPC = rpc.Method[bool, Denials](rpc.SurveyDenials)
 	sealRPC    = rpc.Method[kafka.TopicID, int](rpc.SealSegments)
+
+	controllerRPC = rpc.Method[bool, Node](rpc.SurveyController)
 )
 
 // Depth selects how much detail a query returns about each log. Each level includes the lower ones.
@@ -116,6 +118,9 @@ type Node struct {
 	// StoreWrites and StoreReads are the object store requests per hour, averaged over the node's uptime but over at least
 	// one hour.
 	StoreWrites, StoreReads float64
+	// DeletedBytesBilled is the size of the deleted objects that a minimum storage time bills at any moment, if the node
+	// keeps writing at its average rate.
+	DeletedBytesBilled float64
 }
 
 // Sample holds a node's traffic rates per second, averaged over one interval of length Step.

@@ -51,3 +51,16 @@ func (n *Nodes) CallAll(ctx context.Context, kind rpc.Kind, request []byte) []rp
 	}
 	return answers
 }
+
+// DedicatedController returns the report of the active controller, unless it is a broker or does not respond.
+func (n *Nodes) DedicatedController(ctx context.Context) (Node, bool) {
+	img := n.Metadata.Image()
+	if _, isBroker := img.Broker(img.Controller); isBroker || img.Controller == kafka.NoBroker {
+		return Node{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
+	defer cancel()
+	response, err := n.Metadata.Ask(ctx, rpc.SurveyController, controllerRPC.Encode(true))
+	result := controllerRPC.Decode(rpc.Result[[]byte]{Broker: img.Controller, Response: response, Err: err})
+	return result.Response, result.Err == nil
+}

@@ -11,6 +11,7 @@ type History struct {
 	Total    HistoryUse    `json:"total"`    // sum over all pages
 	Prices   *Prices       `json:"prices"`   // null unless `firn.console.prices` is set
 	Requests StoreRequests `json:"requests"`
+	Bill     *Bill         `json:"bill,omitempty"` // omitted unless `firn.console.prices` is set
 	// When the last verification ended, if it ran to completion, covered all topics and checked at least one object;
 	// otherwise 0. It may have found problems.
 	VerifiedAt int64          `json:"verified_at"`
@@ -31,6 +32,17 @@ type Prices struct {
 	GBMonth  float64 `json:"gb_month"` // storage price per GiB per month
 	Writes   float64 `json:"writes"`   // per 1,000 write or list requests
 	Reads    float64 `json:"reads"`    // per 1,000 read requests
+}
+
+// Bill is the monthly cost of the whole cluster's use of the object store, whichever topics are listed.
+type Bill struct {
+	Total       float64 `json:"total"`        // the sum of `storage`, `requests` and `minimum_time`
+	Storage     float64 `json:"storage"`      // cost of `bytes`
+	Requests    float64 `json:"requests"`     // cost of `writes` and `reads`
+	MinimumTime float64 `json:"minimum_time"` // cost of short-lived objects in a class with a minimum storage time
+	Bytes       int64   `json:"bytes"`        // size of the backup and all remote segments, also of deleted topics
+	Writes      float64 `json:"writes"`       // write and list requests of the brokers and the active controller
+	Reads       float64 `json:"reads"`        // their read requests
 }
 
 // StoreRequests projects the monthly requests of all brokers to the object store from the rate since they started.

@@ -50,7 +50,7 @@ func TestOperateUploadAndUsage(t *testing.T) {
 	s.expectWords(t, "tier upload local", cli.ExitFailed, "remote.storage.enable=true")
 	s.expectWords(t, "tier upload tiered -f json", 0, `"remote_end_offset": 5`)
 	s.expectWords(t, "tier status", 0, "0–5")
-	s.expectWords(t, "tier usage", 0, "\ntiered ", "EUR", "omits 1 topic")
+	s.expectWords(t, "tier usage", 0, "\ntiered ", "EUR", "omits 1 topic", "minimum storage times: 0.00 EUR")
 	s.expectWords(t, "tier usage tiered", 0, "\nMONTH", "<0.01 EUR")
 	s.expectWords(t, "topic describe tiered", 0, "remote segment", "EUR a month", "268435456")
 	s.expectWarning(t, "topic describe tiered --http "+closedPort(t))

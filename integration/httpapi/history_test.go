@@ -8,10 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 func TestHistoryShowsLocationAndCost(t *testing.T) {
@@ -53,6 +56,13 @@ func TestHistoryShowsLocationAndCost(t *testing.T) {
 		if math.Abs(row.Use.Cost-stored-3*730) > 1e-9 || list.Total != row.Use {
 			t.Errorf("%+v of %+v", row.Use, list.Total)
 		}
+		if b := list.Bill; b.Bytes != row.Use.RemoteBytes+max(list.Risk.Backup.Bytes, 0) || b.Requests != list.Requests.Cost ||
+			b.Total != float64(b.Bytes)/(1<<20)+b.Requests {
+			t.Errorf("%+v of %+v and %+v", b, list.Total, list.Requests)
+		}
+		if b := testbed.Sees[view.History](v, "/history?search=other").Bill; b.Bytes < row.Use.RemoteBytes {
+			t.Errorf("with a search: %+v", b)
+		}
 		c.NewVisitor(2).Call("GET /history", nil, 200, `"prices":null`, `"cost":-1`)
 
 		one := testbed.Sees[view.TopicHistory](v, "/history/events?retention.ms=10000")
@@ -65,6 +75,31 @@ func TestHistoryShowsLocationAndCost(t *testing.T) {
 		v.Call("GET /history/events?retention.ms=-5", nil, 400)
 		if p := testbed.Sees[view.Group](v, "/groups/late").Partitions[0]; !p.AtLeast || p.LagSeconds < 20 {
 			t.Errorf("a group in the bucket: %+v", p)
+		}
+	})
+}
+
+func TestHistoryBillCountsADedicatedControllerAndDeletedTopics(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"firn.console.prices=gb_month=1,writes=1"}, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1}, 2)
+		registry, equip := prometheus.NewRegistry(), c.Member(1).Equip
+		c.Member(1).Equip = func(d *firn.Dependencies) { equip(d); d.Registry = registry }
+		c.Begin(1, 2)
+		c.CreateTopic("events", 1, testbed.Tiered(nil))
+		c.ProduceBatches("events", 0, 0, 50)
+		v := c.NewVisitor(2)
+		v.Call("POST /history/events/seal", nil, 200)
+		var before view.History
+		c.Await(time.Minute, time.Second, "the upload", func() bool {
+			before = testbed.Sees[view.History](v, "/history")
+			return before.Total.Objects == 1
+		})
+		metrics := testbed.Try(objectstore.NewMetrics(registry)).OrFail(c.T)
+		metrics.Sent("bucket", "put_object")
+		c.DeleteTopic("events")
+		after := testbed.Sees[view.History](v, "/history")
+		if after.Bill.Writes < after.Requests.Writes+730 || after.Total.RemoteBytes != 0 || after.Bill.Bytes < before.Total.RemoteBytes {
+			c.Errorf("%+v, with the brokers' %+v, after deleting %+v", after.Bill, after.Requests, before.Total)
 		}
 	})
 }

@@ -44,6 +44,7 @@ const (
 	SurveyShares     Kind = 'j' // a share group's in-flight records on a broker; needs feature level 7
 	SurveyTimestamps Kind = 'c' // the timestamps at some offsets
 	SurveyNode       Kind = 'd' // a broker's disks and traffic
+	SurveyController Kind = 'W' // a dedicated controller's use of the object store
 	SurveyQuotas     Kind = 'e' // the use of client quotas
 	SurveyDenials    Kind = 'f' // the latest authorization failures
 	// The data that a restore would lose in the partitions that a broker leads, and the controller's newest restore point.
@@ -124,6 +125,7 @@ func Table() []Spec {
 		{SurveyShares, "SurveyShares", ToBroker, Gob, "0.4"},
 		{SurveyTimestamps, "SurveyTimestamps", ToBroker, Gob, "0.3"},
 		{SurveyNode, "SurveyNode", ToBroker, Gob, "0.3"},
+		{SurveyController, "SurveyController", ToController, Gob, "0.7"},
 		{SurveyQuotas, "SurveyQuotas", ToBroker, Gob, "0.3"},
 		{SurveyDenials, "SurveyDenials", ToBroker, Gob, "0.3"},
 		{SurveyRisk, "SurveyRisk", ToBroker | ToController, Gob, "0.6"},

@@ -322,6 +322,7 @@ export type History = {
   total: HistoryUse;
   prices: (Prices | null);
   requests: StoreRequests;
+  bill?: (Bill | null);
   verified_at: number;
   silent: number[];
   actions: HistoryActions;
@@ -336,6 +337,16 @@ export type HistoryActions = {
 export type Prices = {
   currency: string;
   gb_month: number;
+  writes: number;
+  reads: number;
+};
+
+export type Bill = {
+  total: number;
+  storage: number;
+  requests: number;
+  minimum_time: number;
+  bytes: number;
   writes: number;
   reads: number;
 };

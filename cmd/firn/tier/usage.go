@@ -24,6 +24,7 @@ type clusterUsage struct {
 	Total    view.HistoryUse    `json:"total"`
 	Prices   *view.Prices       `json:"prices"`
 	Requests view.StoreRequests `json:"requests"`
+	Bill     *view.Bill         `json:"bill,omitempty"`
 	Silent   []int32            `json:"silent"`
 }
 
@@ -52,7 +53,8 @@ func usageCommand() *cobra.Command {
 		Long: "Show the size of each tiered topic in the bucket and on its leaders' disks. With a topic, also show its\n" +
 			"remote segments by month, and what a shorter retention would save.\n\n" +
 			"Costs appear if the brokers have firn.console.prices. They are for a month at the current size and\n" +
-			"at the upload rate of the last hour.",
+			"at the upload rate of the last hour. The total is the whole bill: storage, all requests and\n" +
+			"minimum storage times.",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	server := cli.AddHTTPFlag(cmd)
@@ -89,6 +91,7 @@ func readUsage(ctx context.Context, server *cli.HTTPFlag) (*clusterUsage, error)
 		if number*usagePageSize >= h.Page.Total {
 			return &clusterUsage{
 				Topics: topics, Untiered: h.Untiered, Total: h.Total, Prices: h.Prices, Requests: h.Requests, Silent: h.Silent,
+				Bill: h.Bill,
 			}, nil
 		}
 	}
@@ -130,18 +133,36 @@ func writeUsage(w io.Writer, prices *view.Prices, silent []int32, topics ...view
 
 func (u *clusterUsage) WriteText(w io.Writer) error {
 	total := view.HistoryRow{Name: "(total)", Use: u.Total, Oldest: -1}
-	err := writeUsage(w, u.Prices, u.Silent, append(slices.Clip(u.Topics), total)...)
-	fmt.Fprintf(w, "\nAt their rate since startup, the brokers send %.0f write and %.0f read requests a month",
-		u.Requests.Writes, u.Requests.Reads)
-	if u.Prices != nil {
-		fmt.Fprintf(w, ", for %s.\n", cli.Money(u.Requests.Cost, u.Prices.Currency))
-	} else {
-		fmt.Fprintln(w, ".\nSet firn.console.prices to see costs.")
+	if u.Bill != nil {
+		total.Use.Cost = u.Bill.Total
 	}
+	err := writeUsage(w, u.Prices, u.Silent, append(slices.Clip(u.Topics), total)...)
+	fmt.Fprintln(w)
+	u.writeBill(w)
 	if u.Untiered > 0 {
 		fmt.Fprintf(w, "This omits %s without tiered storage: see `firn topic describe`.\n", human.Count(u.Untiered, "topic"))
 	}
 	return err
+}
+
+// writeBill itemizes the total. Without prices, or with a node of an older release, it shows only the requests.
+func (u *clusterUsage) writeBill(w io.Writer) {
+	money := func(amount float64) string { return cli.Money(amount, u.Prices.Currency) }
+	if b := u.Bill; b != nil {
+		fmt.Fprintf(w, "The total is the whole bill for a month:\n"+
+			"  storage: %s for %s, including the backup and deleted topics\n"+
+			"  requests: %s for %.0f writes and %.0f reads, at the nodes' rate since startup\n"+
+			"  minimum storage times: %s\n",
+			money(b.Storage), human.Bytes(b.Bytes), money(b.Requests), b.Writes, b.Reads, money(b.MinimumTime))
+		return
+	}
+	fmt.Fprintf(w, "At their rate since startup, the brokers send %.0f write and %.0f read requests a month",
+		u.Requests.Writes, u.Requests.Reads)
+	if u.Prices != nil {
+		fmt.Fprintf(w, ", for %s.\n", money(u.Requests.Cost))
+	} else {
+		fmt.Fprintln(w, ".\nSet firn.console.prices to see costs.")
+	}
 }
 
 func (u *topicUsage) WriteText(w io.Writer) error {

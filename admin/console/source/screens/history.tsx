@@ -22,7 +22,12 @@ export function History() {
       <Loaded asked={asked}>
         {(history) => (
           <>
-            <Use use={history.total} prices={history.prices} atRiskMs={history.risk?.age_ms ?? -1} />
+            <Use
+              use={{ ...history.total, cost: history.bill?.total ?? history.total.cost }}
+              prices={history.prices}
+              atRiskMs={history.risk?.age_ms ?? -1}
+            />
+            <Bill history={history} />
             <Risk risk={history.risk} />
             <Search label="Find a tiered topic">
               <Legend />
@@ -172,15 +177,25 @@ export function Bar({ topic: { oldest, newest, local_from, remote_until } }: { t
   );
 }
 
+function Bill({ history: { bill, prices } }: { history: view.History }) {
+  if (!bill || !prices) return null;
+  return (
+    <p class="soft">
+      The monthly cost is the cluster's whole bill: {money(bill.storage, prices.currency)} for storing{" "}
+      {size(bill.bytes)}, {money(bill.requests, prices.currency)} for {counted(bill.writes, "write")} and{" "}
+      {counted(bill.reads, "read")}, and {money(bill.minimum_time, prices.currency)} for minimum storage times.
+    </p>
+  );
+}
+
 function Requests({ history: { requests, prices, untiered } }: { history: view.History }) {
   return (
     <p class="soft">
-      At their average rate so far, the brokers send {counted(requests.writes, "write")} and{" "}
-      {counted(requests.reads, "read")} per month to the object store
-      {prices && `, which costs ${money(requests.cost, prices.currency)}`}.{" "}
       {!prices && (
         <>
-          Set <code>firn.console.prices</code> to see the cost of tiered storage.{" "}
+          At their average rate so far, the brokers send {counted(requests.writes, "write")} and{" "}
+          {counted(requests.reads, "read")} per month to the object store. Set <code>firn.console.prices</code> to see
+          the cost of tiered storage.{" "}
         </>
       )}
       {untiered > 0 && `Without tiered storage: ${counted(untiered, "topic")}.`}
