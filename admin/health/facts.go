@@ -97,6 +97,9 @@ type Report struct {
 	// StreamsNotReady lists the streams groups that cannot run tasks, because topics are missing or have the wrong number
 	// of partitions.
 	StreamsNotReady []Trouble `json:",omitempty"`
+	// OversizedGroups lists the groups whose state was too large to store. Reason is the setting of __consumer_offsets
+	// that is too low, and Amount a sufficient value.
+	OversizedGroups []Trouble `json:",omitempty"`
 
 	// MetadataAge is the time since the node last heard from the controller. It is 0 if that time is below the broker
 	// session timeout, if there has been no contact yet, or if the node is the controller.

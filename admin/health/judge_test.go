@@ -148,6 +148,10 @@ func TestWhatIsSaid(t *testing.T) {
 		{func(f *Facts) { f.Reports[0].Delivery.Unstored = trouble("jobs") }, "warning share_state_unavailable", "Group jobs has been unable to store progress for 12 minutes"},
 		{func(f *Facts) { f.Reports[0].Delivery.LettersUnwritten = trouble("jobs") }, "warning dead_letters_failing", "Group jobs has been unable to write dead letters for 12 minutes."},
 		{func(f *Facts) { f.Reports[0].Delivery.LettersDropped = trouble("jobs") }, "warning dead_letters_dropped", "Group jobs has given up on records without writing dead letters."},
+		{func(f *Facts) {
+			f.Reports[0].OversizedGroups = []Trouble{{Name: "a", Count: 1, Reason: "max.message.bytes", Amount: 3 << 20}}
+			f.Reports[1].OversizedGroups = []Trouble{{Name: "b", Count: 1, Reason: "max.message.bytes", Amount: 5 << 20}}
+		}, "warning groups_too_large", "`firn topic alter __consumer_offsets -c max.message.bytes=5242880`"},
 		{func(f *Facts) { f.Reports[0].StreamsNotReady = trouble("app") }, "warning streams_not_ready",
 			"Streams group app has been unable to run tasks for 12 minutes"},
 		{func(f *Facts) { f.Reports[0].Rebalancing = trouble("a`;\x1b[2J{b") }, "warning groups_rebalancing",

@@ -71,7 +71,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
 	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
-	report.Objects = w.damagedObjects()
+	report.Objects, report.OversizedGroups = w.damagedObjects(), w.oversizedGroups()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
 	return report, nil
 }
@@ -125,6 +125,14 @@ func (w *Watch) verified() health.Verified {
 		Whole: !progress.Running && progress.Err == "" && len(progress.Topics) == 0,
 		Bad:   bad.list(), Stray: int(progress.Found[verify.Unknown]), Metadata: progress.Metadata, Earlier: progress.Earlier,
 	}
+}
+
+func (w *Watch) oversizedGroups() []health.Trouble {
+	all := troubles{}
+	for _, one := range w.Groups.Oversized() {
+		all.add(health.Trouble{Name: one.Group, Reason: one.Setting, Amount: one.Enough})
+	}
+	return all.list()
 }
 
 func (w *Watch) outrun() []health.Trouble {

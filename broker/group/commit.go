@@ -165,7 +165,7 @@ func (t turn) appendOffsets(producer *coordinator.Producer, list []coordinator.R
 func (r *registry) writeOffsets(s *slot, producer *coordinator.Producer, list []coordinator.Record,
 	done func(error),
 ) error {
-	end, err := r.shard.Append(producer, list...)
+	end, err := r.append(s, producer, list...)
 	if err != nil {
 		return err
 	}

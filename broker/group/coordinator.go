@@ -60,8 +60,8 @@ type Coordinator struct {
 	sweep   chan struct{} // wakes the background sweep for offsets of deleted topics
 	// sweeping is true while a journal may hold offsets of deleted topics that have not yet been saved for an undo. It is
 	// changed with mu held.
-	sweeping atomic.Bool
-	fullLog  limit.Log
+	sweeping              atomic.Bool
+	fullLog, oversizedLog limit.Log
 
 	mu      sync.Mutex           // guards the field below; no other lock is taken under it
 	unswept []*coordinator.Shard // shards to search for offsets of deleted topics
@@ -72,7 +72,10 @@ func New(options Options) *Coordinator {
 	if options.Now == nil {
 		options.Now = time.Now
 	}
-	c := &Coordinator{options: options, sweep: make(chan struct{}, 1), fullLog: limit.Log{Lines: 1, Interval: time.Minute}}
+	c := &Coordinator{
+		options: options, sweep: make(chan struct{}, 1),
+		fullLog: limit.Log{Lines: 1, Interval: time.Minute}, oversizedLog: limit.Log{Lines: 1, Interval: time.Minute},
+	}
 	runtime := coordinator.Options{
 		Topic: Topic, Store: options.Store, Logger: options.Logger, Registerer: options.Registerer,
 		Loaded: c.loaded, Lost: c.lost, MaxStagedBytes: options.MaxStagedBytes,

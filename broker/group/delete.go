@@ -179,7 +179,7 @@ func (r *registry) remove(s *slot, keys [][]byte, done func(error)) error {
 	if err := r.removeOffsets(s, keys); err != nil {
 		return err
 	}
-	end, err := r.shard.Append(nil, s.group.Tombstones()...)
+	end, err := r.append(s, nil, s.group.Tombstones()...)
 	if err != nil {
 		return err
 	}

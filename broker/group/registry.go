@@ -24,6 +24,8 @@ type registry struct {
 	resting, restingOld map[string]*slot
 	restingBytes        int64 // size of the groups in resting
 
+	oversized map[string]Oversized // by group; see registry.append
+
 	waiting    map[machine.Waiter]waiting
 	lastWaiter machine.Waiter
 	timeouts   commitTimeouts

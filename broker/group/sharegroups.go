@@ -70,7 +70,7 @@ func (c *Coordinator) serveShare(id string, reject rejection, event func(turn) (
 func (r *registry) appendSteps(s *slot, steps ...machine.Step) error {
 	for _, step := range steps {
 		if len(step.Records) > 0 {
-			end, err := r.shard.Append(nil, step.Records...)
+			end, err := r.append(s, nil, step.Records...)
 			if err != nil {
 				if step.Durable != nil {
 					step.Durable(time.Now(), err) // rolls back the step's in-memory changes

@@ -34,7 +34,7 @@ func (r *registry) carryOut(s *slot, step machine.Step) {
 		r.durable(s, step, replies, nil)
 		return
 	}
-	end, err := r.shard.Append(nil, step.Records...)
+	end, err := r.append(s, nil, step.Records...)
 	if err != nil {
 		s.retryAt = time.Now().Add(appendBackoff)
 		r.durable(s, step, replies, err)

@@ -80,7 +80,7 @@ func (g *Group) written(now time.Time, generation int32, assignments map[string]
 	g.writing = false
 	if err != nil {
 		g.propagate(now, writeError(err), &step)
-		g.rebalance(now, &step, machine.Rebalance{Cause: "failed to write the assignment"})
+		g.rebalance(now, &step, machine.Rebalance{Cause: "failed to write the assignment: " + err.Error()})
 		return step
 	}
 	g.enter(Stable, now)
