@@ -23,7 +23,8 @@ type streams struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal kills the process at once
-	status := run(cli.OwnProcess(ctx), os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr})
+	ctx = cli.WithProfiles(cli.OwnProcess(ctx), cli.UserProfiles())
+	status := run(ctx, os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr})
 	os.Exit(status)
 }
 

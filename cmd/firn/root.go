@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/logfiles"
 	"github.com/firnlog/firn/cmd/firn/node"
 	"github.com/firnlog/firn/cmd/firn/produce"
+	"github.com/firnlog/firn/cmd/firn/profile"
 	"github.com/firnlog/firn/cmd/firn/quota"
 	"github.com/firnlog/firn/cmd/firn/reassign"
 	"github.com/firnlog/firn/cmd/firn/replay"
@@ -44,8 +45,8 @@ func rootCommand() *cobra.Command {
 			"  4  authentication or authorization failed\n\n" +
 			"Commands connect to -b HOST:PORT, or else to FIRN_BROKERS or KAFKA_BROKERS from the environment. For\n" +
 			"TLS and authentication they take Kafka client properties: --command-config FILE, or variables such\n" +
-			"as FIRN_CLIENT_SASL_PASSWORD. Colours and progress appear only on terminals; NO_COLOR=1 turns\n" +
-			"colours off.\n\n" +
+			"as FIRN_CLIENT_SASL_PASSWORD. `firn profile` saves these under a name, for --profile or FIRN_PROFILE.\n" +
+			"Colours and progress appear only on terminals; NO_COLOR=1 turns colours off.\n\n" +
 			"As in Kafka's scripts, --bootstrap-server means -b, and --replication-factor means -r.",
 	}, versionCommand(), node.KubernetesRackCommand(), export.WorkerCommand())
 	addSection(root, "Run firn",
@@ -63,7 +64,8 @@ func rootCommand() *cobra.Command {
 	addSection(root, "Manage and recover stored data",
 		tier.Command(node.TierCopyCommand(), node.TierAdoptCommand()), undo.Command(), erase.Command(),
 		node.RestoreCommand(), logfiles.Command())
-	addSection(root, "Control access", user.Command(), acl.Command(), quota.Command(), security.Command())
+	addSection(root, "Control access", user.Command(), acl.Command(), quota.Command(), security.Command(),
+		profile.Command())
 	addVersionFlag(root)
 	root.SetGlobalNormalizationFunc(cli.KafkaFlagNames)
 	// A failure prints only one line on stderr (see main.go), without usage text.

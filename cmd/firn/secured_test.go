@@ -109,6 +109,7 @@ func (s secured) everyCommandLogsIn(t *testing.T) {
 	connectToNoCluster := []string{
 		"serve", "config", "dev", "demo", "restore", "version", "cluster recover", "tier copy", "log dump", "log verify",
 		"security principal", "kubernetes-rack", "export-worker", "tier adopt",
+		"profile create", "profile alter", "profile list", "profile describe", "profile use", "profile delete",
 	}
 	arguments := map[string]string{ // where none, or one name, will not do
 		"topic alter": "x -c a=b", "group seek": "g --to start", "group offset-delete": "g x",

@@ -85,7 +85,7 @@ func bulkRead(t *testing.T, s3 *S3, store, broker string) (*exec.Cmd, *bytes.Buf
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, Firn(t), "consume", "events", "-f", "json", "--from-bucket", store, "--http", broker)
-	cmd.Env = append(os.Environ(), s3.Environment()...)
+	cmd.Env = append(append(os.Environ(), "FIRN_PROFILE=none"), s3.Environment()...)
 	stderr := &bytes.Buffer{}
 	cmd.Stderr = stderr
 	out, err := cmd.StdoutPipe()

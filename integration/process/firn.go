@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -139,7 +138,7 @@ func ServeCommand(t testing.TB, dir string, options Options) *exec.Cmd {
 	}
 	line := append(append(options.Prefix, Firn(t)), args...)
 	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Env = append(os.Environ(), options.Env...)
+	cmd.Env = environment(options.Env)
 	return cmd
 }
 

@@ -76,7 +76,7 @@ func (c Command) Run(t testing.TB) Result {
 	ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.Timeout, runTimeout))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.Path, c.Args...)
-	cmd.Dir, cmd.Env, cmd.Stdin = c.Dir, append(os.Environ(), c.Env...), strings.NewReader(c.Stdin)
+	cmd.Dir, cmd.Env, cmd.Stdin = c.Dir, environment(c.Env), strings.NewReader(c.Stdin)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
@@ -170,4 +170,9 @@ func damage(t testing.TB, name string) {
 	if err := os.WriteFile(name, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// environment returns this process's variables and more. It keeps firn commands away from the developer's profiles.
+func environment(more []string) []string {
+	return append(append(os.Environ(), "FIRN_PROFILE=none"), more...)
 }

@@ -28,7 +28,7 @@ func (c Command) Start(t testing.TB, hear func(ctx context.Context, line []byte)
 	t.Helper()
 	cmd := exec.Command(c.Path, c.Args...)
 	s := &Session{t: t, stderr: &lockedBuffer{}}
-	cmd.Dir, cmd.Env, cmd.Stderr = c.Dir, append(os.Environ(), c.Env...), s.stderr
+	cmd.Dir, cmd.Env, cmd.Stderr = c.Dir, environment(c.Env), s.stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

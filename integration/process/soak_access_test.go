@@ -43,7 +43,8 @@ func (s *soak) optionsOf(user string, more ...kgo.Opt) []kgo.Opt {
 func (s *soak) firn(ctx context.Context, node int, line, stdin string, result any) error {
 	line = strings.Replace(line, "--http", "--http http://"+s.consoles[node%len(s.consoles)], 1)
 	cmd := exec.CommandContext(ctx, Firn(s.t), append(strings.Fields(line), "-f", "json", "-b", strings.Join(s.brokers, ","))...)
-	cmd.Env = append(os.Environ(), "FIRN_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT", "FIRN_CLIENT_SASL_MECHANISM=PLAIN",
+	cmd.Env = append(os.Environ(), "FIRN_PROFILE=none",
+		"FIRN_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT", "FIRN_CLIENT_SASL_MECHANISM=PLAIN",
 		"FIRN_CLIENT_SASL_USERNAME=admin", "FIRN_CLIENT_SASL_PASSWORD="+soakPassword)
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr

@@ -62,6 +62,7 @@ func newSite(t *testing.T, broker *launch.Broker) *site {
 	bin := t.TempDir()
 	s.check(os.Symlink(process.Firn(t), filepath.Join(bin, "firn")))
 	s.env = append(launch.S3Environment(), "FIRN_BROKERS="+broker.Address, "PATH="+bin+":"+os.Getenv("PATH"), "TZ=UTC",
+		"FIRN_PROFILE=none",
 		"FLIGHTS="+must(filepath.Abs("../../cmd/firn/demo/data/flights-2013-01.jsonl.gz")))
 	s.client = must(kgo.NewClient(kgo.SeedBrokers(broker.Address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(10*time.Millisecond)))

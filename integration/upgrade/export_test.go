@@ -18,6 +18,7 @@ import (
 func (n *node) firnIn(dir, binary, line string) string {
 	n.t.Helper()
 	cmd := exec.CommandContext(n.t.Context(), binary, append(strings.Fields(line), "-b", n.Addr())...)
+	cmd.Env = append(cmd.Environ(), "FIRN_PROFILE=none")
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -178,6 +178,7 @@ func (s *site) run(status int, stdin string, args ...string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, s.binary, args...)
+	cmd.Env = append(cmd.Environ(), "FIRN_PROFILE=none")
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
 	out, err := cmd.Output()

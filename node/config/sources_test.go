@@ -57,6 +57,7 @@ func TestEnvironment(t *testing.T) {
 	cfg := load(t, Sources{Environ: []string{
 		"FIRN_LOG_DIRS=/a,/b", "FIRN_HTTP_LISTENER=127.0.0.1:1", "KAFKA_FIRN_HTTP_PPROF=true", "KAFKA_LOG_RETENTION_MS=5",
 		"KAFKA_HEAP_OPTS=-Xmx1g", "KAFKA_OPTS=x", "KAFKA_JMX_OPTS=x", "KAFKA_LOG4J_OPTS=x", "FIRN_BROKERS=h:1",
+		"FIRN_PROFILE=prod", "FIRN_PROFILE_DIR=profiles",
 		"FIRN_PORT=tcp://10.0.0.1:9092", "FIRN_SERVICE_HOST=10.0.0.1", "FIRN_LOG_DRIS=/x", "OTHER=1", "broken",
 		"KAFKA_ZOOKEEPER_CONNECT=z:2181", "KAFKA_PROCESS_ROLES=broker,controller",
 	}})

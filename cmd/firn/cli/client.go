@@ -167,6 +167,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	if err != nil {
 		return nil, err
 	}
+	f.config.active().announce()
 	ctx, cancel := context.WithCancelCause(ctx)
 	options = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),

@@ -13,16 +13,17 @@ import (
 
 const configFlagName = "command-config"
 
-// configFlag is --command-config: Kafka's client properties. A nil *configFlag has no properties.
+// configFlag is --command-config and --profile: Kafka's client properties. A nil *configFlag has no properties.
 type configFlag struct {
-	file string
+	file, profileFlag string
 	// Loads the properties only once: the file may be a pipe, and all clients should share one login token.
 	once func() (*clientconfig.Config, error)
 
 	brokers *BrokerFlag // the command's -b flag, if any
+	profile *profile    // the profile in use, if any; set by once
 }
 
-// addConfigFlag adds --command-config to a command, or returns the existing flag.
+// addConfigFlag adds --command-config and --profile to a command, or returns the existing flag.
 func addConfigFlag(cmd *cobra.Command) *configFlag {
 	if there := cmd.Flags().Lookup(configFlagName); there != nil {
 		if flag, ok := there.Value.(*configFlag); ok {
@@ -32,6 +33,12 @@ func addConfigFlag(cmd *cobra.Command) *configFlag {
 	flag := &configFlag{}
 	flag.once = sync.OnceValues(func() (*clientconfig.Config, error) {
 		file := cmp.Or(flag.file, os.Getenv("FIRN_COMMAND_CONFIG"))
+		var err error
+		if flag.profile, err = flag.chooseProfile(cmd); err != nil {
+			return nil, UsageError(cmd, err)
+		} else if flag.profile != nil {
+			file = flag.profile.file
+		}
 		cfg, err := clientconfig.Load(file, os.Environ())
 		if err != nil {
 			return nil, UsageError(cmd, fmt.Errorf("client properties of %s: %w", cmp.Or(file, "the environment"), err))
@@ -43,7 +50,18 @@ func addConfigFlag(cmd *cobra.Command) *configFlag {
 	})
 	cmd.Flags().Var(flag, configFlagName,
 		"`FILE` with Kafka client properties for TLS and authentication (default $FIRN_COMMAND_CONFIG)")
+	cmd.Flags().StringVar(&flag.profileFlag, "profile", "",
+		"`NAME` of the profile to connect with, or none (default $FIRN_PROFILE, or the current profile)")
+	_ = cmd.RegisterFlagCompletionFunc("profile", CompleteProfiles) // fails only for an unknown flag
 	return flag
+}
+
+// active returns the profile in use, or nil. Call it after load.
+func (f *configFlag) active() *profile {
+	if f == nil {
+		return nil
+	}
+	return f.profile
 }
 
 func (f *configFlag) load() (*clientconfig.Config, error) {

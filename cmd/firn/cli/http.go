@@ -82,7 +82,7 @@ func (f *HTTPFlag) Find(client *Session) error {
 }
 
 // locate discovers the listener if brokers are configured but no HTTP address is. Finding none is an error only with
-// -b. Otherwise the default address is used, because it may be a tunnel to the cluster.
+// -b or a profile. Otherwise the default address is used, because it may be a tunnel to the cluster.
 func (f *HTTPFlag) locate(ctx context.Context) error {
 	if f.brokers == nil || f.Named() {
 		return nil
@@ -95,7 +95,7 @@ func (f *HTTPFlag) locate(ctx context.Context) error {
 		defer client.Close()
 		_ = f.Find(client) // the error is kept in f.missed
 	}
-	if len(f.brokers.Addresses) > 0 {
+	if len(f.brokers.Addresses) > 0 || f.config.active() != nil {
 		return f.missed
 	}
 	return nil
@@ -144,6 +144,14 @@ func (f *HTTPFlag) use(ctx context.Context, call func(httpapi.Client) error) err
 	}
 	if err := f.locate(ctx); err != nil {
 		return err
+	}
+	switch {
+	case f.given:
+		cfg = f.config.httpConfig(cfg, f.Address)
+	case f.brokers == nil && cfg.HTTP == "" && f.config.active() != nil:
+		return errors.New("the profile has no http.url: use --http HOST:PORT, or --profile none for this machine's node")
+	default:
+		cfg = f.config.httpConfig(cfg, cfg.HTTP)
 	}
 	client := httpapi.Client{Address: f.Address, TLS: cfg.TLS}
 	switch {

@@ -61,6 +61,9 @@ func (f *RegistryFlag) Open(ctx context.Context, session *Session) (*schema.Clie
 	if err != nil {
 		return nil, err
 	}
+	if properties, err = f.brokers.config.registryProperties(properties, f.URL); err != nil {
+		return nil, UsageError(f.brokers.command, fmt.Errorf("client properties: %w", err))
+	}
 	config := schema.Config{UserInfo: properties.UserInfo}
 	access := schema.Access{
 		TLS: properties.TLS, Advise: registryAdvice,

@@ -89,7 +89,7 @@ func (s seeder) fill(ctx context.Context, name string, files seedTopic, exists b
 	root.SetArgs(slices.Concat(command, []string{"-b", s.broker}, files.flags, []string{"--", name}, files.inputs))
 	root.SetOut(io.Discard)
 	root.SetErr(noteLog{s.logger.With("topic", name)})
-	switch err := root.ExecuteContext(ctx); cli.ExitStatus(err) {
+	switch err := root.ExecuteContext(cli.WithoutProfiles(ctx)); cli.ExitStatus(err) {
 	case 0:
 		s.logger.Info("seeded topic", "topic", name)
 	case cli.ExitPartial:

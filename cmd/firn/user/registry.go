@@ -37,7 +37,7 @@ func addRegistryFlags(cmd *cobra.Command) func() (registry, error) {
 			client, err := brokers.Connect(cmd.Context())
 			return cluster{client}, err
 		}
-		if *dir == "" || cmd.Flags().Changed("brokers") {
+		if *dir == "" || cmd.Flags().Changed("brokers") || cmd.Flags().Changed("profile") {
 			return nil, cli.UsageError(cmd, errors.New("use either --data-dir with a directory, or -b"))
 		}
 		if _, err := os.Stat(filepath.Join(*dir, "metadata")); err == nil {

@@ -60,7 +60,7 @@ func newSite(t *testing.T) *site {
 func (s *site) firn(line string, input ...string) {
 	s.Helper()
 	cmd := exec.CommandContext(s.Context(), s.binary, strings.Fields(line)...)
-	cmd.Dir, cmd.Env = s.dir, append(os.Environ(), "FIRN_BROKERS="+s.broker)
+	cmd.Dir, cmd.Env = s.dir, append(os.Environ(), "FIRN_BROKERS="+s.broker, "FIRN_PROFILE=none")
 	cmd.Stdin = strings.NewReader(strings.Join(input, "\n"))
 	if output, err := cmd.CombinedOutput(); err != nil {
 		s.Fatalf("firn %s: %v\n%s", line, err, output)
