@@ -31,6 +31,11 @@ func (a *API) Routes() []call.Route {
 				"`internal=true` includes internal topics.",
 		},
 		{
+			Pattern: "GET " + view.PathSizes, Handler: call.JSON(a.sizes),
+			Needs:       "lists the topics with Describe",
+			Description: "Returns the [TopicSizes] in one response.",
+		},
+		{
 			Pattern: "POST " + view.PathTopics, Handler: call.JSON(create),
 			Needs:       "Create on the topic or the cluster",
 			Description: "Creates a topic from a [NewTopic].",

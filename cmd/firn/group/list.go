@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"io"
 	"strconv"
 
@@ -13,6 +14,8 @@ import (
 type groupList struct {
 	Groups []listedGroup `json:"groups"`
 	Notes  []string      `json:"notes"` // why groups may be missing
+
+	withLag bool
 }
 
 type listedGroup struct {
@@ -21,6 +24,10 @@ type listedGroup struct {
 	Protocol    string `json:"protocol"` // consumer, connect, …; empty for a group that only has offsets
 	State       string `json:"state"`
 	Coordinator int32  `json:"coordinator"`
+
+	// Only with --lag: the sum over the group's partitions, or why it is unknown. A group without offsets has neither.
+	Lag      *int64 `json:"lag,omitempty"`
+	LagError string `json:"lag_error,omitempty"`
 }
 
 func listCommand() *cobra.Command {
@@ -29,10 +36,13 @@ func listCommand() *cobra.Command {
 		Short: "List consumer groups",
 		Long: "List consumer groups. If a broker is down, the command waits up to 15 seconds for other brokers to\n" +
 			"take over its groups. If groups may still be missing, it lists the rest, reports the reason (also\n" +
-			"under notes in JSON), and exits with status 3.",
+			"under notes in JSON), and exits with status 3.\n\n" +
+			"--lag adds each group's total lag, as `firn group describe` computes it. A dash means that the group has\n" +
+			"no committed offsets. If the lag of any of its partitions is unknown, the command shows unknown and fails.",
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
+	lag := cmd.Flags().Bool("lag", false, "also show each group's total lag")
 	states := cmd.Flags().StringSlice("state", nil, "list only groups in one of these states: Empty, Stable, …")
 	types := cmd.Flags().StringSlice("type", nil, "list only groups of one of these types: classic, consumer, …")
 	cli.CompleteFlag(cmd, "state", "Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning",
@@ -44,15 +54,29 @@ func listCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		return listAll(client, *types, *states)
+		list, err := listAll(client, *types, *states)
+		if *lag && list != nil {
+			err = errors.Join(err, list.addLag(client))
+		}
+		return list, err
 	})
 }
 
 func (l *groupList) WriteText(w io.Writer) error {
 	rows := make([][]string, 0, len(l.Groups))
 	for _, group := range l.Groups {
-		rows = append(rows, []string{group.Group, cli.OrDash(group.Type), cli.OrDash(group.Protocol), cli.OrDash(group.State),
-			strconv.Itoa(int(group.Coordinator))})
+		row := []string{group.Group, cli.OrDash(group.Type), cli.OrDash(group.Protocol), cli.OrDash(group.State),
+			strconv.Itoa(int(group.Coordinator))}
+		if group.LagError != "" {
+			row = append(row, "unknown")
+		} else if l.withLag {
+			row = append(row, cli.OffsetText(group.Lag))
+		}
+		rows = append(rows, row)
 	}
-	return cli.Table(w, []string{"GROUP", "TYPE", "PROTOCOL", "STATE", "COORDINATOR"}, rows)
+	header := []string{"GROUP", "TYPE", "PROTOCOL", "STATE", "COORDINATOR"}
+	if l.withLag {
+		header = append(header, "LAG")
+	}
+	return cli.Table(w, header, rows)
 }

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -15,6 +16,8 @@ import (
 // topicList is the result of `topic list`, sorted by name.
 type topicList struct {
 	Topics []listedTopic `json:"topics"`
+
+	detailed bool
 }
 
 type listedTopic struct {
@@ -24,13 +27,20 @@ type listedTopic struct {
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
 	Error      string `json:"error,omitempty"`
+
+	Details *topicDetails `json:"details,omitempty"` // only with --details
 }
 
 func listCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [NAME…]",
 		Short: "List topics",
+		Long: "List topics. --details adds each topic's tiering (on, off, paused or attached), its size on the leaders'\n" +
+			"disks and in the bucket, and the timestamps of its first and its newest record. These come from firn's\n" +
+			"HTTP listener. If some are unknown, the command shows a dash (-1 in JSON) and exits with status 3.",
 	}
+	server := cli.AddHTTPFlag(cmd)
+	details := cmd.Flags().Bool("details", false, "also show each topic's tiering, size and time span")
 	brokers := cli.AddBrokerFlag(cmd)
 	internal := cmd.Flags().BoolP("internal", "i", false, "also list internal topics")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
@@ -45,7 +55,11 @@ func listCommand() *cobra.Command {
 			return nil, fmt.Errorf("list topics: %w", err)
 		}
 		// Internal topics are listed if they are named explicitly.
-		return listTopics(topics, *internal || len(names) > 0)
+		list, err := listTopics(topics, *internal || len(names) > 0)
+		if *details {
+			err = cmp.Or(err, list.addDetails(client, server))
+		}
+		return list, err
 	})
 }
 
@@ -72,8 +86,16 @@ func (l *topicList) WriteText(w io.Writer) error {
 	rows := make([][]string, 0, len(l.Topics))
 	for _, topic := range l.Topics {
 		if topic.Error == "" { // failed topics are reported on stderr instead
-			rows = append(rows, []string{topic.Topic, strconv.Itoa(topic.Partitions), strconv.Itoa(topic.Replicas)})
+			row := []string{topic.Topic, strconv.Itoa(topic.Partitions), strconv.Itoa(topic.Replicas)}
+			if l.detailed {
+				row = append(row, topic.Details.cells()...)
+			}
+			rows = append(rows, row)
 		}
 	}
-	return cli.Table(w, []string{"TOPIC", "PARTITIONS", "REPLICAS"}, rows)
+	header := []string{"TOPIC", "PARTITIONS", "REPLICAS"}
+	if l.detailed {
+		header = append(header, "TIERING", "LOCAL", "REMOTE", "OLDEST", "NEWEST")
+	}
+	return cli.Table(w, header, rows)
 }
