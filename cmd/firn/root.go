@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/cmd/firn/cluster"
 	"github.com/firnlog/firn/cmd/firn/consume"
+	"github.com/firnlog/firn/cmd/firn/diagnose"
 	"github.com/firnlog/firn/cmd/firn/erase"
 	"github.com/firnlog/firn/cmd/firn/export"
 	"github.com/firnlog/firn/cmd/firn/group"
@@ -60,7 +61,8 @@ func rootCommand() *cobra.Command {
 	)
 	addSection(root, "Manage topics and clients", topic.Command(), group.Command(), txn.Command(), schemas.Command())
 	addSection(root, "Operate a cluster",
-		cluster.Command(node.RecoverCommand()), broker.Command(), reassign.Command(), link.Command(), bench.Command())
+		cluster.Command(node.RecoverCommand()), broker.Command(), reassign.Command(), link.Command(), bench.Command(),
+		diagnose.Command())
 	addSection(root, "Manage and recover stored data",
 		tier.Command(node.TierCopyCommand(), node.TierAdoptCommand()), undo.Command(), erase.Command(),
 		node.RestoreCommand(), logfiles.Command())

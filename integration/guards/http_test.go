@@ -112,6 +112,9 @@ func httpRows(o objects) []routeRow {
 
 		{pattern: "GET /api/v1/health"},
 		{pattern: "GET /api/v1/overview"},
+		{pattern: "GET /api/v1/node"},
+		{pattern: "GET /api/v1/node/profiles", allocates: 32}, // encodes and compresses the heap profile
+		{pattern: "GET /api/v1/sizes", stranger: 200},
 		{pattern: "GET /api/v1/history"},
 		{pattern: "GET /api/v1/history/{topic}", repeat: "retention.ms=1"},
 		{pattern: "POST /api/v1/history/{topic}/seal", allocates: job},

@@ -296,6 +296,7 @@ var imports = []importRow{
 	{packages: "cmd/firn/user", may: "cmd/firn/cli broker/auth/login"},
 	{packages: "cmd/firn/acl", may: "cmd/firn/cli broker/auth/acl broker/auth/audit"},
 	{packages: "cmd/firn/schemas", may: "cmd/firn/cli"},
+	{packages: "cmd/firn/diagnose", may: "cmd/firn/cli cmd/firn/httpapi admin/view"},
 	{packages: "cmd/firn/profile", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/quota", may: "cmd/firn/cli"},
 	{packages: "cmd/firn/security", may: "cmd/firn/cli"},

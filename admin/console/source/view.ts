@@ -684,6 +684,29 @@ export type ReplayUpdate = {
   end?: string;
   error?: string;
 };
+export const PathNode = "/api/v1/node";
+
+export type NodeInfo = {
+  id: number;
+  cluster_id: string;
+  version: string;
+  revision: string;
+  go: string;
+  platform: string;
+  cpus: number;
+  settings: NodeSetting[];
+};
+
+export type NodeSetting = {
+  name: string;
+  value: (string | null);
+  source: string;
+};
+
+export type NodeProfiles = {
+  goroutines: string;
+  heap: string;
+};
 export const PathOverview = "/api/v1/overview";
 
 export type Overview = {
@@ -973,6 +996,20 @@ export type SharePartition = {
   members: number;
   held: number;
   deliveries: number;
+};
+export const PathSizes = "/api/v1/sizes";
+
+export type TopicSizes = {
+  topics: TopicSize[];
+};
+
+export type TopicSize = {
+  name: string;
+  tiering: string;
+  local_bytes: number;
+  remote_bytes: number;
+  oldest: number;
+  newest: number;
 };
 
 export type StreamsGroup = {

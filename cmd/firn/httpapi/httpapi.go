@@ -35,6 +35,8 @@ const (
 var (
 	// ErrNotThere is returned, wrapped, if nothing listens at the address.
 	ErrNotThere = errors.New("connection refused")
+	// ErrNoRoute is returned, wrapped, by Fetch if the node does not serve the path.
+	ErrNoRoute = errors.New("the node does not serve this route, perhaps because it runs an older release")
 
 	errWantsTLS = errors.New("it requires TLS")
 	errHasNoTLS = errors.New("it does not use TLS")
@@ -78,6 +80,20 @@ func (c Client) Ask(ctx context.Context, method, path string, document, into any
 		}
 	}
 	return c.retrying(ctx, into, func() (rawResponse, error) { return c.exchange(ctx, method, path, body) })
+}
+
+// Fetch sends one GET request, without waiting for a node that is starting, and returns the response's body.
+func (c Client) Fetch(ctx context.Context, path string) ([]byte, error) {
+	switch got, err := c.exchange(ctx, http.MethodGet, path, nil); {
+	case err != nil:
+		return nil, err
+	case got.code == http.StatusNotFound:
+		return nil, fmt.Errorf("GET %s: %w", path, ErrNoRoute)
+	case got.code != http.StatusOK:
+		return nil, c.rejection(got)
+	default:
+		return got.body, nil
+	}
 }
 
 // Upload posts a file, and waits for the response without a timeout.
