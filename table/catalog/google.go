@@ -32,6 +32,6 @@ func (c config) explainSize(err error, base *iceberg.Table) error {
 		return err
 	}
 	return fmt.Errorf("%w; the table's metadata has %d bytes, and BigLake allows %d: let snapshots expire with "+
-		"--maintain and --properties history.expire.max-snapshot-age-ms=, or ask Google to raise the limit",
+		"--maintain=true and --properties history.expire.max-snapshot-age-ms=, or ask Google to raise the limit",
 		err, base.Size(), limit)
 }

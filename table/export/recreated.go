@@ -27,7 +27,7 @@ func (t *Table) acceptTopicID(last *Plan, request Request) error {
 	switch id := request.TopicID.Hex(); {
 	case id != last.TopicID && slices.Contains(earlierTopics(t.loaded), id):
 		return fmt.Errorf("the table has rows of this topic, but has since continued with the topic with the id %s: check "+
-			"-b, or export this topic to another table", last.TopicID)
+			"-b; this topic can only be exported to another table", last.TopicID)
 	case !request.replaces(last):
 		return nil
 	case last.Layout.Mode == ModeDebezium:
