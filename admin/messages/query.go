@@ -168,6 +168,9 @@ func (p *parameters) offsets(start string, now time.Time) records.OffsetRange {
 }
 
 func (p *parameters) window(now time.Time) records.Window {
+	if p.text("max_lateness") != "" && p.text("window_until") == "" {
+		p.fail("max_lateness", "it requires the end of a time window: add window_until")
+	}
 	window, err := records.ParseWindow(p.text("window_since"), p.text("window_until"), p.text("max_lateness"), now)
 	p.err = cmp.Or(p.err, err)
 	return window

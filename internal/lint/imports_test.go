@@ -350,7 +350,7 @@ var imports = []importRow{
 	},
 	{ // a client, whatever node it is shown
 		packages: "cmd/firn/demo",
-		may:      "cmd/firn/httpapi admin/view table/catalog table/export table/source tiering/objectstore",
+		may:      "cmd/firn/cli cmd/firn/httpapi admin/view table/catalog table/export table/source tiering/objectstore",
 	},
 	{
 		packages: "cmd/firn/bench",

@@ -83,8 +83,7 @@ func ParseWindow(since, until, maxLateness string, now time.Time) (w Window, err
 		return w, nil
 	}
 	if until == "" {
-		return Window{}, errors.New("a maximum lateness requires the end of a time window: add --until, or " +
-			"window_until in a URL")
+		return Window{}, errors.New("a maximum lateness requires the end of a time window: add --until")
 	}
 	lateness, err := parseDuration(maxLateness)
 	if err != nil {

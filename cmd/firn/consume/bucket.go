@@ -148,6 +148,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	if err != nil {
 		return load.advise(err)
 	}
+	reading.aborts.finishInBucket(ctx, source)
 	if reading.limit != 0 {
 		wanted.tellMissing(notes, source.snapshot.Topic)
 	}

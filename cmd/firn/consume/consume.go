@@ -112,7 +112,7 @@ func Command() *cobra.Command {
 		return cmp.Or(request.run(cmd, brokers, output), request.decoder.result())
 	}
 	cli.CompleteFlag(cmd, "offset", "start", "end", "-10", "@-1h", "@-1d")
-	return cli.FinishStreaming(cmd, &request.format)
+	return cli.FinishStreaming(cmd, &request.format, FormatCSV)
 }
 
 func (c *Request) addReadingFlags(flags *pflag.FlagSet) {
@@ -131,8 +131,9 @@ func (c *Request) addReadingFlags(flags *pflag.FlagSet) {
 
 func (c *Request) addPrintingFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&c.format, "format", "f", records.FormatText,
-		"output format: text (one value per line), json (one complete record per line), or a percent layout such as\n"+
-			"'%t %p %o %d{go#RFC3339#} %k %v\\n'; help lists the JSON fields")
+		"output format: text (one value per line), json (one complete record per line), csv (position,\n"+
+			"timestamp, key and value), or a percent layout such as '%t %p %o %d{go#RFC3339#} %k %v\\n'; help lists the\n"+
+			"JSON fields")
 	flags.BoolVar(&c.keys, "keys", false, "text: print the key and a tab before the value")
 	flags.StringVarP(&c.separator, "key-separator", "K", "", "text: print the key and this separator before the value")
 	flags.StringVarP(&c.delimiter, "delimiter", "D", `\n`, "text: print this after each record")
@@ -196,9 +197,18 @@ func (c *Request) output(colours, showNull bool) (records.Output, error) {
 		return nil, errors.New("--meta-only requires --format json")
 	case showNull && isJSON:
 		return nil, errors.New("--null applies only to text and layouts: JSON has its own null")
+	case c.format == FormatCSV && (showNull || c.bucket.resume != ""):
+		return nil, errors.New("--format csv cannot be combined with --null or --resume")
+	case c.format == FormatCSV:
+		return newCSVOutput(), nil
 	case c.metaOnly:
 		return records.AppendMetaJSON, nil
 	}
+	return c.textOutput(colours, showNull)
+}
+
+// textOutput returns the function that formats a record as text, as JSON or with a layout.
+func (c *Request) textOutput(colours, showNull bool) (records.Output, error) {
 	var form records.OutputForm
 	if colours {
 		form.BeforeKey, form.AfterKey = cli.ColourKey, cli.ColourEnd

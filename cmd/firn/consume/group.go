@@ -73,9 +73,9 @@ func (c *Request) checkMembership(given func(flag string) bool) error {
 		return errors.New("--group is empty")
 	case c.group != "" && len(c.Partitions) > 0:
 		return errors.New("--partitions and --group are mutually exclusive: the group assigns the partitions")
-	case c.group != "" && (given("since") || given("until")):
-		return errors.New("--group cannot be combined with --since or --until, because its committed offsets would pass " +
-			"the other records: omit --group, or use -o @TIME")
+	case c.group != "" && (given("since") || given("until") || given("max-lateness")):
+		return errors.New("--group cannot be combined with --since, --until or --max-lateness, because its committed " +
+			"offsets would pass the other records: omit --group, or use -o @TIME")
 	case c.group != "" && c.Offsets.Bounded:
 		return errors.New("with --group, -o sets only the start and must not have an end")
 	}
@@ -118,7 +118,9 @@ func (c *Request) runAsMember(cmd *cobra.Command, brokers *cli.BrokerFlag, outpu
 	}
 	defer m.client.Close()
 	close(m.connected)
-	err = m.consume(bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16))
+	if err = m.consume(bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16)); err == nil {
+		m.reading.aborts.finishAtLeaders(m.client)
+	}
 	if c.Follow && cmd.Context().Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil // an interrupt is the normal end of --follow
 	}

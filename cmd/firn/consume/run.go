@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,7 +69,9 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	if c.Follow && len(c.Partitions) == 0 {
 		reading.discovery = newDiscovery(c.Choice, spans)
 	}
-	err = reading.Consume(client, out)
+	if err = reading.Consume(client, out); err == nil {
+		reading.aborts.finishAtLeaders(admin)
+	}
 	if c.Follow && cmd.Context().Err() != nil {
 		err = nil // an interrupt is the normal end of --follow
 	}
@@ -82,10 +83,10 @@ func (c *Request) configure(r *Reading, cmd *cobra.Command, output records.Outpu
 	r.Output, r.filter, r.control, r.Isolation, r.decoder = output, c.filter, c.control, c.Isolation, c.decoder
 	r.stderr = cmd.ErrOrStderr()
 	if !cmd.Flags().Changed("isolation") {
-		r.onTransactional = sync.OnceFunc(func() {
-			fmt.Fprintln(r.stderr, "firn: the output has transactional records, which may be aborted: "+
+		r.aborts = &abortWatch{open: map[producerPartition]printedAt{}, warn: func() {
+			warn(r.stderr, "the output has records of transactions that are not committed, and may be aborted: "+
 				"--isolation read_committed prints only committed ones")
-		})
+		}}
 	}
 }
 
@@ -108,9 +109,9 @@ type Reading struct {
 	// printed holds the offsets to commit next. It is nil outside a group.
 	printed map[string]map[int32]kgo.EpochOffset
 
-	skips           map[kafka.TopicPartition]skip.List // offsets outside the time window
-	stderr          io.Writer
-	onTransactional func() // called for each transactional record printed; may be nil
+	skips  map[kafka.TopicPartition]skip.List // offsets outside the time window
+	stderr io.Writer
+	aborts *abortWatch // nil if --isolation is given
 }
 
 // NewReading returns a Reading for the offset ranges in spans, ignoring empty ranges. limit is the maximum number of
@@ -259,7 +260,9 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 			continue
 		}
 		next, epoch = record.Offset+1, record.LeaderEpoch
-		r.bytes += records.Size(record)
+		if r.bytes += records.Size(record); record.Attrs.IsControl() {
+			r.aborts.see(record, r.skips)
+		}
 		if record.Attrs.IsControl() && !r.control || !r.filter.Window.Contains(record.Timestamp.UnixMilli()) {
 			continue
 		}
@@ -287,9 +290,7 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 
 // write prints one record.
 func (r *Reading) write(out io.Writer, fetched *kgo.FetchPartition, record *kgo.Record) (err error) {
-	if r.onTransactional != nil && record.Attrs.IsTransactional() {
-		r.onTransactional()
-	}
+	r.aborts.see(record, r.skips)
 	if r.line, err = r.Output(r.line[:0], fetched, record); err != nil {
 		return err
 	}

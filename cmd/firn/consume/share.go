@@ -44,7 +44,7 @@ func (c *Request) checkShare(given func(flag string) bool) error {
 		{"rack", "only leaders serve share groups"},
 		{"from-bucket", "only leaders serve share groups"},
 		{"filter-key", loses}, {"filter-value", loses}, {"filter-header", loses},
-		{"key", loses}, {"since", loses}, {"until", loses},
+		{"key", loses}, {"since", loses}, {"until", loses}, {"max-lateness", loses},
 	} {
 		if given(other.name) {
 			return fmt.Errorf("--share and --%s are mutually exclusive: %s", other.name, other.why)

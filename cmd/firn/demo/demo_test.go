@@ -184,7 +184,7 @@ func TestTheSummaryNamesWhatToTryNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.HasSuffix(out.String(), " http://127.0.0.1:9644/#/topics/flights\n") ||
-		!strings.Contains(out.String(), `--set 'firn.object.store=s3://b/f?a=1&b='\''' `) {
+		!strings.Contains(out.String(), `--set 'firn.object.store=s3://b/f?a=1&b='\'''`+"\n") {
 		t.Errorf("the way to the console is missing in\n%s", &out)
 	}
 	for _, want := range []string{"27004 (5.0 MiB)", "6.0 MiB in 31 objects, offsets 0–25999", "offsets 26000–27003",

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
 )
 
@@ -54,20 +55,21 @@ func (s *Summary) WriteText(w io.Writer) error {
 func (s *Summary) WriteNext(w io.Writer, store string) error {
 	serve, console := "firn serve", "Its console is on http://"+UsualHTTP+"/; `firn demo --keep` shows the flights there."
 	if s.Dir != "" {
-		serve += " --data-dir " + quoted(s.Dir)
+		serve += " --data-dir " + cli.ShellWord(s.Dir)
 		if store != "" {
-			serve += " --set " + quoted("firn.object.store="+store)
+			serve += " --set " + cli.ShellWord("firn.object.store="+store)
 		}
 		console = "While that broker runs, its console shows the flights:\n  http://" + UsualHTTP + "/" + flightsPage
 	}
 	_, err := fmt.Fprintf(w, `
-Next steps (make build puts the binary in bin/):
-  %s        # a broker on 127.0.0.1:9092, for any Kafka client
+Next steps (make build puts the binary in bin/). Start a broker on 127.0.0.1:9092, for any Kafka client:
+  %s
+Then, in another terminal:
   firn topic create events -p 4 -c remote.storage.enable=true
-  kcat -b 127.0.0.1:9092 -t events -P -l FILE
+  echo hello | kcat -b 127.0.0.1:9092 -t events -P
   kcat -b 127.0.0.1:9092 -t events -C -o beginning -e
-  python3 -c 'from confluent_kafka import Producer
-  p = Producer({"bootstrap.servers": "127.0.0.1:9092"}); p.produce("events", b"hello"); p.flush()'
+  python3 -c 'from confluent_kafka import Producer; `+
+		`p = Producer({"bootstrap.servers": "127.0.0.1:9092"}); p.produce("events", b"hello"); p.flush()'
   firn consume events -f json
   firn tier status
 
@@ -85,12 +87,4 @@ In its console, try the key N730MQ from the time "14 Jan" until "14 Jan":
   %s
 `, kafka, registry, console+flightsPage)
 	return err
-}
-
-// quoted quotes a word for the shell if necessary.
-func quoted(word string) string {
-	if !strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}#~!") {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

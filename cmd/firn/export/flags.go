@@ -122,7 +122,11 @@ func (f *flags) addWorkFlags() {
 	set.Var(&f.limit, "limit", "maximum read rate, such as 50MB/s")
 	f.addChoice(&f.progress, "progress", "progress on stderr: a line on a terminal, or JSON every second (default auto)",
 		progressAuto, progressJSON, progressNone)
-	set.StringVar(&f.scratch, "scratch", "",
+	f.addScratchFlag()
+}
+
+func (f *flags) addScratchFlag() {
+	f.cmd.Flags().StringVar(&f.scratch, "scratch", "",
 		"`DIR` for temporary files (default the destination, or $TMPDIR for an object store)")
 }
 
@@ -181,15 +185,20 @@ func (f *flags) checkPlan() error {
 }
 
 func (f *flags) setSelection() (err error) {
+	switch {
+	case f.every > 0 && slices.ContainsFunc([]string{"since", "until", "max-lateness"}, f.changed):
+		return errors.New("--every cannot be combined with --since, --until or --max-lateness, because the export would " +
+			"pass the other records for good: use -o @TIME to set its start")
+	case f.layout.Upserts() && f.changed("max-lateness") && !f.changed("until"):
+		return errors.New("--max-lateness is for a time window, which only --mode append has")
+	}
 	if f.layout.Window, err = f.window.Window(time.Now(), f.cmd.ErrOrStderr()); err != nil {
 		return err
 	}
-	if f.every > 0 && !f.layout.Window.IsZero() {
-		return errors.New("--every cannot be combined with --since or --until, because the export would pass the other " +
-			"records for good: use -o @TIME to set its start")
-	}
 	f.offsets, err = records.ParseOffsetRange(f.offset, time.Now())
-	cli.NoteTimeRange(f.cmd.ErrOrStderr(), f.offsets)
+	if f.every == 0 && !f.layout.Upserts() { // the note advises --until
+		cli.NoteTimeRange(f.cmd.ErrOrStderr(), f.offsets)
+	}
 	return err
 }
 

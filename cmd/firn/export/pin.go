@@ -67,7 +67,8 @@ func (s *session) Resume(ctx context.Context, plan *export.Plan) error {
 	}
 	if plan.TopicID != s.topicID.Hex() && len(plan.Splits) > 0 {
 		return fmt.Errorf("plan %d is not committed, and belongs to a different topic named %s: check -b; if that topic "+
-			"was deleted, abandon the plan with `firn export commit --give-up '%s'`", plan.Number, s.topic, &s.destination.url)
+			"was deleted, abandon the plan with `firn export commit --give-up %s`", plan.Number, s.topic,
+			cli.ShellWord(s.destination.url.String()))
 	}
 	s.source.Window = plan.Layout.Window
 	s.warnOfCompaction()

@@ -79,9 +79,21 @@ func (r *result) WriteText(w io.Writer) (err error) {
 		r.Table.writeQueries(w)
 	case r.Rows > 0:
 		_, err = fmt.Fprintf(w, "in DuckDB: select * from read_parquet('%s/**/*.parquet', union_by_name = true);\n",
-			strings.NewReplacer("'", "''", "[", "[[]", "*", "[*]", "?", "[?]").Replace(r.To)) // escaped for SQL and globs
+			strings.NewReplacer("'", "''", "[", "[[]", "*", "[*]", "?", "[?]").Replace(duckDBPath(r.To))) // for SQL and globs
 	}
 	return err
+}
+
+// duckDBPath returns a location in the form in which DuckDB can search it for **/*.parquet. On Azure, that requires the
+// Blob service: with abfss://, DuckDB accepts ** only at the end of a pattern.
+func duckDBPath(location string) string {
+	rest, azure := strings.CutPrefix(location, "abfss://")
+	if !azure {
+		return location
+	}
+	container, rest, _ := strings.Cut(rest, "@")
+	host, _, _ := strings.Cut(rest, "/")
+	return "az://" + strings.Replace(host, ".dfs.", ".blob.", 1) + "/" + container + rest[len(host):]
 }
 
 // problems returns the error for exit status 3 if the table lacks or may lack records, has more misfits than it

@@ -63,6 +63,9 @@ func (f *flags) begin(topic string) (*session, error) {
 		return nil, cli.UsageError(f.cmd, err)
 	}
 	s := &session{flags: f, ctx: f.cmd.Context(), destination: to}
+	if err := s.checkFileName(topic); err != nil {
+		return nil, err
+	}
 	if err = s.openTopic(topic); err == nil {
 		err = to.checkOutside(s.clusterID)
 	}

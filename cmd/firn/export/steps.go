@@ -116,6 +116,7 @@ func commitCommand() *cobra.Command {
 		Args:    cli.Takes(cobra.ExactArgs(1)),
 	}
 	f := newFlags(cmd)
+	f.addScratchFlag() // maintenance rewrites files
 	giveUp := cmd.Flags().Bool("give-up", false, "permanently skip the unfinished splits, and report them as gaps")
 	return cli.PrintResult(cmd, func(_ *cobra.Command, args []string) (*result, error) {
 		return f.withPlan(args[0], func(s *session, plan *export.Plan, _ bool) (*result, error) {

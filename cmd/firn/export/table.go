@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -129,8 +130,13 @@ func (t *printedTable) writeQueries(w io.Writer) {
 	sql := func(text, quote string) string { return quote + strings.ReplaceAll(text, quote, quote+quote) + quote }
 	if t.to.catalog == "" {
 		fmt.Fprintf(w, "in DuckDB:    select * from iceberg_scan(%s);\n", sql(t.to.String(), "'"))
-		fmt.Fprintf(w, "in PyIceberg: pyiceberg.table.StaticTable.from_metadata(%q).scan().to_arrow()\n", t.to)
-		fmt.Fprintf(w, "in Spark:     spark.read.format(\"iceberg\").load(%q)\n", t.to)
+		fmt.Fprintf(w, "in PyIceberg: from pyiceberg.table import StaticTable; "+
+			"StaticTable.from_metadata(%q).scan().to_arrow()\n", t.to)
+		fmt.Fprintf(w, "in Spark:     spark.read.format(\"iceberg\").load(%q)", t.to)
+		if strings.HasPrefix(t.to.String(), "abfss://") { // Hadoop's driver uses the dfs host
+			fmt.Fprint(w, "  # needs an account with a hierarchical namespace, or without soft delete")
+		}
+		fmt.Fprintln(w)
 		return
 	}
 	uri, warehouse := t.catalog.URI, t.catalog.Warehouse
@@ -146,8 +152,19 @@ func (t *printedTable) writeQueries(w io.Writer) {
 	dot := strings.LastIndexByte(t.to.table, '.')
 	fmt.Fprintf(w, "in DuckDB:    attach %s as lake (type iceberg, %s); select * from lake.%s.%s;\n",
 		sql(warehouse, "'"), duckDB, sql(t.to.table[:dot], `"`), sql(t.to.table[dot+1:], `"`))
-	fmt.Fprintf(w, "in PyIceberg: pyiceberg.catalog.load_catalog(%s).load_table(%q).scan().to_arrow()\n", python,
-		t.to.table)
+	fmt.Fprintf(w, "in PyIceberg: from pyiceberg.catalog import load_catalog; "+
+		"load_catalog(%s).load_table(%q).scan().to_arrow()\n", python, t.to.table)
 	fmt.Fprintf(w, "in Spark:     spark.table(%q)  # spark.sql.catalog.lake=org.apache.iceberg.spark.SparkCatalog, "+
-		"lake.type=rest, %s\n", "lake."+t.to.table, spark)
+		"lake.type=rest, %s\n", "lake."+sparkName(t.to.table), spark)
+}
+
+// sparkName quotes the parts of a table's name that Spark would not parse, such as order-events.
+func sparkName(table string) string {
+	parts, plain := strings.Split(table, "."), regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	for i, part := range parts {
+		if !plain.MatchString(part) {
+			parts[i] = "`" + strings.ReplaceAll(part, "`", "``") + "`"
+		}
+	}
+	return strings.Join(parts, ".")
 }

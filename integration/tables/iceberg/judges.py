@@ -12,7 +12,6 @@ import urllib.parse
 
 import duckdb
 import pyarrow as pa
-import pyiceberg.catalog
 from pyiceberg.table import StaticTable
 from pyiceberg.types import DateType, DecimalType, IntegerType, MapType, StringType, TimestampType, TimeType
 
@@ -65,7 +64,10 @@ def as_printed(output):
     """The table as both readers return it for the lines that an export has printed."""
     query = dict(re.findall(r"^in (\w+): +(.*)$", output, re.MULTILINE))
     duckdb.sql("detach database if exists lake")
-    return {"DuckDB": pa.table(duckdb.sql(query["DuckDB"])), "PyIceberg": eval(query["PyIceberg"])}
+    imports, expression = query["PyIceberg"].split("; ", 1)
+    names = {}  # the line must import what it needs
+    exec(imports, names)
+    return {"DuckDB": pa.table(duckdb.sql(query["DuckDB"])), "PyIceberg": eval(expression, names)}
 
 
 def has_records(output, want):
@@ -168,6 +170,10 @@ def through_a_catalog():
     has_rows(add({"n": 4}), ["n"], [(1,), (3,), (4,)])
     server.lose_responses = True
     has_rows(add({"n": 4.5}), ["n", "renamed"], [(1, None), (3, "y"), (4, None), (4.5, None)])
+
+
+def finds_rows(query):
+    assert duckdb.sql(query).fetchall()
 
 
 def examples(page):
