@@ -88,4 +88,6 @@ const (
 const (
 	// The transaction markers of `firn import` and `firn replay` take the timestamps of their records.
 	ImportMarkerTimes = 11
+	// Managed tables can leave out fields.
+	ExcludedFields = 11
 )

@@ -184,6 +184,8 @@ func (e Export) Check(broker BrokerLookup, nodes int) error {
 		return invalid("firn.export.deletes requires %s=upsert or debezium", ExportMode)
 	case options[tableoption.Types] != "" && e.Schema != "infer":
 		return invalid("firn.export.types requires %s=infer", ExportSchema)
+	case options[tableoption.Exclude] != "" && e.Schema == "raw":
+		return invalid("firn.export.exclude requires %s=infer, connect or registry", ExportSchema)
 	case e.Mode == "debezium" && e.Schema == "raw":
 		return invalid("%s=debezium requires %s=connect, registry or infer", ExportMode, ExportSchema)
 	case nodes > 1 && !isSet("firn.object.store") && !isSet(ExportWarehouse) && !isSet(ExportCatalog):

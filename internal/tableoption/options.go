@@ -25,6 +25,7 @@ const (
 	RewriteMaxBytes = "rewrite-max-bytes"
 	FillDefaults    = "fill-defaults"
 	MaxMisfits      = "max-misfits"
+	Exclude         = "exclude"
 )
 
 // Option is an option of an exported table, available both as a `firn export` flag and as a topic setting. If it is not
@@ -95,6 +96,10 @@ func All() []Option {
 		Name: MaxMisfits, Level: feature.TableOptions, Initial: "0", Check: atLeast(-1),
 		Help: "accept `N` values that are not in their columns before reporting the table as incomplete; -1 accepts any " +
 			"number",
+	}, {
+		Name: Exclude, Level: feature.ExcludedFields, Check: checkWith(ParseExclusions), List: true,
+		Help: "`FIELD`,… leaves fields of the values out of a new table, such as email or items[].card; write FIELD? if " +
+			"the first records may lack it",
 	}}
 }
 

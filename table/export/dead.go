@@ -13,8 +13,9 @@ import (
 	"github.com/firnlog/firn/table/columns"
 )
 
-// writeDeadLetter writes a record as `firn consume -f json` does, with the reason for its rejection.
-func writeDeadLetter(w io.Writer, topic string, r *columns.Record, reason error) error {
+// writeDeadLetter writes a record as `firn consume -f json` does, with the reason for its rejection. members are
+// further JSON members, each followed by a comma.
+func writeDeadLetter(w io.Writer, topic string, r *columns.Record, members string, reason error) error {
 	full := &kgo.Record{
 		Topic: topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch, Key: r.Key, Value: r.Value,
 		Timestamp: time.UnixMilli(r.Timestamp),
@@ -28,6 +29,6 @@ func writeDeadLetter(w io.Writer, topic string, r *columns.Record, reason error)
 		return err
 	}
 	quoted, _ := json.Marshal(reason.Error()) // never fails for a string
-	_, err = fmt.Fprintf(w, "%s,\"reason\":%s}\n", bytes.TrimSuffix(line, []byte("}\n")), quoted)
+	_, err = fmt.Fprintf(w, "%s,%s\"reason\":%s}\n", bytes.TrimSuffix(line, []byte("}\n")), members, quoted)
 	return err
 }

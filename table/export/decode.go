@@ -27,6 +27,11 @@ func (e *Export) schemas(ctx context.Context, l Layout) (*typed.Schemas, error) 
 
 // decoder returns the decoder that prepares a plan's records for columns.Rows.
 func (p *Plan) decoder(ctx context.Context, schemas *typed.Schemas) upsert.Decoder {
+	return p.Layout.excluding(p.plainDecoder(ctx, schemas))
+}
+
+// plainDecoder is like decoder, but keeps the excluded fields.
+func (p *Plan) plainDecoder(ctx context.Context, schemas *typed.Schemas) upsert.Decoder {
 	if schemas != nil {
 		options := p.typedOptions()
 		if p.Layout.Upserts() {
@@ -51,6 +56,7 @@ type sampled struct {
 	glances    []glance
 	key, value columns.Type
 	fields     columns.Schema // the fields from the records' own schemas
+	allFields  columns.Schema // the same, including the excluded ones
 	decoded    bool           // true if at least one non-null value was decoded
 	reason     error          // the first decoding error, or nil
 }
@@ -63,10 +69,12 @@ func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sample
 	}
 	if schemas != nil {
 		sample := schemas.Sample(ctx, p.typedOptions())
-		if err = s.decode(glances, sample, func(*connect.Event) {}); err == nil {
-			s.key = sample.KeyType()
-			s.fields, err = sample.Fields(p.Topic)
+		if err = s.decode(glances, p.Layout.excluding(sample), func(*connect.Event) {}); err != nil {
+			return nil, err
 		}
+		s.key = sample.KeyType()
+		fields, err := sample.Fields(p.Topic)
+		p.excludeFrom(s, fields)
 		return s, err
 	}
 	var described connect.Sample
@@ -79,7 +87,7 @@ func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sample
 		}
 	})
 	s.key, s.value = s.Types()
-	s.fields = described.Fields()
+	p.excludeFrom(s, described.Fields())
 	return s, err
 }
 
@@ -110,12 +118,12 @@ func (s *sampled) check(l Layout) error {
 	case s.reason != nil && !s.decoded && l.Mode == ModeDebezium:
 		return fmt.Errorf("--mode debezium with --schema %s fits no sampled record (the first: %w); --schema infer reads "+
 			"events without a schema, and --mode upsert reads other values", l.Schema, s.reason)
-	case s.reason != nil && !s.decoded:
+	case s.reason != nil && !s.decoded && l.Schema == SchemaConnect:
 		return fmt.Errorf("--schema connect fits no sampled record (the first: %w); --schema infer reads JSON without a "+
 			"schema", s.reason)
-	case s.Fault() != nil:
+	case s.reason != nil && !s.decoded, s.Fault() != nil:
 		return fmt.Errorf("--schema infer requires JSON objects, but no sampled value is one (the first: %w); --schema "+
-			"registry decodes values with a schema id, and --schema raw exports values unchanged", s.Fault())
+			"registry decodes values with a schema id, and --schema raw exports values unchanged", cmp.Or(s.Fault(), s.reason))
 	}
 	return nil
 }

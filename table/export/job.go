@@ -62,7 +62,7 @@ func newJob(e *Export, plan *Plan, decoder upsert.Decoder) (*job, error) {
 		rows: columns.NewRows(plan.Columns, plan.Topic), file: empty, dead: empty,
 		later: laterDays{spool: empty, memoryBytes: sortBytes, exact: plan.Table != nil},
 	}
-	if plan.Layout.Schema == SchemaConnect || plan.Layout.Schema == SchemaRegistry {
+	if plan.Layout.Schema == SchemaConnect || plan.Layout.Schema == SchemaRegistry || plan.Layout.excludes() {
 		j.decoder = decoder
 	}
 	if err == nil && plan.Table != nil && plan.Layout.byFields() {
@@ -178,8 +178,10 @@ func (j *job) reject(r *columns.Record, reason error) error {
 	if typed.EndsRun(reason) {
 		return reason
 	}
-	j.made.Dead++
-	return writeDeadLetter(&j.dead, j.plan.Topic, r, reason)
+	if j.made.Dead++; j.plan.Layout.excludes() {
+		return j.rejectWithoutValue(r, reason)
+	}
+	return writeDeadLetter(&j.dead, j.plan.Topic, r, "", reason)
 }
 
 func (j *job) beginFile(d day) {

@@ -51,6 +51,10 @@ type Layout struct {
 	// Window restricts the export to a range of record timestamps. It cannot be changed later, because the export position
 	// has already moved past the records outside it.
 	Window records.Window `json:"window,omitzero"`
+	// Exclude lists the fields that are left out, as tableoption.ParseExclusions returns them. ExcludeAliases are the
+	// paths that those fields have in other versions of their schemas.
+	Exclude        []string `json:"exclude,omitempty"`
+	ExcludeAliases []string `json:"exclude_aliases,omitempty"`
 	// Properties are Iceberg table properties to set; an empty value removes the property. They are not stored with the
 	// layout, so later runs do not undo changes that other programs make to them.
 	Properties map[string]string `json:"-"`
@@ -94,6 +98,8 @@ func (l *Layout) Set(option, value string) (err error) {
 		l.PartitionBy = terms.String()
 	case tableoption.Types:
 		l.Types, err = columns.ParseTypes(value)
+	case tableoption.Exclude:
+		l.Exclude, err = tableoption.ParseExclusions(value)
 	case tableoption.Properties:
 		l.Properties, err = tableoption.ParseProperties(value)
 	case tableoption.Bytes:
@@ -122,6 +128,9 @@ func (l Layout) or(before Layout) Layout {
 	}
 	l.PartitionBy, l.Bytes = cmp.Or(l.PartitionBy, before.PartitionBy), cmp.Or(l.Bytes, before.Bytes)
 	l.Window = cmp.Or(l.Window, before.Window)
+	if l.ExcludeAliases = before.ExcludeAliases; !l.excludes() {
+		l.Exclude = before.Exclude
+	}
 	l.NamedRegistry, l.ChoseZstd = l.NamedRegistry || before.NamedRegistry, l.ChoseZstd || before.ChoseZstd
 	return l
 }

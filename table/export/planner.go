@@ -91,6 +91,9 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 		glances = append(missed, glances...)
 	}
 	seen, err := e.sample(ctx, plan, glances)
+	if err == nil {
+		err = e.checkExclusions(ctx, plan, seen)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +166,7 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
 		return errors.New("--types requires a table with --schema infer")
 	}
-	if err := cmp.Or(p.acceptsWindow(layout), p.acceptsMode(layout)); err != nil {
+	if err := cmp.Or(p.acceptsWindow(layout), p.acceptsMode(layout), p.acceptsExclusions(layout)); err != nil {
 		return err
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
@@ -222,7 +225,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 			ranges = append(ranges, r)
 		}
 	}
-	if maps.Equal(next, p.Next[id]) {
+	if maps.Equal(next, p.Next[id]) && plan.Layout.excludesSame(p.Layout) { // corrected exclusions must be stored
 		plan.Number = 0
 	}
 	return plan, ranges, nil

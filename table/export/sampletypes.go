@@ -54,7 +54,7 @@ func (s *sampledTypes) versions(l Layout) (versions []columns.Schema) {
 		if l.TimeOfDay == timeAsText {
 			fields = fields.TimesAsText()
 		}
-		versions = append(versions, fields)
+		versions = append(versions, l.withoutExcluded(fields))
 	}
 	return versions
 }

@@ -129,7 +129,8 @@ func (t *Table) committed() (*Plan, error) {
 	if t.guessed = guessed; err != nil || p.plan == "" && properties[keyVersion] == "" {
 		return nil, err
 	}
-	if version := properties[keyVersion]; version != strconv.Itoa(Version) && version != strconv.Itoa(windowVersion) {
+	version := properties[keyVersion]
+	if n, _ := strconv.Atoi(version); n != Version && n != windowVersion && n != exclusionVersion {
 		return nil, fmt.Errorf("the table's property %s is %.20q, but release %s supports %d",
 			keyVersion, version, buildinfo.Release, Version)
 	}
@@ -141,6 +142,9 @@ func (t *Table) committed() (*Plan, error) {
 	err = json.Unmarshal([]byte(properties[keyLayout]), &last.Layout)
 	if err = cmp.Or(err, json.Unmarshal([]byte(properties[keyColumns]), &last.Columns)); len(last.Columns) > 0 {
 		err = cmp.Or(err, last.Columns.Check())
+	}
+	if err == nil && version == strconv.Itoa(exclusionVersion) && !last.Layout.excludes() {
+		err = errors.New("it lacks the excluded fields")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the table's property %s or %s is %w: %w", keyLayout, keyColumns, errDamaged, err)

@@ -12,10 +12,13 @@ const windowVersion = 4
 
 // tableVersion returns the format version to store in the table property keyVersion.
 func (l Layout) tableVersion() string {
-	if l.Window.IsZero() {
-		return strconv.Itoa(Version)
+	switch {
+	case l.excludes():
+		return strconv.Itoa(exclusionVersion)
+	case !l.Window.IsZero():
+		return strconv.Itoa(windowVersion)
 	}
-	return strconv.Itoa(windowVersion)
+	return strconv.Itoa(Version)
 }
 
 // acceptsWindow returns an error if the time window of l differs from that of the plan's destination, or is combined

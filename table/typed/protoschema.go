@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// unknownFields is the name of a synthetic last member of every message. It holds the encoded fields that the schema
+	// UnknownFields is the name of a synthetic last member of every message. It holds the encoded fields that the schema
 	// does not define, and gets no column.
-	unknownFields = "#unknown"
+	UnknownFields = "#unknown"
 	// uint64Digits is the precision of the decimal that holds a uint64.
 	uint64Digits = 20
 )
@@ -73,7 +73,7 @@ func (c protoCompiler) message(descriptor protoreflect.MessageDescriptor) *proto
 			field.oneof = fields
 		}
 	}
-	m.source.Members = append(m.source.Members, columns.Member{Name: unknownFields, Type: sourceType("")})
+	m.source.Members = append(m.source.Members, columns.Member{Name: UnknownFields, Type: sourceType("")})
 	m.cost = costOf(m.source)
 	m.applyWellKnown(name)
 	return m
