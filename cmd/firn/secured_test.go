@@ -262,6 +262,8 @@ func (s secured) acls(t *testing.T) {
 	expect(t, 0, "consume shop.orders"+alice, "word")
 	expect(t, 0, "consume shop.orders -g g -n 1"+alice, "word")
 	expect(t, cli.ExitDenied, "consume shop.orders -g other -n 1"+alice, "--group NAME")
+	expect(t, cli.ExitDenied, "replay shop.orders --to shop.rerun --create --pace-group other"+alice,
+		"--pace-group needs the Describe permission on group other")
 	expect(t, cli.ExitDenied, "topic describe shop.orders"+alice, "the DescribeConfigs permission", "PARTITION LEADER")
 	expect(t, 0, "topic create shop.open -c retention.ms=7654321")
 	expect(t, 0, "acl add alice --operation DescribeConfigs --topic shop.open")

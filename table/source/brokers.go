@@ -35,6 +35,8 @@ type Brokers struct {
 	Client  *kgo.Client
 	Topic   string
 	TopicID kafka.TopicID
+	// StallTimeout is how long requests are retried without progress, if that is longer than a minute.
+	StallTimeout time.Duration
 
 	// attached is true for a topic on a read replica, and linked for a topic that a link copies. LeaderEpochs updates
 	// both.
@@ -81,7 +83,7 @@ func (b *Brokers) fetchAll(ctx context.Context, r export.Range, maxBytes int32, 
 			r.From, age, moved = next, leaderAge, time.Now()
 			continue
 		}
-		if ctx.Err() == nil && (isFinal(err) || time.Since(moved) > fetchStallTimeout) {
+		if ctx.Err() == nil && (isFinal(err) || time.Since(moved) > b.stallTimeout()) {
 			return fmt.Errorf("fetch offset %d of partition %d: %w", r.From, r.Partition, err)
 		}
 		select {
@@ -93,6 +95,8 @@ func (b *Brokers) fetchAll(ctx context.Context, r export.Range, maxBytes int32, 
 	}
 	return nil
 }
+
+func (b *Brokers) stallTimeout() time.Duration { return max(b.StallTimeout, fetchStallTimeout) }
 
 // isFinal reports whether an error is not worth retrying.
 func isFinal(err error) bool {

@@ -23,7 +23,7 @@ var _ export.Lineage = (*Brokers)(nil)
 
 // LeaderEpochs implements export.Lineage.
 func (b *Brokers) LeaderEpochs(ctx context.Context) (epochs map[int32]int32, err error) {
-	err = retry.Do(ctx, acrossElection(), func() error {
+	err = retry.Do(ctx, b.acrossElection(), func() error {
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{{Topic: &b.Topic}}
 		brokerinfo.Ask(&request.UnknownTags)
@@ -58,7 +58,7 @@ func (b *Brokers) LogEpochs(ctx context.Context, leaders map[int32]int32) (map[i
 		return leaders, nil
 	}
 	epochs := map[int32]int32{}
-	err := retry.Do(ctx, acrossElection(), func() error {
+	err := retry.Do(ctx, b.acrossElection(), func() error {
 		ends, err := b.logEnds(ctx, leaders)
 		for partition, end := range ends {
 			if end.Epoch >= 0 {
@@ -108,7 +108,7 @@ func (b *Brokers) EpochEnds(ctx context.Context, asked map[int32]int32) (ends ma
 	if b.attached {
 		ask = b.sourceEpochEnds
 	}
-	err = retry.Do(ctx, acrossElection(), func() (err error) {
+	err = retry.Do(ctx, b.acrossElection(), func() (err error) {
 		ends, err = ask(ctx, asked)
 		return err
 	})
@@ -148,7 +148,7 @@ func (b *Brokers) sourceEpochEnds(ctx context.Context, asked map[int32]int32) (m
 // would drop firn's tagged field.
 func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, err error) {
 	const earliest = -2
-	err = retry.Do(ctx, acrossElection(), func() error {
+	err = retry.Do(ctx, b.acrossElection(), func() error {
 		leader, err := b.leader(ctx, partition, fetchPause)
 		if err != nil {
 			return err
@@ -173,9 +173,9 @@ func (b *Brokers) KeptStart(ctx context.Context, partition int32) (start int64, 
 }
 
 // acrossElection returns a retry policy that outlasts a leader election.
-func acrossElection() retry.Policy {
+func (b *Brokers) acrossElection() retry.Policy {
 	return retry.Policy{
-		Backoff: retry.Backoff{Min: fetchPause, Max: fetchPause}, Limit: retry.SinceStart(fetchStallTimeout),
+		Backoff: retry.Backoff{Min: fetchPause, Max: fetchPause}, Limit: retry.SinceStart(b.stallTimeout()),
 		Retriable: func(err error) bool { return !isFinal(err) }, Interrupted: context.Cause,
 	}
 }

@@ -61,7 +61,7 @@ func (t *Topic) skipsOf(ctx context.Context, partition int32) (records.Skips, er
 
 func (b *Brokers) skips(ctx context.Context, window records.Window, partition int32) (skips records.Skips, err error) {
 	age := leaderAge
-	err = retry.Do(ctx, acrossElection(), func() error {
+	err = retry.Do(ctx, b.acrossElection(), func() error {
 		leader, err := b.leader(ctx, partition, age)
 		if age = fetchPause; err != nil {
 			return err

@@ -46,8 +46,10 @@ type Reader struct {
 	session *session
 }
 
-// Open validates the flags, and returns a Reader for a topic. The caller must close it.
-func (f *SourceFlags) Open(topic string) (*Reader, error) {
+// Open validates the flags, and returns a Reader for a topic, which outlasts an outage of at least the given length.
+// The caller must close it.
+func (f *SourceFlags) Open(topic string, outage time.Duration) (*Reader, error) {
+	f.flags.brokers.UnreachableTimeout = max(f.flags.brokers.UnreachableTimeout, outage)
 	s := &session{flags: f.flags, ctx: f.flags.cmd.Context(), countRecords: true}
 	err := s.flags.check()
 	if err == nil {

@@ -23,7 +23,7 @@ func (c *cluster) reader(flags string) (r *Reader, notes *strings.Builder) {
 	cmd.SetErr(notes)
 	source := AddSourceFlags(cmd)
 	must(c.t, cmd.ParseFlags(strings.Fields(flags)))
-	r, err := source.Open("t")
+	r, err := source.Open("t", 0)
 	must(c.t, err)
 	c.t.Cleanup(r.Close)
 	return r, notes

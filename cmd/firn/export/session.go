@@ -161,7 +161,9 @@ func (s *session) openTopic(topic string) (err error) {
 	// An id that is not a UUID, from a cluster other than firn, is ignored.
 	s.clusterID, _ = kafka.ParseUUID(cluster.Cluster)
 	s.topicID, s.partitions = kafka.TopicID(found[topic].ID), len(found[topic].Partitions)
-	s.source.Brokers = &source.Brokers{Client: s.client.Client, Topic: topic, TopicID: s.topicID}
+	s.source.Brokers = &source.Brokers{
+		Client: s.client.Client, Topic: topic, TopicID: s.topicID, StallTimeout: s.flags.brokers.UnreachableTimeout,
+	}
 	s.Lineage = s.source.Brokers
 	return nil
 }

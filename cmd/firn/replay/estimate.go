@@ -49,8 +49,14 @@ type estimate struct {
 	waits   [hindrances]int
 }
 
+// wait notes a wait that has just ended. A job that was stopped for a while says nothing about its speed, so the
+// measurement then begins again.
 func (e *estimate) wait(cause hindrance, since time.Time) {
-	e.waited[cause] += time.Since(since)
+	waited := time.Since(since)
+	if count := time.Duration(e.waits[cause]); count > 0 && waited > max(firstReport, 10*e.waited[cause]/count) {
+		*e = estimate{}
+	}
+	e.waited[cause] += waited
 	e.waits[cause]++
 }
 

@@ -38,7 +38,9 @@ type follower struct {
 
 // follow connects to the target cluster, and fails if the group's offsets cannot be read.
 func (j *job) follow() (*follower, error) {
-	client, err := j.brokers.Connect(j.source.Ctx)
+	brokers := *j.brokers
+	brokers.UnreachableTimeout = 0 // an outage is reported, and fails the replay's next commit
+	client, err := brokers.Connect(j.source.Ctx)
 	if err != nil {
 		return nil, err
 	}

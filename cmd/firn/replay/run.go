@@ -74,7 +74,7 @@ func (r *replayed) WriteText(w io.Writer) error {
 func (j *job) run(topic string) (_ *replayed, err error) {
 	j.began = time.Now()
 	j.result, j.schemas = replayed{Topic: topic, To: j.to, DryRun: j.dryRun, Notes: []string{}}, j.compareSchemas()
-	if j.source, err = j.from.Open(topic); err != nil {
+	if j.source, err = j.from.Open(topic, j.sending.Timeout); err != nil {
 		return nil, err
 	}
 	defer j.source.Close()

@@ -121,7 +121,10 @@ func (s *sender) awaitGroup(due int64) error {
 			return err
 		}
 	}
-	f, began := s.follower, time.Now()
+	f, began, eventTime := s.follower, time.Now(), s.pace.clock
+	if eventTime == atOnce {
+		eventTime = due
+	}
 	for f.moved = began; ; {
 		if err := f.poll(); err != nil {
 			return err
@@ -131,7 +134,7 @@ func (s *sender) awaitGroup(due int64) error {
 			s.noteEstimate()
 			return nil
 		}
-		if report := f.report(s.pace.unread[0], max(s.pace.clock, due-s.pace.lead), time.Now()); report != "" {
+		if report := f.report(s.pace.unread[0], eventTime, time.Now()); report != "" {
 			s.say(report)
 		}
 		if err := s.sleep(min(max(time.Since(began)/20, shortestPoll), longestPoll)); err != nil {
