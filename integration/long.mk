@@ -51,7 +51,7 @@ long-replicas: build versitygw python java ## replay through three read replicas
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v \
 	  $(call select,./integration/clients,^TestGroupsReplayThroughReadReplicas) -args -replica-rounds 3
 
-long-replay: build versitygw python java ## replay 64 cold partitions with the Java consumer and librdkafka, from a broker and a read replica; kill firn replay into Apache Kafka (REPLAY_MB=5000)
+long-replay: build versitygw python java ## replay 64 cold partitions with the Java consumer and librdkafka, from a broker and a read replica; kill firn replay into Apache Kafka, and into a Kafka Streams job (REPLAY_MB=5000)
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v \
 	  $(call select,./integration/clients,^TestLongReplay) -args -replay-mb $(REPLAY_MB)
 
