@@ -201,7 +201,7 @@ func RunColdDefault(t *testing.T, c *Cloud, standard, cold string) {
 	}
 	guest, err := objectstore.OpenAsGuest(t.Context(), c.Connect, c.URL, "_firn", c.Dependencies())
 	must(t, err)
-	defer guest.Close()
+	defer func() { must(t, guest.Close()) }()
 	for _, test := range []struct {
 		store     *objectstore.Store
 		key, want string
