@@ -31,15 +31,14 @@ type archive struct {
 func (s *site) newArchive(files, rows int) *archive {
 	a := &archive{dir: s.TempDir(), rejected: map[string][]int{}}
 	for file := range files {
-		name, text := filepath.Join(a.dir, fmt.Sprint(file, ".jsonl")), ""
+		name := filepath.Join(a.dir, fmt.Sprint(file, ".jsonl"))
 		var lines []string
 		for row := range rows {
 			if n := file*rows + row; n%97 == 96 {
-				text, a.rejected[name] = "{", append(a.rejected[name], row+1)
+				lines, a.rejected[name] = append(lines, "{"), append(a.rejected[name], row+1)
 			} else {
-				text, a.keys = fmt.Sprintf(`{"n":%d,"text":"%0200d"}`, n, n), append(a.keys, strconv.Itoa(n))
+				lines, a.keys = append(lines, fmt.Sprintf(`{"n":%d,"text":"%0200d"}`, n, n)), append(a.keys, strconv.Itoa(n))
 			}
-			lines = append(lines, text)
 		}
 		s.Must(os.WriteFile(name, []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 	}

@@ -158,9 +158,7 @@ func (j *job) arrange(pages, used []*page) []*page {
 			g.layout = j.found
 		}
 	}
-	if !j.resuming { // the finished inputs, which it would have to move too, are left out
-		joinPages(used[:max(len(used)-separatePages, 0)])
-	}
+	joinPages(j.joinable(used))
 	written, next := slices.Clone(used), 0
 	var last *page
 	var bytes int64
@@ -187,6 +185,15 @@ func (j *job) arrange(pages, used []*page) []*page {
 		last.entries, bytes = append(last.entries, e), bytes+in.size()
 	}
 	return written
+}
+
+// joinable returns the pages that may be joined. After an outage there are none, because the finished inputs would
+// have to follow their entries.
+func (j *job) joinable(used []*page) []*page {
+	if j.resuming {
+		return nil
+	}
+	return used[:max(len(used)-separatePages, 0)]
 }
 
 // joinPages moves the entries of finished pages into the page before them as far as they fit, so that a job that adds
