@@ -6,15 +6,19 @@ import (
 )
 
 // FindTimeLayout returns the time.Parse layout for text: an upper-case date, optionally followed by a time of day and a
-// zone. It accepts only unambiguous formats.
+// zone, or a month, which means its start. It accepts only unambiguous formats.
 func FindTimeLayout(text string) (layout string, ok bool) {
-	return findLayout(text, "", [][]string{
+	layout, ok = findLayout(text, "", [][]string{
 		{"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2.1.2006", "2006年1月2日", "2 Jan 2006", "2 January 2006",
 			"2-Jan-2006", "2/Jan/2006", "Jan 2, 2006", "January 2, 2006", "Jan 2 2006", "Mon, 2 Jan 2006",
 			time.ANSIC, time.RubyDate},
 		{"T15:04:05", " 15:04:05", ", 15:04:05", ":15:04:05", "T15:04", " 15:04", "T150405", " 3:04:05 PM", " 3:04 PM"},
 		{"Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07"},
 	})
+	if ok {
+		return layout, true
+	}
+	return findLayout(text, "", [][]string{{"2006-1", "2006/1", "2006年1月", "Jan 2006", "January 2006"}})
 }
 
 // findLayout searches for a layout that matches all of text. It extends start, a layout that matches a prefix of text,

@@ -1,30 +1,27 @@
 package records
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/firnlog/firn/internal/units"
 )
 
 // TimeHelp is the help text for the formats that ParseTime accepts.
-const TimeHelp = "2013-01-31, 2013-01-31T10:00 (UTC unless it has a zone), Unix ms, now, today, yesterday or -2h"
+const TimeHelp = "2013-01, 2013-01-31, 2013-01-31T10:00 (UTC unless it has a zone), Unix ms, now, today, yesterday or -2h"
 
 // dateTime matches an RFC 3339 time at the start of a range. Only the colon of FROM:TO may follow it.
 var dateTime = regexp.MustCompile(`^\d{4}-\d{2}-\d{2}[Tt ]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:?\d{2})`)
 
 var (
-	timeOfDay = regexp.MustCompile(`^\d\d?:\d\d`)
-	dayOfYear = regexp.MustCompile(`^(\d\d? [a-z]{3,}|[a-z]{3,} \d\d?)\b`)
-	hasYear   = regexp.MustCompile(`^,? \d{4}`)
-	// durationPart matches a number and its unit, such as "2h" or "2 hours".
-	durationPart = regexp.MustCompile(`^ ?(\d+(?:\.\d+)?) ?` +
-		`(ms|s(?:ec(?:ond)?s?)?|m(?:in(?:ute)?s?)?|h(?:ours?)?|d(?:ays?)?|w(?:eeks?)?|y(?:ears?)?) ?`)
-	wholeYears = regexp.MustCompile(`^ ?(\d+) ?y`)
+	timeOfDay  = regexp.MustCompile(`^\d\d?:\d\d`)
+	dayOfYear  = regexp.MustCompile(`^(\d\d? [a-z]{3,}|[a-z]{3,} \d\d?)\b`)
+	hasYear    = regexp.MustCompile(`^,? \d{4}`)
+	wholeYears = regexp.MustCompile(`^[ +]*(\d+) *[yY]`)
 	// capitalM matches the unit M, which is rejected because it means months in other programs.
 	capitalM = regexp.MustCompile(`\d ?M([^a-zA-Z]|$)`)
 )
@@ -210,23 +207,11 @@ func leapDays(duration string, from time.Time, direction int) time.Duration {
 	return to.Sub(from).Abs() - time.Duration(years)*365*day
 }
 
-// parseDuration reads Go's durations, days, weeks and years of 365 days, as in 1d12h or 2 hours.
+// parseDuration reads a duration whose years have 365 days. See leapDays.
 func parseDuration(text string) (time.Duration, error) {
-	if duration, err := time.ParseDuration(text); err == nil && duration >= 0 {
-		return duration, nil
+	duration, err := units.WithoutLeapDays(text)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a duration: %w", text, err)
 	}
-	units := map[string]time.Duration{
-		"ms": time.Millisecond, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": day, "w": 7 * day, "y": 365 * day,
-	}
-	var ms float64
-	rest := text
-	for part := durationPart.FindStringSubmatch(rest); part != nil; part = durationPart.FindStringSubmatch(rest) {
-		number, _ := strconv.ParseFloat(part[1], 64) // infinite if it is too large
-		ms += number * float64(cmp.Or(units[part[2]], units[part[2][:1]]).Milliseconds())
-		rest = rest[len(part[0]):]
-	}
-	if text == "" || rest != "" || ms >= float64(math.MaxInt64/time.Millisecond) {
-		return 0, fmt.Errorf("%q is not a duration: try 90s, 30m, 2h or 7d", text)
-	}
-	return time.Duration(math.Round(ms)) * time.Millisecond, nil
+	return duration, nil
 }

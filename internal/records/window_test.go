@@ -25,6 +25,9 @@ func TestWindowTimesHaveOneGrammar(t *testing.T) {
 		{"yesterday 8:00", "now", "2026-03-09T08:00", "2026-03-10T15:00"},
 		{"3 days ago", "now-1h30m", "2026-03-07T15:00", "2026-03-10T13:30"},
 		{"-7y", "3 years 1 day ago", "2019-03-10T15:00", "2023-03-09T15:00"},
+		{"2026-02", "2026/3", "2026-02-01T00:00", "2026-03-01T00:00"},
+		{"dec 2025", "February 2026", "2025-12-01T00:00", "2026-02-01T00:00"},
+		{"2024-01", "1 Year", "2024-01-01T00:00", "2025-01-01T00:00"},
 		{"2024-01-01", "1y", "2024-01-01T00:00", "2025-01-01T00:00"},
 		{"0", "60000", "1970-01-01T00:00", "1970-01-01T00:01"},
 	} {
@@ -58,6 +61,7 @@ func TestWindowYearBeforeALeapDayIsWhole(t *testing.T) {
 
 func TestWindowRejectsMistakes(t *testing.T) {
 	for given, want := range map[[3]string]string{
+		{"2026-13"}: "is not a time", {"2026-03T10:00"}: "is not a time",
 		{"soon"}: "is not a time", {"1/2/2026"}: "is not a time", {"end"}: "is not a time", {"2h"}: "-2h means",
 		{"1700000000000000"}: "in the year", {"-999999w"}: "not a duration", {"today", "today"}: "is empty",
 		{"", "1h"}: "must then be a time", {"-1h", "", "1m"}: "add --until", {"", "now", "-1m"}: "not a duration",

@@ -34,6 +34,12 @@ func LookupBroker(name string) (Setting, bool) {
 // Nearest suggests a broker setting for an unknown name, or returns "". For the name of a topic setting, it returns the
 // broker synonym. Otherwise it returns the most similar broker setting, also trying name without Prefix.
 func Nearest(name string) string {
+	switch strings.TrimPrefix(name, Prefix) {
+	case "bucket", "s3.bucket", "object.storage":
+		return Prefix + "object.store"
+	case "remote.storage.enable":
+		return Prefix + "remote.storage.default"
+	}
 	if setting, ok := topicIndex.lookup(name); ok && len(setting.Synonyms) > 0 {
 		return setting.Synonyms[0]
 	}

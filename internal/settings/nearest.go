@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/internal/spelling"
 )
 
 // suggestion returns a "did you mean" suffix for an error message, or "" if nearest is empty.
@@ -14,8 +16,38 @@ func suggestion(nearest string) string {
 	return fmt.Sprintf("; did you mean %s?", nearest)
 }
 
-// NearestTopic returns the topic setting that name is most likely a misspelling of, or "" if none is similar enough.
-func NearestTopic(name string) string { return nearest(name, topicIndex) }
+// NearestTopic returns the topic setting that an unknown name most likely stands for, or "" if none is similar enough.
+// For the name of a broker setting, it returns the topic setting that inherits from it.
+func NearestTopic(name string) string {
+	switch name {
+	case "tier", "tiered", "tiering", "tiered.storage", "remote", "redpanda.remote.write", "confluent.tier.enable":
+		return "remote.storage.enable"
+	case "ttl":
+		return "retention.ms"
+	case "compact", "compacted", "compaction":
+		return "cleanup.policy"
+	case "min.isr":
+		return "min.insync.replicas"
+	}
+	for _, row := range topicIndex.rows {
+		if slices.Contains(row.Synonyms, name) || slices.Contains(row.Synonyms, "log."+name) {
+			return row.Name
+		}
+	}
+	return nearest(name, topicIndex)
+}
+
+// UnknownTopic returns the message for an unknown topic setting, with what it may stand for.
+func UnknownTopic(name string) string {
+	message := "unknown topic setting " + name
+	switch name {
+	case "partitions", "num.partitions":
+		return message + "; `firn topic create` and `firn topic alter` take the partition count as -p"
+	case "replicas", "replication.factor", "default.replication.factor":
+		return message + "; `firn topic create` takes the replication factor as -r"
+	}
+	return message + suggestion(NearestTopic(name))
+}
 
 // maxTypoEdits is the largest edit distance at which UnsafeTypo treats a name as a misspelled setting.
 const maxTypoEdits = 3
@@ -36,7 +68,7 @@ func UnsafeTypo(name string) string {
 	}
 	best, bestEdits := "", maxTypoEdits+1
 	for _, row := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
-		if edits := editDistance(name, row.Name); edits < bestEdits {
+		if edits := spelling.Distance(name, row.Name); edits < bestEdits {
 			best, bestEdits = row.Name, edits
 		}
 	}
@@ -50,10 +82,10 @@ func UnsafeTypo(name string) string {
 // per-listener security setting, and otherwise "".
 func withListenerPrefix(name string) string {
 	first, rest, _ := strings.Cut(name, ".")
-	if editDistance(first, "listener") > maxTypoEdits {
+	if spelling.Distance(first, "listener") > maxTypoEdits {
 		return ""
 	}
-	if second, after, _ := strings.Cut(rest, "."); editDistance(second, "name") <= 1 {
+	if second, after, _ := strings.Cut(rest, "."); spelling.Distance(second, "name") <= 1 {
 		rest = after
 	}
 	if setting, _ := LookupBroker(ListenerPrefix + rest); setting.Effect != Acts || !protects(rest) {
@@ -71,46 +103,43 @@ func protects(name string) bool {
 	}, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// nearest returns the known name with the smallest edit distance, if that is small enough for a typo.
+// nearest returns the known name that name most likely stands for, or "". It tries a missing prefix, a small typo, a
+// name with more words, and a larger typo, in that order.
 func nearest(name string, known *index) string {
 	name = strings.ToLower(name)
-	best, bestEdits := "", max(3, len(name)/4)+1
+	var names []string
 	for _, row := range known.rows {
-		if row.Internal || row.Effect == Removed {
-			continue
+		if (!row.Internal || row.Own()) && row.Effect != Removed && !IsRegistryState(row.Name) {
+			names = append(names, row.Name)
 		}
-		// The length difference is a cheap lower bound on the edit distance. Speed matters, because startup calls nearest for
-		// every unknown FIRN_ variable.
-		if max(len(name)-len(row.Name), len(row.Name)-len(name)) >= bestEdits {
-			continue
+	}
+	for _, prefix := range []string{Prefix, "consumer."} { // consumer groups are the most common kind of group
+		if slices.Contains(names, prefix+name) {
+			return prefix + name
 		}
-		if edits := editDistance(name, row.Name); edits < bestEdits {
-			best, bestEdits = row.Name, edits
+	}
+	if similar := spelling.Nearest(name, names, 2); len(similar) > 0 {
+		return similar[0]
+	}
+	for _, guess := range []string{name, strings.NewReplacer("size", "bytes", "time", "ms").Replace(name)} {
+		if longer := shortestWithWords(guess, names); longer != "" {
+			return longer
+		}
+	}
+	if similar := spelling.Nearest(name, names, max(3, len(name)/4)); len(similar) > 0 {
+		return similar[0]
+	}
+	return ""
+}
+
+// shortestWithWords returns the shortest of names that has all words of guess, in any order, or "".
+func shortestWithWords(guess string, names []string) (best string) {
+	words := strings.FieldsFunc(guess, func(r rune) bool { return r == '.' || r == '_' || r == '-' })
+	for _, name := range names {
+		lacks := func(word string) bool { return !strings.Contains("."+name+".", "."+word+".") }
+		if len(words) > 0 && !slices.ContainsFunc(words, lacks) && (best == "" || len(name) < len(best)) {
+			best = name
 		}
 	}
 	return best
-}
-
-// editDistance returns the number of insertions, deletions, substitutions and adjacent transpositions needed to turn a
-// into b.
-func editDistance(a, b string) int {
-	before, above, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		before, above, row = above, row, before
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			replaced := above[j-1]
-			if a[i-1] != b[j-1] {
-				replaced++
-			}
-			row[j] = min(replaced, above[j]+1, row[j-1]+1)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-	}
-	return row[len(b)]
 }

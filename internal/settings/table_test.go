@@ -210,6 +210,14 @@ func TestNearest(t *testing.T) {
 		"firn.log.dris":            "log.dirs",
 		"segment.ms":               "log.roll.ms",
 		"advertised.listener":      "advertised.listeners",
+		"object.store":             "firn.object.store",
+		"bucket":                   "firn.object.store",
+		"http.listener":            "firn.http.listener",
+		"compression":              "compression.type",
+		"retention.hours":          "log.retention.hours",
+		"auto.create.topics":       "auto.create.topics.enable",
+		"listener":                 "listeners",
+		"remote.storage.enable":    "firn.remote.storage.default",
 		"something.else.entirely!": "",
 		"":                         "",
 	}
@@ -218,7 +226,25 @@ func TestNearest(t *testing.T) {
 			t.Errorf("nearest to %q is %q, want %q", name, got, want)
 		}
 	}
-	if got := NearestTopic("retention"); got != "retention.ms" {
-		t.Errorf("nearest topic setting to retention is %q", got)
+}
+
+func TestNearestGroupSettingIsThatOfConsumerGroups(t *testing.T) {
+	if got := nearest("session.timeout.ms", groupIndex); got != "consumer.session.timeout.ms" {
+		t.Errorf("nearest to session.timeout.ms is %q", got)
+	}
+}
+
+func TestNearestTopicSetting(t *testing.T) {
+	for name, want := range map[string]string{
+		"retention": "retention.ms?", "compression": "compression.type?", "local.retention": "local.retention.ms?",
+		"log.retention.hours": "retention.ms?", "retention.days": "retention.ms?", "segment.size": "segment.bytes?",
+		"message.max.bytes": "max.message.bytes?", "min_insync_replicas": "min.insync.replicas?",
+		"undo.ms": "firn.undo.ms?", "firn.hol": "firn.hold?", "export.table": "firn.export.table?",
+		"tiered": "remote.storage.enable?", "remote.storage": "remote.storage.enable?",
+		"partitions": "as -p", "replication.factor": "as -r", "nonsense": "setting nonsense",
+	} {
+		if err := CheckTopic(map[string]string{name: "1"}); err == nil || !strings.HasSuffix(err.Error(), " "+want) {
+			t.Errorf("%s: %v, want %q", name, err, want)
+		}
 	}
 }

@@ -19,7 +19,7 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		setting, ok := topicIndex.lookup(name)
 		if !ok {
-			return invalid("unknown topic setting %s%s", name, suggestion(NearestTopic(name)))
+			return invalid("%s", UnknownTopic(name))
 		}
 		if err := setting.Validate(after[name]); err != nil {
 			return invalid("%w", err)

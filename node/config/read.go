@@ -118,6 +118,12 @@ func (r *reader) places(cfg *Config) {
 	remote, err := settings.ParseBool(r.text("firn.remote.storage.default"))
 	r.failAt("firn.remote.storage.default", err)
 	cfg.Topics.RemoteStorage = remote
+	for _, name := range []string{"log.local.retention.ms", "log.local.retention.bytes"} {
+		if value, set := r.settings.Lookup(name); set && value != "-2" && !remote {
+			r.settings.note("%s has no effect on topics that are not tiered, and new topics are tiered only with "+
+				"remote.storage.enable=true or firn.remote.storage.default=true", name)
+		}
+	}
 	distant := func(url string) bool { return !strings.HasPrefix(url, "file:") }
 	switch inFolder := !distant(store) && !slices.ContainsFunc(cfg.Attach, distant); {
 	case cfg.Tier.CacheBytes >= 0:

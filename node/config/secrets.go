@@ -66,7 +66,8 @@ func (s *Settings) Reread(name string) (string, error) {
 	return value, nil
 }
 
-// resolve reads values from files and config providers. It handles only startup settings, never values from a request.
+// resolve reads values from files and config providers, and converts those with units to plain numbers. It handles only
+// startup settings, never values from a request.
 func (s *Settings) resolve(environ []string) error {
 	texts := map[string]string{}
 	for name, value := range s.values {
@@ -80,6 +81,9 @@ func (s *Settings) resolve(environ []string) error {
 		}
 		setting, _ := settings.LookupBroker(name)
 		value, err := s.values[name].resolved(setting.Type, providers)
+		if err == nil && setting.Type.IsNumber() {
+			value.text, err = settings.PlainNumber(name, value.text)
+		}
 		if s.values[name] = value; err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s: %w", value.origin, name, err))
 			delete(s.values, name)
