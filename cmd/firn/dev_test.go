@@ -86,6 +86,10 @@ func TestDevRunsASingleBroker(t *testing.T) {
 	if got := s.ok(t, "", "topic list -f json"); !strings.Contains(got, `"partitions": 4`) {
 		t.Errorf("topics %s", got)
 	}
+	s.expectWarning(t, "topic alter events -c local.retention.ms=1d")
+	if got := s.ok(t, "", "topic describe events --all"); !strings.Contains(squeeze(got), "remote.storage.enable true") {
+		t.Errorf("a new topic is not tiered:\n%s", got)
+	}
 	one.end(t)
 	if _, err := os.Stat(filepath.Join(dir, "broker-1")); err != nil {
 		t.Error(err)

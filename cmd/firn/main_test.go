@@ -126,7 +126,7 @@ func TestAWrongCommandLineIsOneLineAndStatusTwo(t *testing.T) {
 		{"produce x -K : -k key", "mutually exclusive"},
 		{"produce x -p 1 --repartition", "mutually exclusive"},
 		{"produce x -f json -K :", "require --format text"},
-		{"produce x --timestamp yesterday", "is not a time"},
+		{"produce x --timestamp soon", "is not a time"},
 		{"produce x -H =v", "has no key"},
 		{"produce x -f %Z", "layout"},
 		{"consume", "firn consume TOPIC"},

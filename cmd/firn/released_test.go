@@ -20,6 +20,9 @@ func TestReleasedFlagsStay(t *testing.T) {
 		cmd.InheritedFlags() // merges those of the commands above into cmd.Flags()
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 			value := fmt.Sprintf("%s %q", flag.Value.Type(), flag.DefValue)
+			if flag.Value.Type() == "duration" { // DefValue is the spelling for the help
+				value = fmt.Sprintf("duration %q", flag.Value)
+			}
 			if flag.Shorthand != "" {
 				value = "-" + flag.Shorthand + " " + value
 			}

@@ -58,7 +58,7 @@ func TestRemovalByRetentionIsAnnounced(t *testing.T) {
 		{"broker config -c log.retention.ms=1d", "topic local: retention will " + three},
 		{"topic alter tiered --delete retention.ms --dry-run", three},
 		{"broker config --delete log.retention.ms"},
-		{"topic alter tiered -c firn.hold=true -c retention.ms=1d"},
+		{"topic alter tiered -c firn.hold=true -c retention.ms=1d", "deletes no records while firn.hold=true"},
 		{"broker config -c firn.tier.undo.ms=0"},
 		{"topic alter tiered -c firn.hold=false", "will " + three, "firn.hold=true", final},
 		{"topic delete local", "removed 5 records", final},

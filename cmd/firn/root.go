@@ -73,7 +73,8 @@ func rootCommand() *cobra.Command {
 	// A failure prints only one line on stderr (see main.go), without usage text.
 	root.SilenceErrors = true
 	root.SilenceUsage = true
-	root.SetFlagErrorFunc(cli.UsageError)
+	root.SetFlagErrorFunc(cli.FlagError)
+	cli.AcceptUnits(root)
 	return root
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 // TimeHelp is the help text for the formats that ParseTime accepts.
-const TimeHelp = "2013-01, 2013-01-31, 2013-01-31T10:00 (UTC unless it has a zone), Unix ms, now, today, yesterday or -2h"
+const TimeHelp = "2013-01, 2013-01-31, 2013-01-31T10:00 (UTC unless it has a zone), Unix ms, now, today, " +
+	"yesterday or -2h"
 
 // dateTime matches an RFC 3339 time at the start of a range. Only the colon of FROM:TO may follow it.
 var dateTime = regexp.MustCompile(`^\d{4}-\d{2}-\d{2}[Tt ]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:?\d{2})`)

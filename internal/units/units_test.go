@@ -29,9 +29,11 @@ func TestDurationsHaveOneValueEverywhere(t *testing.T) {
 }
 
 func TestDurationsOfYearsIncludeLeapDays(t *testing.T) {
-	for text, days := range map[string][2]time.Duration{"1y": {366, 365}, "4 years": {1461, 1460}, "7y1d": {2558, 2556}} {
+	for text, want := range map[string][2]time.Duration{
+		"1y": {366 * day, 365 * day}, "4 years": {1461 * day, 1460 * day}, "7y1d": {2558 * day, 2556 * day},
+	} {
 		with, _ := Duration(text)
-		if without, _ := WithoutLeapDays(text); with != days[0]*day || without != days[1]*day {
+		if without, _ := WithoutLeapDays(text); with != want[0] || without != want[1] {
 			t.Errorf("%s is %v, and %v without leap days", text, with, without)
 		}
 	}

@@ -69,7 +69,7 @@ func (b *benchTopic) prepare(client *cli.Session, limits *records.TopicLimits) (
 	if err != nil {
 		return records.TopicLimit{}, err
 	}
-	if err := topic.Create(client, b.name, b.partitions, b.replicas, configs); err != nil {
+	if _, err := topic.Create(client, b.name, b.partitions, b.replicas, configs); err != nil {
 		return records.TopicLimit{}, err
 	}
 	b.made = true

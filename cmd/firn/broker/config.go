@@ -73,6 +73,7 @@ func configCommand() *cobra.Command {
 			}
 		}
 		warnings := change.Warnings(client, server, nil)
+		warnings[""] = append(warnings[""], withoutEffect(values)...)
 		err = client.AlterConfigs(kmsg.ConfigResourceTypeBroker, name, values, *dryRun)
 		// Warn unless the change was definitely rejected: after a timeout it may still take effect.
 		if !errors.Is(err, kerr.InvalidConfig) && cli.ExitStatus(err) != cli.ExitDenied {
@@ -83,6 +84,16 @@ func configCommand() *cobra.Command {
 		}
 		return changedSettings(change), nil
 	})
+}
+
+// withoutEffect returns a warning for each setting in values that firn accepts but ignores.
+func withoutEffect(values map[string]*string) (warnings []string) {
+	for _, name := range cli.SortedKeys(values) {
+		if setting, known := settings.LookupBroker(name); known && values[name] != nil && setting.Effect != settings.Acts {
+			warnings = append(warnings, name+" has no effect in firn")
+		}
+	}
+	return warnings
 }
 
 // connectFor connects to the cluster, and returns the broker id in args after checking that the broker is running. The

@@ -2,9 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"math"
 	"strconv"
-	"strings"
+
+	"github.com/firnlog/firn/internal/units"
 )
 
 // BytesFlag is a flag value for a size in bytes, such as 1000, 64k or 1MiB. All units are powers of 1024, matching
@@ -13,16 +13,11 @@ type BytesFlag int64
 
 // Set implements pflag.Value.
 func (b *BytesFlag) Set(text string) error {
-	digits := strings.TrimRight(text, "kKmMgGiIbB ")
-	unit := strings.ToLower(strings.TrimSpace(text[len(digits):]))
-	shifts := map[string]int{"": 0, "b": 0, "k": 10, "kb": 10, "kib": 10, "m": 20, "mb": 20, "mib": 20,
-		"g": 30, "gb": 30, "gib": 30}
-	shift, known := shifts[unit]
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || !known || n < 0 || n > math.MaxInt64>>shift {
-		return fmt.Errorf("%q is not a number of bytes: try 16384, 16k or 1MiB", text)
+	n, err := units.Bytes(text)
+	if err != nil {
+		return fmt.Errorf("%q is not a number of bytes: %w", text, err)
 	}
-	*b = BytesFlag(n << shift)
+	*b = BytesFlag(n)
 	return nil
 }
 

@@ -3,16 +3,18 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
+// groupAnnotation marks a command that only has subcommands, and takes no arguments of its own.
+const groupAnnotation = "group"
+
 // CommandGroup makes cmd a parent of subcommands. Run without a subcommand, it prints its help and fails.
 func CommandGroup(cmd *cobra.Command, children ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
-	cmd.SuggestionsMinimumDistance = 2
+	cmd.Annotations = map[string]string{groupAnnotation: "true"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			if err := cmd.Help(); err != nil {
@@ -20,11 +22,7 @@ func CommandGroup(cmd *cobra.Command, children ...*cobra.Command) *cobra.Command
 			}
 			return UsageError(cmd, errors.New("missing command"))
 		}
-		message := fmt.Sprintf("unknown command %q", args[0])
-		if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {
-			message += "; did you mean " + strings.Join(similar, " or ") + "?"
-		}
-		return UsageError(cmd, errors.New(message))
+		return unknownCommand(cmd, args)
 	}
 	cmd.AddCommand(children...)
 	return cmd

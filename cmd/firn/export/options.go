@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/export"
 )
@@ -58,6 +59,10 @@ type optionFlag struct {
 func (o *optionFlag) Set(text string) error {
 	if value, err := strconv.ParseBool(text); err == nil && o.IsBoolean() {
 		text = strconv.FormatBool(value)
+	}
+	text, err := settings.PlainNumber(o.Setting(), text)
+	if err != nil {
+		return err
 	}
 	if err := o.Validate(text); err != nil {
 		return err

@@ -75,8 +75,11 @@ func (j *job) createTopic(client *cli.Session, found survey) error {
 	if j.dryRun {
 		return j.validateTopic(client, partitions, configs)
 	}
-	if err := topic.Create(client, j.topic.name, partitions, j.replicas, configs); err == nil {
+	if notes, err := topic.Create(client, j.topic.name, partitions, j.replicas, configs); err == nil {
 		j.note(fmt.Sprintf("created topic %s with retention.ms=%s", j.topic.name, configs["retention.ms"]))
+		for _, note := range notes {
+			j.note(note)
+		}
 	} else if !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}

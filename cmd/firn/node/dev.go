@@ -37,8 +37,8 @@ func DevCommand() *cobra.Command {
 			"environment.\n\n" +
 			"By default, topics, committed offsets and transactions have three replicas, with\n" +
 			"min.insync.replicas=2. With fewer than three brokers, each has a replica and the minimum is 1. --set\n" +
-			"default.replication.factor=1 saves disk space. Topics with remote.storage.enable=true use a shared\n" +
-			"directory in DIR as their bucket.\n\n" +
+			"default.replication.factor=1 saves disk space. New topics are tiered, with a directory in DIR as\n" +
+			"their bucket; --set firn.remote.storage.default=false turns that off.\n\n" +
 			"--seed creates and fills topics before the addresses are printed. Each file or subdirectory that\n" +
 			"`firn import` reads becomes the topic of its name. A file TOPIC.flags holds flags for that import,\n" +
 			"one on each line; alone, it creates an empty topic. Topics that exist are not changed.",

@@ -102,8 +102,7 @@ func (c *devCluster) config(id int) (firn.Config, error) {
 	}
 	replicas := min(c.brokers, devReplicas)
 	set := append([]string{
-		// No tiering or backup by default, because the bucket is on the same disk.
-		"firn.remote.storage.default=false", "firn.backup.interval.ms=0",
+		"firn.backup.interval.ms=0", // no backup by default, because the bucket is on the same disk
 		fmt.Sprint("default.replication.factor=", replicas), fmt.Sprint("min.insync.replicas=", max(replicas-1, 1)),
 		fmt.Sprint("offsets.topic.replication.factor=", replicas),
 		fmt.Sprint("transaction.state.log.replication.factor=", replicas),

@@ -86,6 +86,7 @@ func (s seeder) fill(ctx context.Context, name string, files seedTopic, exists b
 	root := &cobra.Command{Use: "firn", SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(importer.Command(), topic.Command())
 	root.SetGlobalNormalizationFunc(cli.KafkaFlagNames)
+	cli.AcceptUnits(root)
 	root.SetArgs(slices.Concat(command, []string{"-b", s.broker}, files.flags, []string{"--", name}, files.inputs))
 	root.SetOut(io.Discard)
 	root.SetErr(noteLog{s.logger.With("topic", name)})

@@ -118,7 +118,7 @@ func (p *produceRequest) addInputFlags(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.nullValue, "null-value", "Z", false, "send empty values as null (tombstones)")
 	flags.BoolVar(&p.nullKey, "null-key", false, "send empty keys as null")
 	flags.StringVar(&p.timestamp, "timestamp", "",
-		"timestamp for records that have none: Unix ms, 2013-01-31 or RFC 3339 (default now)")
+		"timestamp for records that have none: Unix ms, 2013-01-31, RFC 3339 or -2h (default now)")
 }
 
 func (p *produceRequest) addSendingFlags(flags *pflag.FlagSet) {
@@ -192,7 +192,7 @@ func (p *produceRequest) defaults() (recordDefaults, error) {
 		defaults.headers = append(defaults.headers, header)
 	}
 	if p.timestamp != "" {
-		moment, err := records.ParseMoment(p.timestamp)
+		moment, err := records.ParseTime(p.timestamp, time.Now())
 		if err != nil {
 			return defaults, fmt.Errorf("--timestamp: %w", err)
 		}

@@ -91,13 +91,14 @@ func TestAnInputThatBreaksOffIsAnError(t *testing.T) {
 func TestNumbersOfBytes(t *testing.T) {
 	for text, want := range map[string]cli.BytesFlag{
 		"0": 0, "16384": 16384, "16k": 16384, "16KiB": 16384, "1m": 1 << 20, "1 MB": 1 << 20, "2g": 2 << 30, "7b": 7,
+		"1.5m": 3 << 19, "1TiB": 1 << 40,
 	} {
 		var got cli.BytesFlag
 		if err := got.Set(text); err != nil || got != want {
 			t.Errorf("%s is %d, error %v, want %d", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "k", "-1", "1.5m", "1x", "1kk", "9999999999g", "0x10"} {
+	for _, text := range []string{"", "k", "-1", "1.5", "1x", "1kk", "9999999999g", "0x10"} {
 		var got cli.BytesFlag
 		if err := got.Set(text); err == nil {
 			t.Errorf("%q is %d", text, got)

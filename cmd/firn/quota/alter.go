@@ -61,7 +61,8 @@ func parseQuota(text string) (change kadm.AlterClientQuotaOp, err error) {
 	}
 	key, known := access.ParseQuotaKey(name)
 	if !known {
-		return change, fmt.Errorf("unknown quota %q", name)
+		return change, fmt.Errorf("unknown quota %q: use producer_byte_rate, consumer_byte_rate, request_percentage, "+
+			"controller_mutation_rate or connection_creation_rate", name)
 	}
 	change.Key = name
 	if key == access.ProducerByteRate || key == access.ConsumerByteRate {

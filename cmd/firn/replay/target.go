@@ -69,10 +69,14 @@ func (j *job) createTarget(client *cli.Session) error {
 			configs[maxBytes] = fmt.Sprint(limit.MaxBytes)
 		}
 	}
-	if err := topic.Create(client, j.to, int32(j.source.Partitions), j.replicas, configs); err != nil {
+	notes, err := topic.Create(client, j.to, int32(j.source.Partitions), j.replicas, configs)
+	if err != nil {
 		return err
 	}
 	j.note(fmt.Sprintf("created topic %s with retention.ms=%s", j.to, configs["retention.ms"]))
+	for _, note := range notes {
+		j.note(note)
+	}
 	return nil
 }
 

@@ -62,6 +62,7 @@ func alterCommand() *cobra.Command {
 		warnOfCompaction(client, names, changes, cmd.ErrOrStderr())
 		change := Change{Values: values, Source: kmsg.ConfigSourceDynamicTopicConfig, DryRun: request.dryRun}
 		warnings := change.Warnings(client, server, names)
+		change.warnOfNoEffect(client, names, warnings)
 		defer warnings.Print(cmd.ErrOrStderr())
 		return request.run(client, names, changes, warnings)
 	})

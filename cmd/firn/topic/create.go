@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -34,8 +35,9 @@ type createdTopic struct {
 	Partitions int32 `json:"partitions"`
 	Replicas   int16 `json:"replicas"`
 	// RetentionMs is the retention time, by record timestamp. It is -1 for unlimited, and null if unknown.
-	RetentionMs *int64 `json:"retention_ms"`
-	ownRules    bool   // true if retention.ms is set on the topic rather than inherited
+	RetentionMs   *int64   `json:"retention_ms"`
+	ownRules      bool     // true if retention.ms is set on the topic rather than inherited
+	withoutEffect []string // a sentence for each setting that has no effect
 }
 
 // createRequest is the command line of `topic create`.
@@ -83,19 +85,32 @@ func createCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		secondsWarnings(pointers(configs)).Print(cmd.ErrOrStderr())
+		warnings := secondsWarnings(pointers(configs))
+		defer warnings.Print(cmd.ErrOrStderr())
 		created, err := request.run(client, names, configs)
-		if created != nil && request.replicas == -1 && request.assignment == nil {
+		if created == nil {
+			return nil, err
+		}
+		for _, topic := range created.Topics {
+			warnings[topic.Topic] = append(warnings[topic.Topic], topic.withoutEffect...)
+		}
+		if request.replicas == -1 && request.assignment == nil {
 			created.brokers = len(client.DiscoveredBrokers())
 		}
 		return created, err
 	})
 }
 
-// Create creates one topic. A partition or replica count of -1 selects the cluster's default.
-func Create(client *cli.Session, name string, partitions int32, replicas int16, configs map[string]string) error {
-	_, err := createRequest{partitions: partitions, replicas: replicas}.run(client, []string{name}, configs)
-	return err
+// Create creates one topic, and returns a sentence for each of its settings that has no effect. A partition or replica
+// count of -1 selects the cluster's default.
+func Create(client *cli.Session, name string, partitions int32, replicas int16, configs map[string]string) (
+	withoutEffect []string, err error,
+) {
+	created, err := createRequest{partitions: partitions, replicas: replicas}.run(client, []string{name}, configs)
+	if err != nil {
+		return nil, err
+	}
+	return created.Topics[0].withoutEffect, nil
 }
 
 func (c createRequest) run(client *cli.Session, names []string, configs map[string]string) (*createdTopics, error) {
@@ -125,6 +140,8 @@ func (c createRequest) outcome(names []string, responses kadm.CreateTopicRespons
 		topic := createdTopic{topicOutcome: topicOutcome{Topic: name, Status: "created"},
 			Partitions: response.NumPartitions, Replicas: response.ReplicationFactor}
 		topic.RetentionMs, topic.ownRules = retentionOf(response.Configs)
+		values := valuesOf(slices.Collect(maps.Values(response.Configs)), int(response.ReplicationFactor))
+		topic.withoutEffect = values.withoutEffect()
 		err := cli.KafkaError(response.Err, response.ErrMessage)
 		switch {
 		case !ok:

@@ -75,8 +75,8 @@ func describeCommand() *cobra.Command {
 		Use:   "describe NAME…",
 		Short: "Show the settings, partitions, replicas and offsets of topics",
 		Long: "Show the settings of topics with the source of each, and the leader, ISR and offsets of every\n" +
-			"partition. A note points out replicas that are missing from an ISR. Sizes, timestamps and cost\n" +
-			"appear if firn's HTTP listener responds and you may read the topic.\n\n" +
+			"partition. Notes point out settings without effect, and replicas that are missing from an ISR.\n" +
+			"Sizes, timestamps and cost appear if firn's HTTP listener responds and you may read the topic.\n\n" +
 			"LAG shows as BROKER:LAG how many offsets each follower is behind the leader's log end offset. From\n" +
 			"one second on, it adds the time since the follower was last caught up, as in 2:50/15s; ? means\n" +
 			"unknown. REASSIGNMENT shows the replicas being added (+4) and removed (-3), if you may describe the\n" +
@@ -150,6 +150,7 @@ func describeTopics(client *cli.Session, server *cli.HTTPFlag, names []string) (
 			topic.Notes = append(topic.Notes, compactionNotes(client, server, &topic)...)
 		}
 		topic.Notes = append(topic.Notes, topic.syncNotes()...)
+		topic.Notes = append(topic.Notes, topic.effectNotes(resource.Configs)...)
 		if note := cappedNote(brokers, &topic); note != "" {
 			topic.Notes = append(topic.Notes, note)
 		}

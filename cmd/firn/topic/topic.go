@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // Command is `firn topic`.
@@ -26,9 +27,9 @@ func Command() *cobra.Command {
 
 // ParseConfigs parses KEY=VALUE settings, and converts values with units, such as 7d, to plain numbers. A value may
 // contain commas and equals signs.
-func ParseConfigs(settings []string) (map[string]string, error) {
-	configs := make(map[string]string, len(settings))
-	for _, setting := range settings {
+func ParseConfigs(texts []string) (map[string]string, error) {
+	configs := make(map[string]string, len(texts))
+	for _, setting := range texts {
 		key, value, ok := strings.Cut(setting, "=")
 		key = strings.TrimSpace(key)
 		if !ok || key == "" {
@@ -38,8 +39,8 @@ func ParseConfigs(settings []string) (map[string]string, error) {
 			return nil, fmt.Errorf("setting %s is given twice", key)
 		}
 		var err error
-		if configs[key], err = cli.SettingValue(key, strings.TrimSpace(value)); err != nil {
-			return nil, err
+		if configs[key], err = settings.PlainNumber(key, strings.TrimSpace(value)); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 	}
 	return configs, nil
