@@ -89,13 +89,13 @@ type statefulSet struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
 		Service  string `yaml:"serviceName"`
-		Template struct {
-			Spec struct {
-				Init       []container `yaml:"initContainers"`
-				Containers []container
-			}
-		}
+		Template struct{ Spec podSpec }
 	}
+}
+
+type podSpec struct {
+	Init       []container `yaml:"initContainers"`
+	Containers []container
 }
 
 type container struct {
@@ -133,19 +133,10 @@ type kubernetes struct {
 
 const secretName, token = "bucket", "of-the-pod"
 
-func newKubernetes(t *testing.T, secret []string) *kubernetes {
+func newKubernetes(t *testing.T, secret []string, flags ...string) *kubernetes {
 	t.Helper()
 	k := &kubernetes{t: t, secret: secret, network: NewNetwork(t), volumes: t.TempDir()}
-	rendered := process.Command{Path: helm(t), Args: []string{
-		"template", "events", filepath.Join(repository, "packaging", "chart", "firn"), "--namespace=logs",
-		"--kube-version=1.28.0", "--set=image.repository=example.com/firn,objectStore.secret=" + secretName,
-	}}.Output(t)
-	for documents := yaml.NewDecoder(strings.NewReader(rendered)); k.set.Kind != "StatefulSet"; {
-		k.set = statefulSet{}
-		if err := documents.Decode(&k.set); err != nil {
-			t.Fatalf("no StatefulSet: %v", err)
-		}
-	}
+	k.set = render(t, "StatefulSet", flags...)
 	k.api = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer "+token {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -157,6 +148,22 @@ func newKubernetes(t *testing.T, secret []string) *kubernetes {
 	return k
 }
 
+// render returns the chart's object of a kind. A Job has a pod template in the same place as a StatefulSet.
+func render(t *testing.T, kind string, flags ...string) (object statefulSet) {
+	t.Helper()
+	rendered := process.Command{Path: helm(t), Args: append([]string{
+		"template", "firn", filepath.Join(repository, "packaging", "chart", "firn"), "--namespace=default",
+		"--kube-version=1.28.0", "--set=image.repository=example.com/firn,objectStore.secret=" + secretName,
+	}, flags...)}.Output(t)
+	for documents := yaml.NewDecoder(strings.NewReader(rendered)); object.Kind != kind; {
+		object = statefulSet{}
+		if err := documents.Decode(&object); err != nil {
+			t.Fatalf("no %s: %v", kind, err)
+		}
+	}
+	return object
+}
+
 func (k *kubernetes) pod(i int) string { return fmt.Sprint(k.set.Metadata.Name, "-", i) }
 
 func (k *kubernetes) host(i int) string {
@@ -166,17 +173,22 @@ func (k *kubernetes) host(i int) string {
 // start runs the init containers of a pod, and starts its node.
 func (k *kubernetes) start(i int) *process.Session {
 	k.t.Helper()
+	args, env := k.prepare(i, k.set.Spec.Template.Spec)
+	return k.network.Serve(k.host(i), args, env)
+}
+
+// prepare runs init containers on the volumes of a pod, and resolves the main container.
+func (k *kubernetes) prepare(i int, pod podSpec) (args, env []string) {
+	k.t.Helper()
 	account := filepath.Join(k.volumes, k.pod(i), "account")
 	write(k.t, filepath.Join(account, "token"), token)
 	write(k.t, filepath.Join(account, "ca.crt"),
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.api.Certificate().Raw})))
-	pod := k.set.Spec.Template.Spec
 	for _, c := range pod.Init {
 		args, env := k.resolve(i, c)
 		k.network.Command(k.host(i), args, env).Output(k.t)
 	}
-	args, env := k.resolve(i, pod.Containers[0])
-	return k.network.Serve(k.host(i), args, env)
+	return k.resolve(i, pod.Containers[0])
 }
 
 // resolve finds the arguments and the environment of a container, with folders of the test for its volumes.

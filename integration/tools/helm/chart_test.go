@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
 	rbac "k8s.io/api/rbac/v1"
@@ -59,7 +60,8 @@ func render(t *testing.T, release string, flags ...string) (objects []runtime.Ob
 		t.Fatal(err)
 	}
 	scheme := runtime.NewScheme()
-	kinds := runtime.NewSchemeBuilder(apps.AddToScheme, core.AddToScheme, policy.AddToScheme, rbac.AddToScheme)
+	kinds := runtime.NewSchemeBuilder(
+		apps.AddToScheme, batch.AddToScheme, core.AddToScheme, policy.AddToScheme, rbac.AddToScheme)
 	if err := kinds.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
@@ -262,6 +264,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"--set=settings.num.partitions=4":           "/settings/num",
 		`--set=settings.node\.id=4`:                 "remove node.id from settings",
 		"--set=rack.from=pod --kube-version=1.34.2": "needs Kubernetes 1.35",
+		"--set-json=settings.x=1e19":                "x in settings exceeds 9223372036854775807",
 		"--set=rack.from=pod,rack.label=row":        "only zone and region",
 		"--kube-version=1.27.0":                     "requires kubeVersion",
 	} {

@@ -42,9 +42,16 @@ settings:
 logFormat: text
 
 storage:
+  # To enlarge existing volumes, see docs/guides/install.md.
   size: 50Gi
   # Defaults to the cluster's default storage class.
   className: ""
+
+restore:
+  # Stops all pods, and runs `firn restore` in a Job with the volume and the settings of the first pod.
+  enabled: false
+  # The flags of that command. Remove --dry-run once you have read the report.
+  args: [--dry-run]
 
 resources:
   requests:
@@ -55,7 +62,7 @@ resources:
     memory: 1Gi
 
 # A pod is ready once its replicas are in sync. A rolling update waits this much longer before it restarts the next
-# pod. Clients are served during that time.
+# pod. Clients are served during that time. Needs Kubernetes 1.30.
 settleSeconds: 30
 # With OnDelete, a pod is updated when you delete it.
 updateStrategy: RollingUpdate
