@@ -67,9 +67,9 @@ long-eviction: build versitygw ## write 5 GiB to three processes with disks of 1
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
 	  $(call select,./integration/process,^TestLongSmallDisks)
 
-long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions
+long-links: build python java ## migrate from Apache Kafka: under kill -9, with SASL and ACLs, and with Kafka 2.4's API versions; leave with MirrorMaker
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 30m -v \
-	  $(call select,./integration/clients,^TestLongLink) -args -link-rounds 3
+	  $(call select,./integration/clients,^TestLongLink ^TestLongMirrorMaker) -args -link-rounds 3
 
 long-timers: ## test links and read replicas with the default intervals of background work
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 20m ./integration/link ./integration/readreplica -args -default-timers

@@ -94,8 +94,9 @@ func mirrorMaker(t *testing.T, config string) process.Command {
 	return command
 }
 
-// mirrorConfig writes the file of the page, for two clusters, with intervals that suit a test.
-func mirrorConfig(t *testing.T, from, to *process.Node) string {
+// mirrorConfig writes the file of the page, for two clusters, with intervals that suit a test. edits are pairs of
+// a text in the file and its replacement.
+func mirrorConfig(t *testing.T, from, to *process.Node, edits ...string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/guides/migrate.md")
 	if err != nil {
@@ -105,8 +106,10 @@ func mirrorConfig(t *testing.T, from, to *process.Node) string {
 	if shown == nil {
 		t.Fatal("docs/guides/migrate.md shows no file for MirrorMaker")
 	}
-	text := strings.NewReplacer("OLD:9092", from.Kafka, "NEW:9092", to.Kafka).Replace(string(shown[1])) + `
+	edits = append(edits, "OLD:9092", from.Kafka, "NEW:9092", to.Kafka)
+	text := strings.NewReplacer(edits...).Replace(string(shown[1])) + `
 refresh.topics.interval.seconds = 1
+sync.topic.configs.interval.seconds = 1
 refresh.groups.interval.seconds = 1
 emit.checkpoints.interval.seconds = 1
 sync.group.offsets.interval.seconds = 1
