@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	// advisedCommand matches a command between backticks, or on an indented line of an example.
-	advisedCommand = regexp.MustCompile("(?m)(?:`|^ +|\\| )firn ([^`|>;#\n]*)")
+	// advisedCommand matches a command between backticks, on an indented line of an example, or with a flag.
+	advisedCommand = regexp.MustCompile("(?m)(?:`|^ +|\\| )firn ([^`|>;#\n]*)|\\bfirn ((?:\\w+ ){1,2}(?:%s )?-[^`|>;#\n]*)")
 	advisedFlag    = regexp.MustCompile(`(?:^|[\s(,` + "`" + `])--([a-z][a-z0-9-]*[a-z0-9])(?:$|[^%\w-])`)
 	// otherProgram matches a text whose flags may belong to another program.
 	otherProgram = regexp.MustCompile(`\b(gcloud|az storage|aws \w+|kafka-[a-z-]+(\.sh)? --|input-topics)`)
@@ -75,6 +75,7 @@ func eachText(t *testing.T, visit func(place, text string)) {
 
 // checkCommand returns an error if the words after "firn" name a command or flag that does not exist.
 func checkCommand(cmd *cobra.Command, line string) error {
+	line, _, _ = strings.Cut(line, " or ")
 	words := strings.Fields(quotedWord.ReplaceAllString(line, "QUOTED"))
 	for ; len(words) > 0 && cmd.HasSubCommands() && commandWord.MatchString(words[0]); words = words[1:] {
 		children := cmd.Commands()
@@ -112,8 +113,8 @@ func TestAdviceNamesOnlyCommandsAndFlagsThatExist(t *testing.T) {
 	eachText(t, func(place, text string) {
 		for _, match := range advisedCommand.FindAllStringSubmatch(text, -1) {
 			commands++
-			if err := checkCommand(root, match[1]); err != nil {
-				t.Errorf("%s: `firn %s`: %v", place, match[1], err)
+			if err := checkCommand(root, match[1]+match[2]); err != nil {
+				t.Errorf("%s: %s: %v", place, match[0], err)
 			}
 		}
 		for _, match := range advisedFlag.FindAllStringSubmatch(text, -1) {

@@ -1,9 +1,10 @@
 package export
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"math"
-	"reflect"
 	"slices"
 	"testing"
 
@@ -56,7 +57,9 @@ func TestPlanPartIsReadWithoutTheOtherSplits(t *testing.T) {
 		got, err := Ledger{Bucket: bucket, Part: &part}.Plan(t.Context(), 1)
 		want := *whole
 		want.Splits = slices.Concat(whole.Splits[min(part.From, last):min(part.To, last)], whole.Splits[last:])
-		if err != nil || !reflect.DeepEqual(*got, want) || got.SplitCount() != last+1 {
+		gotText, _ := json.Marshal(got)
+		wantText, _ := json.Marshal(&want)
+		if err != nil || !bytes.Equal(gotText, wantText) || got.SplitCount() != last+1 {
 			t.Fatalf("%v: another plan was read, or %v", part, err)
 		}
 		if bucket.bytes > size/6 {
