@@ -38,7 +38,9 @@ func atSite(t *testing.T, nodes int, settings []string, body func(s *site)) {
 		c.Begin(c.Voters...)
 		testbed.Try(c.Admin().CreateTopic(c.Ctx(), 1, int16(nodes), nil, "t")).OrFail(c.T)
 		c.Sleep(time.Second)
-		body(&site{Cluster: c})
+		s := &site{Cluster: c}
+		s.setQuota(1 << 40) // it never throttles, but makes runs start with a small window
+		body(s)
 	})
 }
 
@@ -103,7 +105,7 @@ func (s *site) at(key kmsg.Key, nth int64, now func()) <-chan struct{} {
 func (s *site) setQuota(bytesPerSecond float64) {
 	s.Must(testbed.Try(s.Admin().AlterClientQuotas(s.Ctx(), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("firn")}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: bytesPerSecond}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: bytesPerSecond, Remove: bytesPerSecond == 0}},
 	}})).OrFail(s.T)[0].Err)
 	s.Sleep(100 * time.Millisecond)
 }

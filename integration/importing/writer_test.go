@@ -25,6 +25,7 @@ type run struct {
 	count, perCommit int
 	before           map[int]func() // what happens once, before the record with that number is produced
 
+	room     int64 // at the start
 	attempts int
 	notes    []string
 	ends     map[int32]int64
@@ -43,7 +44,7 @@ func (s *site) write(r *run) error {
 }
 
 func (r *run) attempt(w *importer.Writer) error {
-	r.attempts++
+	r.attempts, r.room = r.attempts+1, w.Room()
 	next, _ := strconv.Atoi(w.State)
 	if err := w.Commit(strconv.Itoa(next), false); err != nil {
 		return err
@@ -219,7 +220,17 @@ func TestWriterAdaptsToAQuotaThatIsSetMidway(t *testing.T) {
 	})
 }
 
-func TestWriterNeedsNoMoreCommitsWithoutAQuota(t *testing.T) {
+func TestWriterStartsSmallOnlyIfTheClusterHasAQuota(t *testing.T) {
+	atSite(t, 1, nil, func(s *site) {
+		with, without := &run{count: 1, perCommit: 1}, &run{count: 2, perCommit: 1}
+		s.Must(s.write(with))
+		s.setQuota(0)
+		s.Must(s.write(without))
+		s.Equal("limited", []bool{with.room < 1<<20, without.room < 1<<30}, []bool{true, false})
+	})
+}
+
+func TestWriterNeedsNoMoreCommitsUnlessItIsThrottled(t *testing.T) {
 	atSite(t, 1, nil, func(s *site) {
 		r := &run{count: 5000, perCommit: 1 << 30}
 		s.Must(s.write(r))

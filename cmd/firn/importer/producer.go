@@ -98,6 +98,9 @@ func (j *job) connect(ctx context.Context, name string) (*producer, error) {
 		p.close()
 		return nil, err
 	}
+	if !j.recovery.retrying && !p.mayHaveQuota() { // a retry may be due to a quota that the cluster does not show
+		p.window.size = openWindow
+	}
 	return p, nil
 }
 

@@ -150,7 +150,8 @@ func (s *sender) take(c *chunk) error {
 		return err // the rows in the open transaction may be wrong, so it is aborted
 	}
 	if err != nil {
-		return errors.Join(err, s.commit(false))
+		// Wait until the commit is visible: the next run looks for a renamed file before it fences this one.
+		return errors.Join(err, s.commit(s.wrote))
 	}
 	if in.at = at; len(s.moved) == 0 || s.moved[len(s.moved)-1] != in {
 		s.moved = append(s.moved, in)

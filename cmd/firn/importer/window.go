@@ -1,10 +1,13 @@
 package importer
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -12,6 +15,8 @@ const (
 	// firstWindow takes three seconds under a quota of 10 KiB/s, and minWindow four under one of 1 KiB/s.
 	firstWindow = 32 << 10
 	minWindow   = 4 << 10
+	// openWindow is more than any transaction takes.
+	openWindow = 1 << 40
 	// throttledRound is how long a transaction should take under a quota.
 	throttledRound = 2 * time.Second
 	// slowRound is the time for a window above which it stops growing without a throttle, as on a slow network. Twice
@@ -81,6 +86,17 @@ func (w *window) endRound(now, throttleEnd time.Time) {
 		w.size *= 2
 	}
 	w.sent = 0
+}
+
+// mayHaveQuota returns false if the cluster confirms that no client has a produce quota. Growing the window is then
+// needless, and with thousands of partitions its small batches take seconds.
+func (p *producer) mayHaveQuota() bool {
+	ctx, cancel := context.WithTimeout(p.client.Ctx, throttledRound)
+	defer cancel()
+	quotas, err := p.client.Admin.DescribeClientQuotas(ctx, false, nil)
+	return err != nil || slices.ContainsFunc(quotas, func(quota kadm.DescribedClientQuota) bool {
+		return slices.ContainsFunc(quota.Values, func(v kadm.ClientQuotaValue) bool { return v.Key == "producer_byte_rate" })
+	})
 }
 
 // room returns how many more bytes the open transaction should take. If it is not positive, the caller must commit.
