@@ -107,7 +107,7 @@ func (b *fakeBroker) answer(request kmsg.Request) kmsg.Response {
 	}
 	switch request := request.(type) {
 	case *kmsg.ApiVersionsRequest:
-		for _, api := range [][2]int16{{1, 12}, {2, 6}, {3, 9}, {18, 3}} {
+		for _, api := range [][2]int16{{1, 12}, {2, 6}, {3, 9}, {18, 3}, {32, 4}} {
 			key := kmsg.NewApiVersionsResponseApiKey()
 			key.ApiKey, key.MaxVersion = api[0], api[1]
 			versions := response.(*kmsg.ApiVersionsResponse)
@@ -130,6 +130,10 @@ func (b *fakeBroker) answer(request kmsg.Request) kmsg.Response {
 		offsets.Topics = append(offsets.Topics, topic)
 	case *kmsg.FetchRequest:
 		b.fetch(request, response.(*kmsg.FetchResponse))
+	case *kmsg.DescribeConfigsRequest:
+		response.(*kmsg.DescribeConfigsResponse).Resources = []kmsg.DescribeConfigsResponseResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"},
+		}
 	default:
 		b.t.Errorf("the fake broker does not know %T", request)
 	}

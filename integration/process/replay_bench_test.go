@@ -40,7 +40,7 @@ func (c countedResponse) Write(data []byte) (int, error) {
 
 // BenchmarkOrderedReplay compares a replay with --in-order to one without, from a store that takes 30 ms a request.
 func BenchmarkOrderedReplay(b *testing.B) {
-	s3 := ServeS3(b, "firn")
+	s3 := ServeS3(b, testBucket)
 	proxy := ProxyS3(b, s3)
 	var downloaded atomic.Int64
 	distant := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -48,13 +48,13 @@ func BenchmarkOrderedReplay(b *testing.B) {
 		proxy.ServeHTTP(countedResponse{w, &downloaded}, r)
 	}))
 	defer distant.Close()
-	n := Serve(b, Options{Env: s3.Environment(), Set: []string{"firn.object.store=" + s3.URL("firn", "log")}})
+	n := Serve(b, Options{Env: s3.Environment(), Set: []string{"firn.object.store=" + s3.URL(testBucket, s3Folder)}})
 	writeColdOrders(b, n)
 	replay := func(to string, flags ...string) (seconds, bytes, memory, scratch float64) {
 		downloaded.Store(0)
 		command := exec.Command(Firn(b), append([]string{
 			"replay", "orders", "--to", to, "--create", "-c", "remote.storage.enable=false", "-b", n.Kafka,
-			"--from-bucket", "s3://firn/log?endpoint=" + distant.URL,
+			"--from-bucket", fmt.Sprintf("s3://%s/%s?endpoint=%s", testBucket, s3Folder, distant.URL),
 		}, flags...)...)
 		command.Env, command.Stderr = append(os.Environ(), s3.Environment()...), os.Stderr
 		began, ended := time.Now(), make(chan error)
