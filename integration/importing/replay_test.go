@@ -154,3 +154,44 @@ func TestReplayReportsAStoppedJobAndKeepsItsPosition(t *testing.T) {
 		s.Equal("reports", strings.Count(o.messages, "waiting for group job"), 7)
 	})
 }
+
+func TestReplayReportsAStuckPartitionOfATargetWithLiveTraffic(t *testing.T) {
+	atSite(t, 1, nil, func(s *site) {
+		testbed.Try(s.Admin().UpdatePartitions(s.Ctx(), 2, "t")).OrFail(s.T)
+		s.Sleep(time.Second)
+		s.writeHistory(60, 10)
+		over, live := s.startReplay("--pace-group job --lead 9m"), s.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for round := range 70 { // for ten minutes, the job is stuck in partition 0 and reads live records in partition 1
+			time.Sleep(10 * time.Second)
+			s.Produce(live, &kgo.Record{Topic: "t", Partition: 1})
+			ends := testbed.Try(s.Admin().ListCommittedOffsets(s.Ctx(), "t")).OrFail(s.T)
+			if round < 60 {
+				s.CommitOffsets("job", "t", 0, ends["t"][1].Offset)
+			} else {
+				s.CommitOffsets("job", "t", ends["t"][0].Offset, ends["t"][1].Offset)
+			}
+		}
+		if o := <-over; !strings.Contains(o.messages, "its slowest partition is 0") {
+			s.Errorf("the replay has waited for ten minutes, and said only (%v):\n%s", o.err, o.messages)
+		}
+	})
+}
+
+func TestReplayWarnsThatAnEarlierRunWasNotOrdered(t *testing.T) {
+	for flags, warns := range map[string]bool{"--in-order=false": true, "--in-order": false} {
+		t.Run(flags, func(t *testing.T) {
+			atSite(t, 1, nil, func(s *site) {
+				s.writeHistory(600, 10)
+				s.at(kmsg.EndTxn, 4, func() { s.refuseUntil.Store(time.Now().Add(time.Minute).UnixMilli()) })
+				<-s.startReplay(flags + " --rate 50")
+				s.Sleep(time.Minute)
+				over := s.startReplay("--pace-group job --lead 10h")
+				s.runJob(time.Second, over, 100)
+				o := <-over
+				s.Must(o.err)
+				s.Equal("continued, and warned", []bool{o.Earlier > 0, strings.Contains(o.messages, "did not order")},
+					[]bool{true, warns})
+			})
+		})
+	}
+}

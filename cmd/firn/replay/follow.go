@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,7 +31,8 @@ type follower struct {
 
 	offsets  map[int32]int64
 	failure  error     // of the last poll
-	moved    time.Time // when the offsets last changed, or the replay began to wait
+	lag      int64     // behind the awaited commit, in all partitions
+	moved    time.Time // when that lag last fell, or the replay began to wait
 	reported time.Time
 }
 
@@ -69,8 +69,8 @@ func (f *follower) poll() error {
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		err = nil
 	}
-	if f.failure = err; err == nil && !maps.Equal(offsets, f.offsets) {
-		f.offsets, f.moved = offsets, time.Now()
+	if f.failure = err; err == nil {
+		f.offsets = offsets
 	}
 	switch code, isKafka := errors.AsType[*kerr.Error](err); {
 	case f.client.Ctx.Err() != nil:
@@ -99,7 +99,11 @@ func (f *follower) state() (text string, active bool) {
 
 // report describes a group that has not advanced for long, if that is due. awaited is the commit that it has to pass.
 func (f *follower) report(awaited commit, eventTime int64, now time.Time) string {
-	if now.Sub(f.moved) < firstReport || now.Sub(f.reported) < reportInterval {
+	partition, lag := awaited.lag(f.offsets)
+	if lag < f.lag { // other offsets may advance over the records of other producers
+		f.moved = now
+	}
+	if f.lag = lag; now.Sub(f.moved) < firstReport || now.Sub(f.reported) < reportInterval {
 		return ""
 	}
 	f.reported = now
@@ -107,7 +111,6 @@ func (f *follower) report(awaited commit, eventTime int64, now time.Time) string
 	if f.failure != nil {
 		return text + "reading its offsets failed: " + cli.ErrorLine(f.client.Ctx, f.failure)
 	}
-	partition, _ := awaited.slowest(f.offsets)
 	at := "has no committed offset"
 	if offset, found := f.offsets[partition]; found {
 		at = fmt.Sprint("is at offset ", offset)

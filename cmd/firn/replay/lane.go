@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -92,7 +93,8 @@ type refill struct {
 	heads, bodies spill.Writer
 
 	queued    int
-	last      head // the last one that was queued or skipped
+	last      head  // the last one that was queued or skipped
+	oldest    int64 // the lowest due time, other than atOnce
 	err       error
 	records   int // that were read
 	readBytes int
@@ -139,17 +141,23 @@ func (r *refill) add(current *kgo.Record, selected bool) error {
 
 // eventTime returns a record's timestamp, or atOnce if that cannot be its place in the replay.
 func (j *job) eventTime(record *kgo.Record) int64 {
-	ms, since := record.Timestamp.UnixMilli(), j.plan.Window.Since
-	if ms == noTimestamp || ms > j.began.UnixMilli() || ms < -maxTimestampMs || !since.IsZero() && ms < since.UnixMilli() {
+	ms := record.Timestamp.UnixMilli()
+	if ms == noTimestamp || ms < -maxTimestampMs || ms > j.latestTime() || !j.plan.Window.Contains(ms) {
 		return atOnce
 	}
 	return ms
 }
 
+// latestTime returns the highest timestamp that a real event can have. Some producers write their local time as UTC.
+func (j *job) latestTime() int64 { return j.began.Add(24 * time.Hour).UnixMilli() }
+
 // release decides the due times of all but the last keep records that were read, and queues the selected ones.
 func (r *refill) release(keep int) error {
 	for ahead := &r.lane.lookahead; ahead.size > keep; {
-		record, due := ahead.pop()
+		record, due := ahead.pop(r.lead.Milliseconds())
+		if due != atOnce {
+			r.oldest = min(r.oldest, due)
+		}
 		if r.last = (head{kind: headSkipped, due: due, next: record.offset + 1}); record.selected {
 			r.last.kind = headRecord
 			if err := r.queue(r.last); err != nil {
@@ -181,6 +189,8 @@ func (r *refill) finish(gap *export.GapError) error {
 	case keep == 0 && r.last.next < unread.next:
 		err = r.queue(head{kind: headSkipped, due: atOnce, next: unread.next})
 	case r.last.kind == headSkipped && r.last.next > 0:
+		// The last records could be from the future, and would then delay the partition although they are not sent.
+		r.last.due = min(r.last.due, r.oldest)
 		err = r.queue(r.last)
 	}
 	return errors.Join(err, r.heads.Flush(), r.bodies.Flush())

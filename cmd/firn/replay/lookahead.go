@@ -1,17 +1,14 @@
 package replay
 
-import (
-	"math"
-	"slices"
-)
+import "math"
 
 const (
 	// atOnce is the due time of a record that has no usable timestamp. It is sent as soon as it is its partition's next.
 	atOnce = math.MinInt64
 	// lookaheadRecords is the number of following records with which a timestamp is compared.
 	lookaheadRecords = 16
-	// fewestOlder keeps one or two late records at the end of a partition from making the record before them look early.
-	fewestOlder = 3
+	// fewestDelayed keeps one or two late records at a partition's end from making the record before them look early.
+	fewestDelayed = 3
 )
 
 // scanned is a source record that waits for its due time to be decided.
@@ -25,6 +22,7 @@ type scanned struct {
 type lookahead struct {
 	records     [lookaheadRecords + 1]scanned
 	first, size int
+	clock       int64 // the highest due time so far, or atOnce
 }
 
 func (l *lookahead) at(i int) *scanned { return &l.records[(l.first+i)%len(l.records)] }
@@ -35,21 +33,26 @@ func (l *lookahead) push(record scanned) {
 }
 
 // pop removes the first record, and returns it with the event time at which it is due. That is its timestamp, unless
-// most of the following records are older. Then it is due with them, so that a timestamp from a wrong clock neither
-// delays its partition nor advances the replay's event time.
-func (l *lookahead) pop() (record scanned, due int64) {
+// waiting for that would delay most of the following records. Then it is due with the oldest of them, so that a
+// timestamp from a wrong clock neither delays its partition nor advances the replay's event time.
+func (l *lookahead) pop(lead int64) (record scanned, due int64) {
 	record = *l.at(0)
 	l.first, l.size = (l.first+1)%len(l.records), l.size-1
-	var times [lookaheadRecords]int64
-	older := times[:0]
+	// Records far behind the partition's time are late anyway, and do not show that this one is early. The farther this
+	// one jumps ahead, the less that distance matters.
+	late := int64(atOnce + 1)
+	if l.clock != atOnce && record.time != atOnce {
+		late = l.clock - max(lead, (record.time-l.clock)/8)
+	}
+	delayed, oldest := 0, record.time
 	for i := range l.size {
-		if time := l.at(i).time; time < record.time && time != atOnce {
-			older = append(older, time)
+		if time := l.at(i).time; late <= time && time < record.time {
+			delayed, oldest = delayed+1, min(oldest, time)
 		}
 	}
-	if len(older) <= l.size/2 || len(older) < fewestOlder {
-		return record, record.time
+	if due = record.time; delayed > l.size/2 && delayed >= fewestDelayed {
+		due = oldest
 	}
-	slices.Sort(older)
-	return record, older[l.size/2]
+	l.clock = max(l.clock, due)
+	return record, due
 }

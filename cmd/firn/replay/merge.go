@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"context"
+	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -52,7 +53,7 @@ func (s scan) merged(ctx context.Context, spans []span, out chan<- *chunk) error
 		if one.next < one.end {
 			m.lanes = append(m.lanes, &lane{
 				index: i, partition: one.partition, unread: one, heads: m.pool.NewQueue(), bodies: m.pool.NewQueue(),
-				lastDue: atOnce,
+				lastDue: atOnce, lookahead: lookahead{clock: atOnce},
 			})
 		}
 	}
@@ -109,7 +110,7 @@ func (m *merge) startRefills(ctx context.Context) {
 			return
 		}
 		r := &refill{
-			job: m.job, lane: l, bytes: bytes, to: to, last: head{kind: headSkipped, due: atOnce},
+			job: m.job, lane: l, bytes: bytes, to: to, last: head{kind: headSkipped, due: atOnce}, oldest: math.MaxInt64,
 			heads:  spill.Writer{Queue: l.heads, BlockBytes: headBlockBytes},
 			bodies: spill.Writer{Queue: l.bodies, BlockBytes: m.reader.BlockBytes},
 		}

@@ -106,7 +106,10 @@ type mergeResult struct {
 // that has no record, like a transaction marker.
 func (h *history) merge(t *testing.T, filter records.Filter, bytes int64) *mergeResult {
 	t.Helper()
-	j := &job{source: &command.Reader{Source: h, Ctx: t.Context()}, filter: filter, began: time.UnixMilli(2 * someTime)}
+	j := &job{
+		request: &request{lead: defaultLead}, source: &command.Reader{Source: h, Ctx: t.Context()}, filter: filter,
+		began: time.UnixMilli(2 * someTime),
+	}
 	for partition, all := range h.partitions {
 		j.plan.Spans = append(j.plan.Spans, span{partition: int32(partition), end: int64(len(all) + partition%2)})
 	}

@@ -107,20 +107,22 @@ func (p *pace) committed(ends map[int32]int64) {
 // observe forgets the commits that the group's committed offsets have passed.
 func (p *pace) observe(offsets map[int32]int64) {
 	for len(p.unread) > 0 {
-		if _, lag := p.unread[0].slowest(offsets); lag > 0 {
+		if _, lag := p.unread[0].lag(offsets); lag > 0 {
 			return
 		}
 		p.unread = p.unread[1:]
 	}
 }
 
-// slowest returns the partition in which the offsets are farthest from the commit's end, and that distance. A missing
-// offset means that nothing was read.
-func (c commit) slowest(offsets map[int32]int64) (partition int32, lag int64) {
-	for one, end := range c.ends {
-		if behind := end - offsets[one]; behind > lag || behind == lag && one < partition {
-			partition, lag = one, behind
+// lag returns the partition in which the offsets are farthest behind the commit's end, and the sum of those distances.
+// A missing offset means that nothing was read.
+func (c commit) lag(offsets map[int32]int64) (slowest int32, total int64) {
+	var most int64
+	for partition, end := range c.ends {
+		behind := max(end-offsets[partition], 0)
+		if total += behind; behind > most || behind == most && partition < slowest {
+			slowest, most = partition, behind
 		}
 	}
-	return partition, lag
+	return slowest, total
 }

@@ -25,6 +25,7 @@ type plan struct {
 	// when the replay began. It is 0 if records keep their partitions.
 	Repartition int32 `json:"repartition,omitempty"`
 	NoBroker    bool  `json:"no_broker,omitempty"` // made with --no-broker, so it covers only uploaded records
+	InOrder     bool  `json:"in_order,omitempty"`  // every run that has sent records has merged them by time
 	// Number of planned offsets skipped because the source had deleted or lost them.
 	Missing int64  `json:"missing,omitempty"`
 	Spans   []span `json:"spans"`

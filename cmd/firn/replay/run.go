@@ -170,6 +170,12 @@ func (j *job) start(writer *importer.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	first := j.result.Earlier == 0 || writer.Lost
+	if scratch != nil && !first && !j.plan.InOrder {
+		j.note("an earlier run did not order its records by time, so a job with windows may drop many of the rest as " +
+			"late: to rebuild its results, replay into a new topic")
+	}
+	j.plan.InOrder = scratch != nil && (first || j.plan.InOrder)
 	j.noteRisks()
 	j.restartProgress()
 	j.sender = j.newSender(scratch)

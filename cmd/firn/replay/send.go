@@ -15,7 +15,7 @@ const (
 	// transactionInterval is the time between commits, and so the delay for read_committed consumers of the target.
 	transactionInterval = time.Second
 	// A merge writes to all partitions in each transaction, and each gets a marker. So it commits less often if that
-	// would be more than markersPerSecond, but at least every longestTransaction.
+	// would be more than markersPerSecond, but at least every longestTransaction. --speed needs steady commits.
 	markersPerSecond, longestTransaction = 200, 10 * time.Second
 	// keepAliveInterval is how often a waiting replay commits its position again, which would otherwise expire.
 	keepAliveInterval = time.Minute
@@ -52,7 +52,7 @@ func (j *job) newSender(scratch *scratch) *sender {
 		scan: j.newScan(scratch), from: j.plan.pending(), interval: transactionInterval,
 		bucket: limit.NewBytes(float64(j.rate.perSecond)), pace: newPace(j.lead, float64(j.speed), j.follower != nil),
 	}
-	if scratch != nil {
+	if scratch != nil && j.speed == 0 {
 		partitions := time.Duration(cmp.Or(int(j.plan.Repartition), len(s.from)))
 		s.interval = min(max(partitions*time.Second/markersPerSecond, transactionInterval), longestTransaction)
 	}
@@ -61,11 +61,13 @@ func (j *job) newSender(scratch *scratch) *sender {
 
 // recover takes the progress from a writer that replaces a failed one.
 func (s *sender) recover(writer *importer.Writer) (err error) {
+	inOrder := s.plan.InOrder // this run may not have committed it yet
 	if writer.State == "" {
 		s.plan.rewind()
 	} else if s.plan, err = parsePlan(writer.State); err != nil {
 		return err
 	}
+	s.plan.InOrder = inOrder
 	count, done := writer.Committed()
 	if writer.Lost {
 		s.note("the target has lost all records of this replay, so they are sent again")

@@ -46,7 +46,7 @@ func (s *site) replayTruncated(flags string, end int64) (err error) {
 	j.addFlags(cmd.Flags())
 	s.must(cmd.ParseFlags(strings.Fields(flags + " --ignore-schemas -b " + s.node.Addr())))
 	s.must(j.settle())
-	j.source, err = j.from.Open("t")
+	j.source, err = j.from.Open("t", 0)
 	s.must(err)
 	defer j.source.Close()
 	source := truncated{j.source.Source, j.source.Lineage, end}

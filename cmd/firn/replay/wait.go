@@ -54,7 +54,7 @@ func (s *sender) noteSent(origins []origin) {
 		s.pace.advance(from.due, now)
 		clock := s.pace.clock
 		if clock == atOnce {
-			clock = min(from.timestamp, s.began.UnixMilli())
+			clock = min(from.timestamp, s.latestTime())
 		}
 		s.sent.disorder.add(s.plan.Spans[from.span].partition, from, clock, s.pace.lead)
 	}
