@@ -1,11 +1,13 @@
 package export
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/upsert"
 )
 
 // keyEarlierTopics is the table property that lists the ids of the topics that the table was written from before its
@@ -53,6 +55,23 @@ func (e *Export) leaveTopic(last *Plan) {
 
 // precedes reports whether the position is in an earlier topic than the one that plan exports.
 func (p *position) precedes(plan *Plan) bool { return p.plan != "" && p.topicID != plan.TopicID }
+
+// forgetEarlierTopic clears the upsert history if plan is the first of a recreated topic. It is for a plan without
+// records; any other replaces the history with its own.
+func (t *Table) forgetEarlierTopic(ctx context.Context, plan *Plan) error {
+	if !plan.Layout.Upserts() {
+		return nil
+	}
+	before, _, err := positionOf(t.loaded)
+	if err != nil || !before.precedes(plan) {
+		return err
+	}
+	file := t.historyFile()
+	if _, err := file.read(ctx); err != nil {
+		return err
+	}
+	return file.write(ctx, upsert.History{})
+}
 
 // fromStart returns the offsets below the marks.
 func (m Marks) fromStart() (ranges []Range) {

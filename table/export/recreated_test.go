@@ -141,3 +141,36 @@ func TestRecreatedTopicErasesTheEarlierRowsAndDeadLetters(t *testing.T) {
 		})
 	}
 }
+
+func TestRecreatedTopicUpsertsWinOverNewerTimestampsOfTheEarlierOne(t *testing.T) {
+	for name, emptyRun := range map[string]bool{"with records": false, "empty at first": true} {
+		t.Run(name, func(t *testing.T) {
+			w := newKeyedWorld(t, 2)
+			w.clock = 100
+			for _, key := range []string{"replaced", "deleted", "returns"} {
+				w.put(0, key, "old")
+			}
+			w.put(0, "returns", "")
+			w.export()
+			w.recreate(3)
+			if w.clock = 10; emptyRun { // an import keeps the times of its events
+				w.export()
+			}
+			w.put(2, "replaced", "new")
+			w.put(2, "deleted", "")
+			w.put(2, "returns", "new")
+			w.put(0, "moved", "newer")
+			w.export()
+			w.checkState()
+			w.checkNoted("may be of the earlier topic", false)
+
+			// Both topics have used the row's offset, so the later timestamp wins.
+			w.clock = 0
+			w.put(1, "moved", "older")
+			w.model["moved"] = "newer"
+			w.export()
+			w.checkState()
+			w.checkNoted("keeps 1 row that may be of the earlier topic", true)
+		})
+	}
+}

@@ -31,7 +31,12 @@ type filesFunc func(*iceberg.Table) (*iceberg.Change, Totals, error)
 
 // Commit implements Destination.
 func (t *Table) Commit(ctx context.Context, plan *Plan) (Totals, error) {
-	return t.commit(ctx, plan, appended(ctx, plan, false))
+	return t.commit(ctx, plan, func(table *iceberg.Table) (*iceberg.Change, Totals, error) {
+		if err := t.forgetEarlierTopic(ctx, plan); err != nil {
+			return nil, Totals{}, err
+		}
+		return appended(ctx, plan, false)(table)
+	})
 }
 
 // GiveUp implements Destination.

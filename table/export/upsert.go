@@ -148,6 +148,7 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 		RewriteFiles: plan.Layout.rewritesIn(table), RememberRemovals: plan.Partitions > 1,
 		From: before.next.offsets(), NewFields: newFields(table, plan.Columns),
 		LostEnds:          lostEnds(table, lost).offsets(),
+		Recreated:         recreated || len(earlierTopics(table)) > 0,
 		IgnoreAlterations: plan.Layout.FillDefaults == "false",
 		HasMarks:          slices.ContainsFunc(MisfitsOf(table), func(m columns.Misfit) bool { return m.Kind != "" }),
 	}

@@ -93,6 +93,11 @@ func (u *upsertJob) checkKeptRows(result *upsert.Result) []Range {
 			"remembers. If a key can have records in several partitions, repeat its deletion",
 			human.Count(result.Unchecked, "row"))
 	}
+	if result.Outranked > 0 {
+		u.warn("the table keeps %s that may be of the earlier topic, because the new records with their keys are in other "+
+			"partitions and have older timestamps: produce those records again with the current time",
+			human.Count(result.Outranked, "row"))
+	}
 	if result.Undecided == 0 {
 		return nil
 	}

@@ -36,6 +36,8 @@ type Options struct {
 	// LostEnds holds the offset in each partition below which the log has lost exported records. Lower offsets may have
 	// been used twice, so they do not give the order of records.
 	LostEnds map[int32]int64
+	// Recreated is true if the table may have rows of an earlier topic with the same name.
+	Recreated bool
 	// History is the Result.Learnt of the previous run. This run may modify it.
 	History History
 	// RememberRemovals records deleted keys in the History, so that an older record in another partition cannot bring them

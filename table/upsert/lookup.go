@@ -106,7 +106,7 @@ func (a *attempt) collect(ctx context.Context, number int) error {
 func (a *attempt) addCandidate(r *rewrite.Reader, file int, row int64, key []byte) error {
 	identity := a.identity.of(key)
 	needsRow := a.needsRow.mayHave(identity)
-	if err := a.readOld(r, row, key, needsRow || a.witnessed || len(a.truncations) > 0); err != nil {
+	if err := a.readOld(r, row, key, needsRow || a.witnessed || a.Recreated || len(a.truncations) > 0); err != nil {
 		return err
 	}
 	if truncated, _ := a.truncates(&a.old); truncated {

@@ -71,7 +71,10 @@ func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
 		if m.RememberRemovals && len(k.last) > 0 && m.before.Partition != noPartition && !k.changesIn(m.before.Partition) {
 			m.history.Scattered = true
 		}
-		if len(k.last) == 0 || wins && !k.replaces(m.before.place) {
+		if len(k.last) == 0 || wins && !k.replaces(m.before.place) && !m.isOfEarlierTopic(m.before.place) {
+			if wins && m.Recreated && m.before.Offset < m.LostEnds[m.before.Partition] {
+				m.Outranked++
+			}
 			wins, err = false, m.removeIfVanished(k.witnesses)
 			continue
 		}
@@ -79,6 +82,12 @@ func (m *merger) replace(k *keys) (wins, hadRow bool, err error) {
 		err = m.replaced.Add(m.cursor.Value[:addressBytes], nil)
 	}
 	return wins, hadRow, err
+}
+
+// isOfEarlierTopic reports whether a row is certain to predate the topic, whatever its timestamp, because no run
+// has read its offset from this topic.
+func (c *Changes) isOfEarlierTopic(p place) bool {
+	return c.Recreated && p.Partition != noPartition && p.Offset >= c.From[p.Partition]
 }
 
 func (m *merger) removeIfVanished(witnesses []place) error {

@@ -22,6 +22,8 @@ type Result struct {
 	// Unchecked counts the new rows whose keys may have been deleted later in another partition, by a deletion that the
 	// History has forgotten. It excludes the rows that are marked as uncertain.
 	Unchecked int64
+	// Outranked counts the keys whose new records have lost, by their timestamps, to rows that may be of an earlier topic.
+	Outranked int64
 	// Marked counts the values in new rows that got a firn.placeholder or firn.uncertain header. Cleared holds negative
 	// counts for such values that were removed or resolved.
 	Marked, Cleared []columns.Misfit
