@@ -9,7 +9,9 @@ import (
 )
 
 // gatherBill returns the cluster's monthly bill, or nil if no prices are configured. risk may be nil.
-func (a *API) gatherBill(ctx context.Context, img *image.Image, risk *view.Risk, nodes []survey.Node) *view.Bill {
+func (a *API) gatherBill(ctx context.Context, img *image.Image, logs *survey.Logs, risk *view.Risk,
+	nodes []survey.Node,
+) *view.Bill {
 	if a.Prices == nil {
 		return nil
 	}
@@ -20,16 +22,25 @@ func (a *API) gatherBill(ctx context.Context, img *image.Image, risk *view.Risk,
 	if risk != nil {
 		stored += max(risk.Backup.Bytes, 0)
 	}
-	return a.bill(stored, nodes)
+	var uploads float64
+	for topic := range img.Topics() {
+		for i := range topic.Partitions {
+			uploads += float64(logs.Of(topic.ID, int32(i)).Uploads) * hoursOfAMonth
+		}
+	}
+	return a.bill(stored, uploads, nodes)
 }
 
-func (a *API) bill(storedBytes int64, nodes []survey.Node) *view.Bill {
+// bill counts at least the given uploads a month as writes. The topics' costs use the rate of the last hour, which may
+// exceed the nodes' average since startup, and the total must not be less than its rows.
+func (a *API) bill(storedBytes int64, uploads float64, nodes []survey.Node) *view.Bill {
 	bill := &view.Bill{Bytes: storedBytes}
 	for _, node := range nodes {
 		bill.Writes += node.StoreWrites * hoursOfAMonth
 		bill.Reads += node.StoreReads * hoursOfAMonth
 		bill.MinimumTime += a.cost(int64(node.DeletedBytesBilled), 0, 0)
 	}
+	bill.Writes = max(bill.Writes, uploads)
 	bill.Storage, bill.Requests = a.cost(storedBytes, 0, 0), a.cost(0, bill.Writes, bill.Reads)
 	bill.Total = bill.Storage + bill.Requests + bill.MinimumTime
 	return bill

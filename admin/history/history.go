@@ -114,7 +114,7 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 	}
 	shown.Requests.Cost = a.cost(0, shown.Requests.Writes, shown.Requests.Reads)
 	shown.Total.Cost = a.cost(shown.Total.RemoteBytes, shown.Total.Uploads, 0)
-	shown.Bill = a.gatherBill(r.Context(), look.Image, shown.Risk, nodes)
+	shown.Bill = a.gatherBill(r.Context(), look.Image, logs, shown.Risk, nodes)
 	shown.Prices, shown.Silent, shown.Actions = (*view.Prices)(a.Prices), look.Silent(), actions(c)
 	return shown, nil
 }
