@@ -89,8 +89,11 @@ func ends(cursors []cursor) bool {
 	return slices.ContainsFunc(cursors, func(c cursor) bool { return len(c.rest) == 0 })
 }
 
+// report calls f.Found for the paths that end at the member that the cursors have entered.
 func (f *Fields) report(cursors []cursor, value []byte) {
-	for i := 0; f.Found != nil && i < len(cursors); i++ {
-		f.Found(cursors[i].path, value)
+	for _, c := range cursors {
+		if f.Found != nil && len(c.rest) == 0 {
+			f.Found(c.path, value)
+		}
 	}
 }

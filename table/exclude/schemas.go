@@ -39,6 +39,37 @@ func (f *Fields) pruneWithin(c columns.Column, active []cursor) columns.Column {
 	return c
 }
 
+// Numbered returns the excluded fields that have Protobuf numbers, within their parents and without any other field.
+func (f *Fields) Numbered(fields columns.Schema) columns.Schema { return numbered(fields, f.root) }
+
+func numbered(fields columns.Schema, active []cursor) (found columns.Schema) {
+	for _, field := range fields {
+		if c, has := numberedWithin(field, step(active, []byte(field.Field), field.Aliases)); has && len(c.Numbers) > 0 {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+func numberedWithin(c columns.Column, active []cursor) (_ columns.Column, has bool) {
+	kept := columns.Column{Field: c.Field, Aliases: c.Aliases, Numbers: c.Numbers, Type: c.Type}
+	switch last := len(c.Children) - 1; {
+	case ends(active):
+		kept.Type, has = columns.JSON, true
+	case len(active) == 0 || last < 0:
+	case c.Type == columns.Struct:
+		kept.Children = numbered(c.Children, active)
+		has = len(kept.Children) > 0
+	default:
+		if c.Type == columns.Map {
+			active = step(active, []byte("*"), nil)
+		}
+		kept.Children = slices.Clone(c.Children)
+		kept.Children[last], has = numberedWithin(c.Children[last], active)
+	}
+	return kept, has
+}
+
 // OtherPaths returns the further paths that the excluded fields have in other versions of a schema, because they or
 // their parents were renamed. fields is the union of those versions.
 func OtherPaths(paths []string, fields columns.Schema) []string {

@@ -74,7 +74,7 @@ func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sample
 		}
 		s.key = sample.KeyType()
 		fields, err := sample.Fields(p.Topic)
-		p.excludeFrom(s, fields)
+		e.excludeFrom(&p.Layout, s, fields)
 		return s, err
 	}
 	var described connect.Sample
@@ -87,7 +87,7 @@ func (e *Export) sample(ctx context.Context, p *Plan, glances []glance) (*sample
 		}
 	})
 	s.key, s.value = s.Types()
-	p.excludeFrom(s, described.Fields())
+	e.excludeFrom(&p.Layout, s, described.Fields())
 	return s, err
 }
 

@@ -3,9 +3,12 @@ package export
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/firnlog/firn/internal/tableoption"
@@ -94,10 +97,19 @@ func (p *Plan) acceptsExclusions(l Layout) error {
 
 // excludeFrom sets the sample's fields to those of the records' schemas that are not excluded. An excluded field that
 // has another name in some schema version is from now on excluded under that name too.
-func (p *Plan) excludeFrom(s *sampled, fields columns.Schema) {
-	l := &p.Layout
-	l.ExcludeAliases = slices.Concat(l.ExcludeAliases, exclude.OtherPaths(l.excludedPaths(), fields))
-	s.allFields, s.fields = fields, l.withoutExcluded(fields)
+func (e *Export) excludeFrom(l *Layout, s *sampled, fields columns.Schema) {
+	if s.allFields, s.fields = fields, fields; !l.excludes() {
+		return
+	}
+	known := columns.Unite(l.ExcludeNumbers.Clone(), fields.Clone())
+	others := exclude.OtherPaths(l.excludedPaths(), slices.Concat(fields, known))
+	if len(others) > 0 {
+		e.warn("--exclude: also leaving out %s, which excluded fields are called in other versions of the schema",
+			strings.Join(others, ", "))
+		l.ExcludeAliases = slices.Concat(l.ExcludeAliases, others)
+	}
+	excluded := exclude.New(l.excludedPaths())
+	l.ExcludeNumbers, s.fields = excluded.Numbered(known), excluded.Without(fields)
 }
 
 // occurrences counts how often an excluded field occurs in a sample.
@@ -106,15 +118,43 @@ type occurrences struct {
 	values, inKeys int // the strings and numbers in records with a key, and those that the key contains
 }
 
-func (o *occurrences) see(key, value []byte) {
+func (o *occurrences) see(key []byte, path string, value []byte) {
 	o.found = true
-	text := bytes.Trim(value, `"`)
-	if key == nil || len(text) == 0 || strings.IndexByte("{[ntf", value[0]) >= 0 {
+	if key == nil || len(bytes.Trim(value, `"`)) == 0 || strings.IndexByte("{[ntf", value[0]) >= 0 {
 		return
 	}
-	if o.values++; bytes.Equal(key, text) || len(text) >= leastKeyPart && bytes.Contains(key, text) {
+	if o.values++; keyHolds(key, path[strings.LastIndexByte(path, '.')+1:], value) {
 		o.inKeys++
 	}
+}
+
+// keyHolds reports whether a decoded key reveals the value of the named field, which is a JSON string or number.
+func keyHolds(key []byte, name string, value []byte) bool {
+	text := bytes.Trim(value, `"`)
+	forms, unescaped := [][]byte{text}, ""
+	if json.Unmarshal(value, &unescaped) == nil {
+		forms = append(forms, []byte(unescaped))
+	}
+	for _, form := range forms {
+		if bytes.Equal(key, form) || len(form) >= leastKeyPart && bytes.Contains(key, form) {
+			return true
+		}
+	}
+	// Kafka's LongSerializer and IntegerSerializer write big-endian numbers.
+	if n, err := strconv.ParseInt(string(text), 10, 64); err == nil {
+		long := binary.BigEndian.AppendUint64(nil, uint64(n))
+		if bytes.Equal(key, long) || bytes.Equal(key, long[4:]) {
+			return true
+		}
+	}
+	lower, member := strings.ToLower(string(key)), strings.ToLower(`"`+name+`":`+string(value))
+	return strings.Contains(lower, member+",") || strings.Contains(lower, member+"}")
+}
+
+// isWithinAnother reports whether a field is part of another excluded field, so that its spelling does not matter.
+func (l Layout) isWithinAnother(path string) bool {
+	shorter := slices.DeleteFunc(l.excludedPaths(), func(other string) bool { return len(other) >= len(path) })
+	return exclude.New(shorter).Covers(path)
 }
 
 // checkExclusions rejects a destination's first records if an exclusion would not keep its field out: because it
@@ -143,7 +183,7 @@ func (e *Export) checkExclusions(ctx context.Context, plan *Plan, seen *sampled)
 	}
 	for i, field := range l.Exclude {
 		switch path, optional := strings.CutSuffix(field, tableoption.MayBeAbsent); {
-		case counts[i].found:
+		case counts[i].found, l.isWithinAnother(path):
 		case optional:
 			e.warn("--exclude: no sampled record has the field %s; it is left out if other records have it", path)
 		default:
@@ -164,7 +204,7 @@ func (e *Export) countExcluded(ctx context.Context, plan *Plan, seen *sampled) (
 	}
 	paths := plan.Layout.excludedPaths()
 	counts, fields, key := make([]occurrences, len(paths)), exclude.New(paths), []byte(nil)
-	fields.Found = func(path int, value []byte) { counts[path].see(key, value) }
+	fields.Found = func(path int, value []byte) { counts[path].see(key, paths[path], value) }
 	fields.Without(seen.allFields)
 	decoding := Plan{Layout: plan.Layout}
 	decoding.Layout.Bytes = "" // look into keys even if the table stores them undecoded
@@ -172,9 +212,12 @@ func (e *Export) countExcluded(ctx context.Context, plan *Plan, seen *sampled) (
 	for _, g := range seen.glances {
 		for _, record := range g.records {
 			key = record.Key
-			_, keyErr := decoder.Decode(&columns.Record{Key: key, Headers: record.Headers})
+			event, keyErr := decoder.Decode(&columns.Record{Key: key, Headers: record.Headers})
 			if errors.Is(keyErr, exclude.ErrInKey) || typed.EndsRun(keyErr) {
 				return nil, keyErr
+			}
+			if keyErr == nil {
+				key = bytes.Clone(event.Record.Key)
 			}
 			record.Key = nil // a binary key may fail to decode
 			if _, err := decoder.Decode(&record); typed.EndsRun(err) {

@@ -181,7 +181,30 @@ func TestExclusionsFollowProtobufFieldsAndDropUnknownOnes(t *testing.T) {
 	w.exportHiding(2, 0)
 	w.add(0, version("people", "string contact = 2;"))
 	w.exportHiding(1, 0)
+	w.checkNoted("also leaving out people.email, users.contact, people.contact,", true)
 	w.checkRows(slices.Repeat([]string{`{"users":[{"note":"+"}]}`}, 3)...)
+}
+
+func TestExclusionsFollowProtobufFieldsWithoutACommonSubject(t *testing.T) {
+	field := func(number protowire.Number, content string) string {
+		return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), content))
+	}
+	user := field(1, shown) + field(2, hidden)
+	for _, plain := range []bool{false, true} {
+		w := newExcludingWorld(t, "", "email,users.email,by.*.email")
+		w.plain = plain
+		registry := w.useRegistry()
+		for _, names := range [][2]string{{"email", "users"}, {"contact", "users"}, {"mail", "people"}} {
+			prefix := registry.Add("by-"+names[0], "PROTOBUF", fmt.Sprintf(`syntax = "proto3"; message Row { string note = 1; `+
+				`string %s = 2; repeated User %s = 3; map<string, User> by = 4; } `+
+				`message User { string note = 1; string %[1]s = 2; }`, names[0], names[1]))
+			w.add(0, prefix+"\x00"+user+field(3, user)+field(4, field(1, "k")+field(2, user)))
+			w.exportHiding(1, 0)
+		}
+		if !plain {
+			w.checkRows(slices.Repeat([]string{`{"by":{"k":{"note":"+"}},"note":"+","users":[{"note":"+"}]}`}, 3)...)
+		}
+	}
 }
 
 func TestExclusionsApplyToJSONWithASchema(t *testing.T) {
@@ -249,6 +272,41 @@ func TestExclusionsOfKeyFieldsAreRejected(t *testing.T) {
 	registry, text := w.useRegistry(), typedtest.Record(`{"name":"id","type":"int"}`)
 	w.put(0, registry.Avro("events-key", text)(fields{"id": 1}), registry.Avro("events-value", text)(fields{"id": 1}))
 	w.checkRejected("the key has the excluded field id")
+}
+
+func TestExclusionsOfValuesThatKeysHoldInAnotherFormAreRejected(t *testing.T) {
+	for _, c := range [][3]string{
+		{"名前", `{"name":"\u540d\u524d"}`, "name"},
+		{"\x00\x00\x00\x00\x07\x5b\xcd\x15", `{"ssn":123456789}`, "ssn"},
+		{"\x07\x5b\xcd\x15", `{"ssn":123456789}`, "ssn"},
+		{`{"id":7}`, `{"before":null,"after":{"id":7},"op":"c"}`, "after.id"},
+	} {
+		t.Run(c[2], func(t *testing.T) {
+			w := newExcludingWorld(t, SchemaInfer, c[2])
+			w.put(0, c[0], c[1])
+			w.checkRejected("the key has the excluded field " + c[2])
+		})
+	}
+	w := newExcludingWorld(t, "", "ssn")
+	registry, record := w.useRegistry(), func(name string) string {
+		return typedtest.Record(`{"name":"` + name + `","type":"int"}`)
+	}
+	w.put(0, registry.Avro("events-key", record("id"))(fields{"id": 123456789}),
+		registry.Avro("events-value", record("ssn"))(fields{"ssn": 123456789}))
+	w.checkRejected("the key has the excluded field ssn")
+}
+
+func TestExclusionsAreEachCheckedForMisspellings(t *testing.T) {
+	for _, list := range []string{"before,after.%s", "op,*.%s"} {
+		w := newExcludingWorld(t, SchemaInfer, fmt.Sprintf(list, "emial"))
+		w.put(0, "k", plant(`{"before":null,"after":{"note":+,"email":!},"op":"c"}`))
+		w.checkRejected(".emial, so nothing was exported")
+		w.exclude(fmt.Sprintf(list, "email"))
+		w.exportHiding(1, 0)
+	}
+	w := newExcludingWorld(t, SchemaInfer, "user,user.email")
+	w.put(0, "k", plant(`{"note":+,"user":{"email":!}}`))
+	w.exportHiding(1, 0)
 }
 
 func TestExclusionsRejectConflictingOptions(t *testing.T) {

@@ -55,6 +55,9 @@ type Layout struct {
 	// paths that those fields have in other versions of their schemas.
 	Exclude        []string `json:"exclude,omitempty"`
 	ExcludeAliases []string `json:"exclude_aliases,omitempty"`
+	// ExcludeNumbers has the Protobuf numbers of those fields, which reveal a rename even if the registry no longer has
+	// the earlier schema.
+	ExcludeNumbers columns.Schema `json:"exclude_numbers,omitempty"`
 	// Properties are Iceberg table properties to set; an empty value removes the property. They are not stored with the
 	// layout, so later runs do not undo changes that other programs make to them.
 	Properties map[string]string `json:"-"`
@@ -128,7 +131,7 @@ func (l Layout) or(before Layout) Layout {
 	}
 	l.PartitionBy, l.Bytes = cmp.Or(l.PartitionBy, before.PartitionBy), cmp.Or(l.Bytes, before.Bytes)
 	l.Window = cmp.Or(l.Window, before.Window)
-	if l.ExcludeAliases = before.ExcludeAliases; !l.excludes() {
+	if l.ExcludeAliases, l.ExcludeNumbers = before.ExcludeAliases, before.ExcludeNumbers; !l.excludes() {
 		l.Exclude = before.Exclude
 	}
 	l.NamedRegistry, l.ChoseZstd = l.NamedRegistry || before.NamedRegistry, l.ChoseZstd || before.ChoseZstd
