@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
 
@@ -53,7 +55,8 @@ func TestProfileCredentialsGoOnlyToItsOwnBrokers(t *testing.T) {
 	o.expect(t, 0, "topic list --profile sasl -b "+s.sasl, "using profile sasl", "orders")
 	o.expect(t, cli.ExitUsage, "topic delete orders --profile prd", `unknown profile "prd": use one of prod, sasl`)
 	o.expect(t, cli.ExitUsage, "topic delete orders --profile=", "--profile is empty")
-	o.expect(t, cli.ExitUsage, "topic list --profile prod --command-config "+os.DevNull, "conflicts with --command-config")
+	o.expect(t, 0, "topic list --profile sasl --command-config admin", "not using profile sasl", "orders")
+	o.expect(t, cli.ExitFailed, "topic list --profile prod --command-config "+os.DevNull, s.saslTLS, "!orders")
 	o.expect(t, cli.ExitFailed, "healthcheck --profile sasl", "the profile has no http.url")
 
 	// This listener would accept the credentials of prod.
@@ -66,7 +69,9 @@ func TestProfileCredentialsGoOnlyToItsOwnBrokers(t *testing.T) {
 		t.Run(variable, func(t *testing.T) {
 			t.Setenv(variable, s.plain)
 			o.expect(t, 0, "topic list", "not using profile prod", variable+" takes precedence", "!orders")
-			o.expect(t, cli.ExitUsage, "topic delete orders --profile prod", "conflicts with "+variable)
+			o.expect(t, 0, "topic list --profile prod", "not using profile prod", variable+" takes precedence", "!orders")
+			t.Setenv(variable, byName(s.saslTLS))
+			o.expect(t, cli.ExitFailed, "topic list --profile prod", "not using profile prod", "!orders")
 		})
 	}
 	t.Setenv("FIRN_PROFILE", "sasl")
@@ -76,17 +81,101 @@ func TestProfileCredentialsGoOnlyToItsOwnBrokers(t *testing.T) {
 	o.expect(t, cli.ExitDenied, "topic list", "check the name and the password")
 }
 
+// rejectAll starts an HTTP server that records whether the last request had credentials, and returns its URL.
+func rejectAll(t *testing.T, authorized *atomic.Bool) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		authorized.Store(r.Header.Get("Authorization") != "")
+		http.Error(w, "{}", http.StatusForbidden)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+const plainLogin = " --password-file - -c security.protocol=SASL_PLAINTEXT -c sasl.mechanism=PLAIN -c sasl.username=u"
+
+func TestProfileIsNotUsedInPlaceOfAnEmptyFlag(t *testing.T) {
+	o := newOperator(t)
+	o.expect(t, 0, "profile create prod -b "+closedPort(t))
+	o.expect(t, 0, "profile use prod")
+	o.expect(t, cli.ExitUsage, "topic delete orders --brokers=", "--brokers is empty", "!using profile")
+	o.expect(t, cli.ExitUsage, "topic delete orders --command-config=", "--command-config is empty", "!using profile")
+	o.expect(t, cli.ExitUsage, "schema list --registry=", "--registry is empty", "!using profile")
+}
+
+func TestProfileGivesTheAddressesThatAFileOrAVariableLacks(t *testing.T) {
+	var authorized atomic.Bool
+	o, broker, own := newOperator(t), closedPort(t), rejectAll(t, &authorized)
+	t.Setenv("FIRN_CLIENT_BOOTSTRAP_SERVERS", "")
+	o.expect(t, 0, "profile create prod -b "+broker+" --http "+own+" --registry "+own+" -c basic.auth.user.info=u:p"+
+		plainLogin)
+	o.expect(t, 0, "profile use prod")
+	seeds := func(args ...string) string { // does not connect, so that a failure cannot reach the default address
+		cmd := &cobra.Command{}
+		cmd.SetContext(cli.WithProfiles(t.Context(), cli.Profiles{Dir: o.dir}))
+		brokers := cli.AddBrokerFlag(cmd)
+		err := cmd.ParseFlags(args)
+		found, failure := brokers.Seeds()
+		if err != nil || failure != nil {
+			t.Fatal(err, failure)
+		}
+		return strings.Join(found, ",")
+	}
+	if bare, file := seeds(), seeds("--command-config", os.DevNull); bare != broker || file != broker {
+		t.Fatalf("the brokers are %s, and with a file %s, want %s", bare, file, broker)
+	}
+	for line, status := range map[string]int{"cluster health": cli.ExitFailed, "schema list": cli.ExitDenied} {
+		authorized.Store(true)
+		o.expect(t, status, line+" --command-config "+os.DevNull, "only the addresses of profile prod ("+broker+")")
+		if authorized.Load() {
+			t.Errorf("firn %s did not reach the profile's address, or used its credentials", line)
+		}
+	}
+	o.expect(t, cli.ExitFailed, "cluster health --http "+closedPort(t)+" --command-config "+os.DevNull, "!profile prod")
+}
+
+func TestProfileSecretsAreNotSentInPlaintextOrToAnotherIssuer(t *testing.T) {
+	var authorized atomic.Bool
+	o, broker, server := newOperator(t), closedPort(t), rejectAll(t, &authorized)
+	address := strings.TrimPrefix(server, "http://")
+	check := func(status int, line string, want bool) {
+		t.Helper()
+		authorized.Store(false)
+		if o.expect(t, status, line); authorized.Load() != want {
+			t.Errorf("firn %s: credentials were sent: %t", line, !want)
+		}
+	}
+	o.expect(t, 0, "profile create tls -b "+broker+" --http https://"+address+" --registry https://"+address+
+		" -c basic.auth.user.info=u:p"+plainLogin)
+	check(cli.ExitDenied, "schema list --profile tls --registry "+address, false)
+	check(cli.ExitFailed, "cluster health --profile tls --http "+address, false)
+
+	const oauth = " -c sasl.oauthbearer."
+	o.expect(t, 0, "profile create oauth -b "+broker+" --http http://"+broker+" -c security.protocol=SASL_PLAINTEXT"+
+		" -c sasl.mechanism=OAUTHBEARER"+oauth+"client.id=u"+oauth+"client.secret=p"+oauth+"token.endpoint.url=http://"+broker)
+	t.Setenv("FIRN_CLIENT_SASL_OAUTHBEARER_TOKEN_ENDPOINT_URL", server)
+	check(cli.ExitUsage, "cluster health --profile oauth", false)
+	t.Setenv("FIRN_CLIENT_SASL_OAUTHBEARER_CLIENT_SECRET", "other")
+	check(cli.ExitFailed, "cluster health --profile oauth", true)
+}
+
+func TestProfileLeavesTheCredentialsOfTheEnvironmentToAnotherURL(t *testing.T) {
+	var authorized atomic.Bool
+	o, other := newOperator(t), rejectAll(t, &authorized)
+	o.expect(t, 0, "profile create prod -b "+closedPort(t))
+	o.expect(t, 0, "profile use prod")
+	for name, value := range map[string]string{
+		"SECURITY_PROTOCOL": "SASL_PLAINTEXT", "SASL_MECHANISM": "PLAIN", "SASL_USERNAME": "u", "SASL_PASSWORD": "p",
+	} {
+		t.Setenv("FIRN_CLIENT_"+name, value)
+	}
+	if o.expect(t, cli.ExitFailed, "cluster health --http "+other); !authorized.Load() {
+		t.Error("the credentials were not sent")
+	}
+}
+
 func TestProfileCredentialsGoOnlyToItsOwnURLs(t *testing.T) {
 	var authorized atomic.Bool
-	listen := func() string {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			authorized.Store(r.Header.Get("Authorization") != "")
-			http.Error(w, "{}", http.StatusForbidden)
-		}))
-		t.Cleanup(server.Close)
-		return server.URL
-	}
-	o, own, other := newOperator(t), listen(), listen()
+	o, own, other := newOperator(t), rejectAll(t, &authorized), rejectAll(t, &authorized)
 	o.expect(t, 0, "profile create prod -b "+closedPort(t)+" --http "+own+" --registry "+own+" --password-file - "+
 		"-c security.protocol=SASL_PLAINTEXT -c sasl.mechanism=PLAIN -c sasl.username=u -c basic.auth.user.info=u:p")
 	for _, test := range []struct {

@@ -33,16 +33,17 @@ func addConfigFlag(cmd *cobra.Command) *configFlag {
 	flag := &configFlag{}
 	flag.once = sync.OnceValues(func() (*clientconfig.Config, error) {
 		file := cmp.Or(flag.file, os.Getenv("FIRN_COMMAND_CONFIG"))
-		var err error
-		if flag.profile, err = flag.chooseProfile(cmd); err != nil {
+		chosen, err := flag.chooseProfile(cmd)
+		if err != nil {
 			return nil, UsageError(cmd, err)
-		} else if flag.profile != nil {
-			file = flag.profile.file
+		} else if chosen != nil {
+			file = cmp.Or(file, chosen.file)
 		}
-		cfg, err := clientconfig.Load(file, os.Environ())
+		cfg, err := clientconfig.Load(file, chosen.environ())
 		if err != nil {
 			return nil, UsageError(cmd, fmt.Errorf("client properties of %s: %w", cmp.Or(file, "the environment"), err))
 		}
+		flag.profile = chosen.complete(cfg)
 		for _, warning := range cfg.Warnings {
 			fmt.Fprintln(cmd.ErrOrStderr(), "firn: warning:", warning)
 		}

@@ -20,6 +20,7 @@ type profile struct {
 	name, file string
 	written    clientconfig.Written
 	command    *cobra.Command
+	replacedBy string   // the flag or variable whose file replaces all but the profile's addresses, if any
 	noted      sync.Map // the notes that were printed
 }
 
@@ -36,25 +37,77 @@ func (p *profile) note(format string, args ...any) {
 
 // announce tells the user which cluster the command is about to use, since its command line may not show that.
 func (p *profile) announce() {
-	if p != nil {
+	switch {
+	case p == nil:
+	case p.replacedBy != "":
+		p.note("using only the addresses of profile %s (%s), because %s takes precedence", p.name, p.written.Brokers(),
+			p.replacedBy)
+	default:
 		p.note("using profile %s (%s)", p.name, p.written.Brokers())
 	}
 }
 
-// excludes reports whether urls differs from the profile's value of a property, and tells the user if so. An empty urls
-// stands for the address that the brokers advertise, which belongs to the profile.
-func (p *profile) excludes(property, urls string) bool {
-	if p == nil || urls == "" {
-		return false
+// yield tells the user that a flag or variable selects another cluster.
+func (p *profile) yield(rival string) {
+	p.note("not using profile %s or its credentials, because %s takes precedence", p.name, rival)
+}
+
+// has reports whether urls is the profile's value of a property. An empty urls stands for the address that the brokers
+// advertise, which belongs to the profile. scheme is the one that the command uses for an address without one.
+func (p *profile) has(property, urls, scheme string) bool {
+	complete := func(url string) string {
+		if !strings.Contains(url, "://") {
+			url = scheme + "://" + url
+		}
+		return strings.TrimSuffix(url, "/")
 	}
-	own := p.written[property]
-	if _, address, _ := strings.Cut(own, "://"); slices.Contains([]string{own, address}, urls) ||
-		strings.TrimSuffix(urls, "/") == strings.TrimSuffix(own, "/") {
-		return false
+	return urls == "" || complete(urls) == complete(p.written[property])
+}
+
+// excludes reports whether the command's properties are the profile's and must not go to urls. It tells the user if so,
+// and also if urls belongs to the profile.
+func (p *profile) excludes(property, urls, scheme string) bool {
+	switch {
+	case p == nil:
+	case p.has(property, urls, scheme):
+		p.announce()
+	case p.replacedBy == "":
+		p.note("the given address is not the %s of profile %s, so it gets none of the profile's TLS settings and "+
+			"credentials", property, p.name)
+		return true
 	}
-	p.note("the given address is not the %s of profile %s, so it gets none of the profile's TLS settings and credentials",
-		property, p.name)
-	return true
+	return false
+}
+
+// environ returns the variables that apply to the profile. If they name another OAuth issuer, it adds empty ones that
+// remove the profile's secrets.
+func (p *profile) environ() []string {
+	const property = "sasl.oauthbearer.token.endpoint.url"
+	variables, _ := clientconfig.ReadWritten("", os.Environ()) // only reading a file can fail
+	if issuer := variables[property]; p == nil || p.written[property] == "" || strings.HasPrefix(issuer, "file:") ||
+		p.has(property, issuer, "https") || !p.excludes(property, issuer, "https") {
+		return os.Environ()
+	}
+	return append([]string{
+		"FIRN_CLIENT_SASL_OAUTHBEARER_CLIENT_SECRET=", "FIRN_CLIENT_SASL_OAUTHBEARER_ASSERTION_FILE=",
+		"FIRN_CLIENT_SASL_JAAS_CONFIG=",
+	}, os.Environ()...)
+}
+
+// complete adds the profile's addresses to properties that lack them, so that a command never falls back to this
+// machine. It returns nil if a file that replaces the profile names brokers itself.
+func (p *profile) complete(cfg *clientconfig.Config) *profile {
+	switch {
+	case p == nil:
+		return nil
+	case p.replacedBy != "" && cfg.Brokers != "":
+		p.yield(p.replacedBy)
+		return nil
+	case p.replacedBy != "":
+		cfg.HTTP = cmp.Or(cfg.HTTP, p.written["http.url"])
+	}
+	cfg.Brokers = cmp.Or(brokersWithoutFlag(cfg), p.written.Brokers())
+	return p
 }
 
 // profileSeeds returns a profile's brokers as HOST:PORT.
@@ -76,7 +129,7 @@ func profileSeeds(written clientconfig.Written) (seeds []string, err error) {
 }
 
 // chooseProfile returns the profile of --profile, of FIRN_PROFILE or of `firn profile use`. It returns nil if there is
-// none, or if a flag or a variable selects another cluster.
+// none, or if a flag or a variable names other brokers.
 func (f *configFlag) chooseProfile(cmd *cobra.Command) (*profile, error) {
 	name, byDefault, err := f.profileName(cmd)
 	if err != nil || name == "" || name == NoProfile {
@@ -91,16 +144,24 @@ func (f *configFlag) chooseProfile(cmd *cobra.Command) (*profile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("profile %s: %w", name, err)
 	}
-	switch rival := f.rivalOf(own); {
-	case rival == "":
-		return chosen, nil
-	case f.profileFlag != "" && rival != "-b":
-		// Either choice could act on a cluster that the user did not mean.
-		return nil, fmt.Errorf("--profile %s conflicts with %s: remove one of them", name, rival)
-	case !byDefault || !strings.HasPrefix(rival, "-"):
-		chosen.note("not using profile %s or its credentials, because %s takes precedence", name, rival)
+	if rival := f.rivalOf(own); rival != "" {
+		if !byDefault || rival != "-b" {
+			chosen.yield(rival)
+		}
+		return nil, nil //nolint:nilnil // no profile applies
 	}
-	return nil, nil //nolint:nilnil // no profile applies
+	for _, flag := range []string{"brokers", configFlagName, "registry"} {
+		// It is probably an unset shell variable that was meant to select another cluster.
+		if given := cmd.Flag(flag); given != nil && given.Changed && strings.Trim(given.Value.String(), "[]") == "" {
+			return nil, fmt.Errorf("--%s is empty: give a value, or omit it to use profile %s", flag, name)
+		}
+	}
+	if f.file != "" {
+		chosen.replacedBy = "--" + configFlagName
+	} else if os.Getenv("FIRN_COMMAND_CONFIG") != "" {
+		chosen.replacedBy = "FIRN_COMMAND_CONFIG"
+	}
+	return chosen, nil
 }
 
 func (f *configFlag) profileName(cmd *cobra.Command) (name string, byDefault bool, err error) {
@@ -119,14 +180,8 @@ func (f *configFlag) profileName(cmd *cobra.Command) (name string, byDefault boo
 	return name, true, err
 }
 
-// rivalOf returns the flag or variable that names other client properties, or a broker that is not among own.
+// rivalOf returns the flag or variable that names a broker that is not among own, or "".
 func (f *configFlag) rivalOf(own []string) string {
-	switch {
-	case f.file != "":
-		return "--" + configFlagName
-	case os.Getenv("FIRN_COMMAND_CONFIG") != "":
-		return "FIRN_COMMAND_CONFIG"
-	}
 	var flag string
 	if f.brokers != nil {
 		flag = strings.Join(f.brokers.Addresses, ",")
@@ -152,19 +207,25 @@ func (f *configFlag) rivalOf(own []string) string {
 // httpConfig returns the client properties for the HTTP listener at a configured address, or at the discovered one if
 // address is empty.
 func (f *configFlag) httpConfig(cfg *clientconfig.Config, address string) *clientconfig.Config {
-	if f.active().excludes("http.url", address) {
-		return &clientconfig.Config{HTTP: cfg.HTTP}
+	scheme := "http"
+	if cfg.TLS != nil {
+		scheme = "https"
 	}
-	f.active().announce()
-	return cfg
+	if !f.active().excludes("http.url", address, scheme) {
+		return cfg
+	}
+	// The variables may be incomplete without the profile, such as only its password.
+	if variables, err := clientconfig.Load("", os.Environ()); err == nil {
+		return variables
+	}
+	return &clientconfig.Config{HTTP: cfg.HTTP}
 }
 
 // registryProperties removes the profile's credentials from properties if the registry at flagURL, or in the
 // environment, is not the profile's. Those of the environment remain.
 func (f *configFlag) registryProperties(properties clientconfig.Registry, flagURL string,
 ) (clientconfig.Registry, error) {
-	if !f.active().excludes("schema.registry.url", cmp.Or(flagURL, properties.URL)) {
-		f.active().announce()
+	if !f.active().excludes("schema.registry.url", cmp.Or(flagURL, properties.URL), "http") {
 		return properties, nil
 	}
 	variables := slices.DeleteFunc(os.Environ(), func(variable string) bool {

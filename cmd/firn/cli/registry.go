@@ -50,6 +50,9 @@ func (f *RegistryFlag) load() (*clientconfig.Config, clientconfig.Registry, erro
 	if err != nil {
 		err = UsageError(f.brokers.command, fmt.Errorf("client properties: %w", err))
 	}
+	if p := f.brokers.config.active(); p != nil && p.replacedBy != "" {
+		properties.URL = cmp.Or(properties.URL, p.written["schema.registry.url"])
+	}
 	return cfg, properties, err
 }
 
