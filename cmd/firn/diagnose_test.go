@@ -109,6 +109,19 @@ func TestDiagnoseWritesNoSecretAndNoRecord(t *testing.T) {
 	}
 }
 
+func TestDiagnoseWritesTheArchiveToStdout(t *testing.T) {
+	broker, _ := startNode(t)
+	t.Chdir(t.TempDir())
+	got := firn(t, "", "diagnose", "-o", "-", "-b", broker)
+	if left, _ := os.ReadDir("."); got.status != 0 || len(left) > 0 || !strings.Contains(got.err, "cpu.pprof") {
+		t.Fatalf("status %d, files %v, stderr %q", got.status, left, got.err)
+	}
+	if err := os.WriteFile("a.zip", []byte(got.out), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	requireInFiles(t, unzip(t, "a.zip"), map[string]string{"node-1/version.json": `"id": 1`})
+}
+
 func TestDiagnoseGetsNoProfilesFromAReadOnlyListener(t *testing.T) {
 	broker, listener := startNode(t, "firn.http.listener=0.0.0.0:0")
 	t.Chdir(t.TempDir())

@@ -80,6 +80,7 @@ func printer[T any, R result[T]](format *string, do func(*cobra.Command, []strin
 		if value == nil {
 			return err
 		}
+		out = cmd.OutOrStdout() // a command that has written a file to stdout moves its result to stderr
 		if *format == FormatJSON {
 			return errors.Join(err, WriteJSON(out, value))
 		}

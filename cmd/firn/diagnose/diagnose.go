@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,8 @@ func Command() *cobra.Command {
 		Args:    cli.Takes(cobra.NoArgs),
 	}
 	c := &collector{server: cli.AddHTTPFlag(cmd), brokers: cli.AddBrokerFlag(cmd)}
-	output := cmd.Flags().StringP("output", "o", "", "`FILE` to create (default firn-diagnostics-TIME.zip)")
+	output := cmd.Flags().StringP("output", "o", "",
+		"`FILE` to create, or - for stdout (default firn-diagnostics-TIME.zip)")
 	cmd.Flags().StringSliceVar(&c.listeners, "node-http", nil, "HTTP listeners of more nodes, as HOST:PORT,… or URLs")
 	cmd.Flags().IntVar(&c.cpuSeconds, "cpu-seconds", 5,
 		"length of the CPU profile of nodes with firn.http.pprof=true; 0 records none")
@@ -51,7 +53,7 @@ func Command() *cobra.Command {
 		if name == "" {
 			name = "firn-diagnostics-" + time.Now().UTC().Format("20060102T150405Z") + ".zip"
 		}
-		if err := c.write(cmd.Context(), name); err != nil {
+		if err := c.writeFile(cmd, name); err != nil {
 			return nil, err
 		}
 		done := &result{File: name, Files: c.archive.files, Missing: c.archive.gaps}
@@ -62,24 +64,39 @@ func Command() *cobra.Command {
 	})
 }
 
-// write creates the archive. After an error, there is no file.
-func (c *collector) write(ctx context.Context, name string) error {
+// writeFile creates the archive. After an error, there is no file.
+func (c *collector) writeFile(cmd *cobra.Command, name string) error {
+	if out := cmd.OutOrStdout(); name == "-" {
+		if cli.IsTerminal(out) {
+			return cli.UsageError(cmd, errors.New("-o - would write a zip file to the terminal: redirect it"))
+		}
+		cmd.SetOut(cmd.ErrOrStderr())
+		return c.write(cmd.Context(), out)
+	}
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("create the archive: %w; choose another file with -o", err)
 	}
-	c.archive = newArchive(file)
-	if err = c.collect(ctx); ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	if err = errors.Join(err, c.archive.close(), file.Close()); err != nil {
+	if err = errors.Join(c.write(cmd.Context(), file), file.Close()); err != nil {
 		return errors.Join(err, os.Remove(name))
 	}
 	return nil
 }
 
+func (c *collector) write(ctx context.Context, w io.Writer) error {
+	c.archive = newArchive(w)
+	if err := cmp.Or(c.collect(ctx), ctx.Err()); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return c.archive.close()
+}
+
 func (r *result) WriteText(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "Wrote %s with %s.\n", r.File, human.Count(r.Files, "file"))
+	name := r.File
+	if name == "-" {
+		name = "an archive"
+	}
+	_, err := fmt.Fprintf(w, "Wrote %s with %s.\n", name, human.Count(r.Files, "file"))
 	if err != nil || len(r.Missing) == 0 {
 		return err
 	}
