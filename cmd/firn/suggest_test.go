@@ -31,6 +31,11 @@ func TestSuggestionsForGuessedCommandsAndFlags(t *testing.T) {
 		"topic tail x":               "did you mean `firn consume`?",
 		"broker health":              "did you mean `firn cluster health`?",
 		"cluster drain":              "did you mean `firn broker drain`?",
+		"cluster config":             "did you mean `firn broker config`?",
+		"debug bundle":               "did you mean diagnose?",
+		"context":                    "did you mean profile?",
+		"group list --details":       "did you mean --lag?",
+		"topic list --long":          "did you mean --details?",
 		"xyz":                        `unknown command "xyz"`,
 		"consume x --sinse -1h":      "did you mean --since?", //nolint:misspell // the typo under test
 		"consume x -since -1h":       "did you mean --since?",

@@ -45,6 +45,9 @@ func commandSynonyms(word string) []string {
 		"undelete":                                 "undo",
 		"flush sync":                               "upload,tier upload",
 		"perf perf-test":                           "bench",
+		"debug bundle diagnostics support":         "diagnose",
+		"context contexts":                         "profile",
+		"cluster-config cluster-settings":          "broker config",
 	} {
 		if slices.Contains(strings.Fields(words), word) {
 			return strings.Split(meant, ",")
@@ -97,8 +100,10 @@ func guessCommands(parent *cobra.Command, args []string) []*cobra.Command {
 		return found
 	}
 	if parent.HasParent() {
-		if found := bySynonym(parent.Root(), word); len(found) > 0 {
-			return found
+		for _, phrase := range []string{parent.Name() + "-" + word, word} {
+			if found := bySynonym(parent.Root(), phrase); len(found) > 0 {
+				return found
+			}
 		}
 		return named(parent.Root(), word)
 	}
@@ -190,6 +195,7 @@ func flagSynonyms(name string) []string {
 		"rf replication":                  "replicas",
 		"to-earliest to-latest to-offset": "to",
 		"file":                            "input",
+		"details detailed long wide":      "details,lag",
 	} {
 		if slices.Contains(strings.Fields(names), name) {
 			return strings.Split(meant, ",")
