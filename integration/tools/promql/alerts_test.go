@@ -205,7 +205,15 @@ func TestAlertsFireWhileALagGrows(t *testing.T) {
 		s.expect(60, `ALERTS{alertstate="firing",alertname="`+lag.alert+`"}`, 1)
 	}
 	s.onNode(0, "kafka_consumergroup_current_offset_sum", lags[0].labels, func(minute int) any { return 2400 * minute })
+	s.find("uploads_behind", "warning", 50) // it pauses whenever the uploads that were due have finished
 	s.expect(82, "ALERTS", 0)
+	s.run(t)
+}
+
+func TestAlertsIgnoreUploadsThatASettingDelays(t *testing.T) {
+	s, backlog := newScenario(90), lags[2]
+	s.onNode(0, backlog.name, backlog.labels, func(minute int) any { return minute << 20 }) // remote.copy.lag.ms=1d
+	s.expectQuiet()
 	s.run(t)
 }
 

@@ -93,9 +93,11 @@ groups:
         labels: {severity: warning} # a disk that stays full is the critical finding disks_full
         annotations: {summary: "{{ $labels.instance }} rejects produce requests because its disk is full"}
       - alert: FirnUploadsFallBehind
+        # The backlog includes segments that remote.copy.lag.ms delays on purpose, so health must find some overdue.
         expr: >-
           min_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[10m])
           > max_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{topic=""}[10m] offset 20m)
+          and on(job) max_over_time(firn_health_findings{check="uploads_behind"}[30m])
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "the upload backlog of {{ $labels.instance }} keeps growing"}
