@@ -56,11 +56,12 @@ func TestHistoryShowsLocationAndCost(t *testing.T) {
 		if math.Abs(row.Use.Cost-stored-3*730) > 1e-9 || list.Total != row.Use {
 			t.Errorf("%+v of %+v", row.Use, list.Total)
 		}
-		if b := list.Bill; b.Bytes != row.Use.RemoteBytes+max(list.Risk.Backup.Bytes, 0) || b.Requests != list.Requests.Cost ||
-			b.Total != float64(b.Bytes)/(1<<20)+b.Requests {
+		if b := list.Bill; b.Bytes != row.Use.RemoteBytes+max(list.Risk.Backup.Bytes, 0) || b.Total < row.Use.Cost ||
+			b.Requests != max(list.Requests.Cost, row.Use.Uploads) || b.Total != float64(b.Bytes)/(1<<20)+b.Requests {
 			t.Errorf("%+v of %+v and %+v", b, list.Total, list.Requests)
 		}
-		if b := testbed.Sees[view.History](v, "/history?search=other").Bill; b.Bytes < row.Use.RemoteBytes {
+		if b := testbed.Sees[view.History](v, "/history?search=other").Bill; b.Bytes < row.Use.RemoteBytes ||
+			b.Writes < row.Use.Uploads {
 			t.Errorf("with a search: %+v", b)
 		}
 		c.NewVisitor(2).Call("GET /history", nil, 200, `"prices":null`, `"cost":-1`)
