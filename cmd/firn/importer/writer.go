@@ -84,11 +84,11 @@ type Writer struct {
 func (t *Target) Write(ctx context.Context, name string, note func(string), attempt func(*Writer) error) error {
 	var commits int64
 	return t.job.retryOutages(ctx, note, func() error {
-		w, err := t.Open(ctx, name)
+		w, err := t.open(ctx, name)
 		if err != nil {
 			return err
 		}
-		defer w.Close()
+		defer w.close()
 		if w.ledger.committed.row < commits {
 			return fmt.Errorf("group %s has lost the position that this run has committed, because it has expired, was "+
 				"deleted or was restored; the same command would send records again", w.Group)
@@ -99,9 +99,9 @@ func (t *Target) Write(ctx context.Context, name string, note func(string), atte
 	})
 }
 
-// Open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
+// open returns a Writer that resumes from the position committed under name, and fences earlier writers of that name.
 // It fails if the topic has lost some, but not all, of their records.
-func (t *Target) Open(ctx context.Context, name string) (*Writer, error) {
+func (t *Target) open(ctx context.Context, name string) (*Writer, error) {
 	p, l, err := t.job.takeOver(ctx, namePrefix+name)
 	if err != nil {
 		return nil, err
@@ -171,5 +171,5 @@ func (w *Writer) Commit(state string, done bool) error {
 	return w.producer.commit([]*ledger{w.ledger}, done && at.Records > 0)
 }
 
-// Close tries to abort the transaction of any uncommitted records, and closes the Writer's client.
-func (w *Writer) Close() { w.producer.close() }
+// close tries to abort the transaction of any uncommitted records, and closes the Writer's client.
+func (w *Writer) close() { w.producer.close() }
