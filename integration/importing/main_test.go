@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
+	"os"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -50,7 +51,12 @@ func (s *site) context() context.Context {
 			time.Sleep(testbed.LAN)
 			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 		}
-		conn, err := s.Dial(ctx, network, address)
+		limited, cancel := context.WithTimeout(ctx, 5*time.Second) // like the dialer that this one replaces
+		defer cancel()
+		conn, err := s.Dial(limited, network, address)
+		if err != nil && limited.Err() != nil && ctx.Err() == nil {
+			err = &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -37,6 +37,10 @@ const (
 	// broker.session.timeout.ms.
 	retryTimeout = 20 * time.Second
 
+	// metadataMaxAge is how often a client refreshes its metadata. A lost host closes no connections, so requests to it
+	// wait until they time out, one after the other, or until a refresh shows that the cluster has fenced its broker.
+	metadataMaxAge = 5 * time.Second
+
 	// unreachableTimeout is how long a connected command tolerates an unreachable cluster. It outlasts a broker
 	// restart.
 	unreachableTimeout = 30 * time.Second
@@ -176,6 +180,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		kgo.SoftwareNameAndVersion(Software()),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // with kgo's default, a new topic could appear missing for 5 s
+		kgo.MetadataMaxAge(metadataMaxAge),
 		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, giveUpAfter: f.UnreachableTimeout}),
 		kgo.DisableClientMetrics(),
 	}, options...)
@@ -188,9 +193,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		return nil, err
 	}
 	s := &Session{Client: client, Admin: kadm.NewClient(client), Login: cfg.Login, Ctx: ctx, Cancel: cancel}
-	pingCtx, stop := context.WithTimeout(ctx, pingTimeout)
-	defer stop()
-	if err := client.Ping(pingCtx); err != nil {
+	if err := s.ping(cfg, seeds); err != nil {
 		defer s.Close()
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)

@@ -176,6 +176,9 @@ func (p *producer) listOffsets(partitions []int32, timestamp int64) (map[int32]e
 		return ends, nil
 	}
 	request := kmsg.NewPtrListOffsetsRequest()
+	// Only lookups in tiered storage need a timeout. kgo would wait that much longer for a lost host, and so would a
+	// metadata refresh on the same connection.
+	request.TimeoutMillis = 0
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic}}
 	for _, partition := range partitions {
 		asked := kmsg.NewListOffsetsRequestTopicPartition()
