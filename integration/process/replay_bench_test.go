@@ -57,7 +57,7 @@ func BenchmarkOrderedReplay(b *testing.B) {
 			"--from-bucket", fmt.Sprintf("s3://%s/%s?endpoint=%s", testBucket, s3Folder, distant.URL),
 		}, flags...)...)
 		command.Env, command.Stderr = append(os.Environ(), s3.Environment()...), os.Stderr
-		began, ended := time.Now(), make(chan error)
+		began, before, ended := time.Now(), n.processorTime(), make(chan error)
 		if err := command.Start(); err != nil {
 			b.Fatal(err)
 		}
@@ -71,7 +71,9 @@ func BenchmarkOrderedReplay(b *testing.B) {
 					b.Fatal(err)
 				}
 				usage, _ := command.ProcessState.SysUsage().(*syscall.Rusage)
-				b.Logf("%s: %.1f s, %d MB downloaded, %d MiB of memory", to, seconds, downloaded.Load()/1e6, usage.Maxrss>>10)
+				b.Logf("%s: %.1f s, %d MB downloaded, %d MiB of memory, CPU time %v and %v in the broker", to, seconds,
+					downloaded.Load()/1e6, usage.Maxrss>>10, command.ProcessState.UserTime()+command.ProcessState.SystemTime(),
+					n.processorTime()-before)
 				return seconds, float64(downloaded.Load()), float64(usage.Maxrss << 10), scratch
 			}
 		}

@@ -163,6 +163,9 @@ func (w *Writer) Produce(batch []kgo.Record, done func()) error {
 	return w.producer.produce(w.ledger, batch, done)
 }
 
+// Flush sends the buffered records, and waits for their acknowledgements.
+func (w *Writer) Flush() error { return w.producer.flush() }
+
 // Commit commits the transaction together with state, which is ASCII text of any length. done marks the work as
 // finished.
 func (w *Writer) Commit(state string, done bool) error {

@@ -130,6 +130,11 @@ func (j *job) settle() (err error) {
 	if err := j.checkPacing(); err != nil {
 		return err
 	}
+	if j.merges() {
+		// A merge writes to all partitions in turn, so a short linger would give batches of one or two records. A commit
+		// or a full buffer still sends the records at once.
+		j.sending.Linger = transactionInterval
+	}
 	if _, err = j.sending.Options(); err != nil {
 		return err
 	}
@@ -150,6 +155,10 @@ func (j *job) settle() (err error) {
 }
 
 func (r *request) paced() bool { return r.paceGroup != "" || r.speed > 0 }
+
+func (r *request) merges() bool {
+	return r.inOrder || r.paced() || r.repartition && !r.cmd.Flags().Changed("in-order")
+}
 
 func (r *request) checkPacing() error {
 	switch given := r.cmd.Flags().Changed; {

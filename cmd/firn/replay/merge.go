@@ -15,8 +15,8 @@ import (
 
 const (
 	// blockMemory is shared by the lanes, each of which has one block of records in memory.
-	blockMemory                  = 32 << 20
-	minBlockBytes, maxBlockBytes = 2 << 10, 64 << 10
+	blockMemory                  = 24 << 20
+	minBlockBytes, maxBlockBytes = 2 << 10, 32 << 10
 )
 
 // merge interleaves the source partitions by the due times of their records. It only ever takes a partition's next

@@ -26,8 +26,7 @@ type scratch struct {
 // findScratch returns the space for a merge, or nil if the replay does not merge.
 func (j *job) findScratch() (*scratch, error) {
 	required, partitions := j.inOrder || j.paced(), len(j.plan.pending())
-	byDefault := j.repartition && !j.cmd.Flags().Changed("in-order") && partitions > 1
-	if !required && !byDefault || partitions == 0 {
+	if !j.merges() || partitions == 0 || partitions == 1 && !required {
 		return nil, nil
 	}
 	found, warning, err := scratchIn(vfs.OS(), j.source.ScratchDir(), partitions)

@@ -17,6 +17,8 @@ const (
 	// A merge writes to all partitions in each transaction, and each gets a marker. So it commits less often if that
 	// would be more than markersPerSecond, but at least every longestTransaction. --speed needs steady commits.
 	markersPerSecond, longestTransaction = 200, 10 * time.Second
+	// A merge into at least wideMerge partitions sends its records in rounds that fit into the producer's buffer.
+	wideMerge, roundBytes, roundRecords = 32, 11 << 20, 48_000
 	// keepAliveInterval is how often a waiting replay commits its position again, which would otherwise expire.
 	keepAliveInterval = time.Minute
 )
@@ -32,6 +34,7 @@ type tally struct {
 type sender struct {
 	scan
 	from     map[int32]int64 // where this run starts in each partition
+	width    int             // the number of target partitions that a merge writes to
 	interval time.Duration   // between commits
 	bucket   *limit.Bytes    // enforces --rate
 	pace     *pace
@@ -43,8 +46,8 @@ type sender struct {
 	changed    bool  // there is progress since the last commit
 	failure    error // the writer's error; nothing may be committed after it
 
-	sent, committed tally
-	attempted       tally // what the last commit covers, which may have taken effect although it failed
+	sent, flushed, committed tally
+	attempted                tally // what the last commit covers, which may have taken effect although it failed
 }
 
 func (j *job) newSender(scratch *scratch) *sender {
@@ -52,9 +55,11 @@ func (j *job) newSender(scratch *scratch) *sender {
 		scan: j.newScan(scratch), from: j.plan.pending(), interval: transactionInterval,
 		bucket: limit.NewBytes(float64(j.rate.perSecond)), pace: newPace(j.lead, float64(j.speed), j.follower != nil),
 	}
-	if scratch != nil && j.speed == 0 {
-		partitions := time.Duration(cmp.Or(int(j.plan.Repartition), len(s.from)))
-		s.interval = min(max(partitions*time.Second/markersPerSecond, transactionInterval), longestTransaction)
+	if scratch != nil {
+		s.width = cmp.Or(int(j.plan.Repartition), len(s.from))
+	}
+	if j.speed == 0 {
+		s.interval = min(max(time.Duration(s.width)*time.Second/markersPerSecond, transactionInterval), longestTransaction)
 	}
 	return s
 }
@@ -147,11 +152,21 @@ func (s *sender) produce(c *chunk) error {
 			s.plan.Spans[from.span].next, s.sent.bytes = from.offset+1, s.sent.bytes+records.Size(&step[i])
 		}
 		s.sent.records, s.changed, first = s.sent.records+int64(len(step)), true, end
-		if s.failure = s.writer.Produce(step, done); s.failure != nil {
+		if s.failure = s.writer.Produce(step, done); s.failure == nil && s.endsRound() {
+			s.failure, s.flushed = s.writer.Flush(), s.sent
+		}
+		if s.failure != nil {
 			return s.failure
 		}
 	}
 	return nil
+}
+
+// endsRound reports whether a wide merge has nearly filled the producer's buffer. A full buffer would send each
+// partition's records as soon as any space is free, in batches that keep getting smaller.
+func (s *sender) endsRound() bool {
+	return s.width >= wideMerge &&
+		(s.sent.bytes-s.flushed.bytes >= roundBytes || s.sent.records-s.flushed.records >= roundRecords)
 }
 
 func (s *sender) tick() error {
@@ -174,7 +189,7 @@ func (s *sender) commit(done bool) error {
 	} else if s.changed && s.follower == nil && !done {
 		s.noteEstimate()
 	}
-	s.changed, s.lastCommit, s.committed = false, time.Now(), s.sent
+	s.changed, s.lastCommit, s.flushed, s.committed = false, time.Now(), s.sent, s.sent
 	s.publish(done)
 	return nil
 }
