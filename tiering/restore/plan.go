@@ -53,6 +53,15 @@ type Plan struct {
 	Backup         *Backup // nil if there is none, or it is not used
 	NextProducerID int64   // the lowest id that a new producer may get
 
+	// Choice identifies the chosen checkpoint and restore point. Checkpoint has the id, index and time of that checkpoint,
+	// and everything else from the newest readable one.
+	Choice  Choice
+	Checked bool     // true if the manifests were compared with the bucket's objects
+	Passed  []string // describes the newer, readable checkpoints that were passed over because they lack objects
+	Lacks   []string // the topics that the chosen checkpoint lacks; they get only the segments that a listing finds
+	// BehindMs is how far the restored state is behind later writes that the bucket shows, or 0 if it shows none.
+	BehindMs int64
+
 	// CompleteUntil is the time, in Unix milliseconds, before which no partition with remote storage has lost a record:
 	// the earliest of their Partition.CompleteUntil values. It is 0 if there is no such time or no such partition.
 	CompleteUntil int64
@@ -101,8 +110,9 @@ type Partition struct {
 	Producers     []byte         // producer state at End in Kafka's .snapshot format, or nil
 	Damaged       []string       // objects that cannot be read
 	Lost          []segment.Lost // offsets that were corrupt before their upload
-	// Incomplete is true if CheckObjects has found unreadable records between Start and End, or if all or part of the
-	// manifest is lost.
+	Unreadable    []Range        // offsets of missing, corrupt or archived objects that the manifest lists; sorted
+	Unchecked     string         // why the check of its objects failed, or ""
+	// Incomplete is true if there are unreadable records between Start and End, or if all or part of the manifest is lost.
 	Incomplete bool
 	// SharedProducerIDs is true if the newest segment's producer state contains ids that another cluster may also use. See
 	// WithoutSharedIDs.
