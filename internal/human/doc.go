@@ -1,2 +1,2 @@
-// Package human formats counts and sizes for the messages of commands and services. It never parses them.
+// Package human formats counts, sizes and durations for the messages of commands and services. It never parses them.
 package human

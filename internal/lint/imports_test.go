@@ -28,6 +28,7 @@ const screens = "admin/call admin/survey admin/view broker/auth/... metastore/im
 // Everybody may import internal/..., which is vocabulary and substrate; it imports nothing else of ours.
 var imports = []importRow{
 	{packages: "internal/kafka", never: modulePath + " net os"},
+	{packages: "internal/verdict", never: pebbleAndRaft + " " + buckets + " net os sync log/slog"},
 	{packages: "internal/epochs", never: pebbleAndRaft + " " + buckets + " net os time sync log/slog"},
 	{
 		packages: "internal/records", // for commands and for services: files, flags and terminals are the caller's
