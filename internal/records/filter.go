@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,7 +16,18 @@ type Filter struct {
 	Headers    []HeaderFilter
 	// The key that a record must have; nil matches every record, and an empty ExactKey does not match a null key.
 	ExactKey []byte
-	Window   Window
+	// The headers that a record must have, each with exactly this value. An empty value does not match a null one.
+	ExactHeaders []kgo.RecordHeader
+	Window       Window
+}
+
+// ParseExactHeader reads NAME=VALUE.
+func ParseExactHeader(text string) (kgo.RecordHeader, error) {
+	name, value, found := strings.Cut(text, "=")
+	if name == "" || !found {
+		return kgo.RecordHeader{}, fmt.Errorf("%q is not NAME=VALUE", text)
+	}
+	return kgo.RecordHeader{Key: name, Value: []byte(value)}, nil
 }
 
 // HeaderFilter selects records that have a header with the given Key and a value that matches Value.
@@ -54,6 +66,13 @@ func (f *Filter) Matches(record *kgo.Record) bool {
 	}
 	for _, wanted := range f.Headers {
 		if !wanted.among(record.Headers) {
+			return false
+		}
+	}
+	for _, wanted := range f.ExactHeaders {
+		if !slices.ContainsFunc(record.Headers, func(h kgo.RecordHeader) bool {
+			return h.Key == wanted.Key && h.Value != nil && bytes.Equal(h.Value, wanted.Value)
+		}) {
 			return false
 		}
 	}

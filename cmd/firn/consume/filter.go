@@ -17,7 +17,7 @@ type FilterFlags struct {
 	window                   cli.WindowFlags
 	key                      *pflag.Flag // the flag itself, to distinguish an empty --key from none
 	keyPattern, valuePattern string
-	headers                  []string
+	headers, exactHeaders    []string
 }
 
 // Add defines the flags.
@@ -25,6 +25,8 @@ func (f *FilterFlags) Add(flags *pflag.FlagSet) {
 	f.window.Add(flags)
 	flags.String("key", "", "select only records with exactly this key")
 	f.key = flags.Lookup("key")
+	flags.StringArrayVar(&f.exactHeaders, "header", nil,
+		"select only records with exactly this header, as `NAME=VALUE` (repeatable: all must match)")
 	flags.StringVar(&f.keyPattern, "filter-key", "", "select only records whose key matches a regular expression")
 	flags.StringVar(&f.valuePattern, "filter-value", "", "select only records whose value matches a regular expression")
 	flags.StringArrayVar(&f.headers, "filter-header", nil,
@@ -39,6 +41,13 @@ func (f *FilterFlags) Filter(now time.Time, stderr io.Writer) (records.Filter, e
 	}
 	if f.key != nil && f.key.Changed {
 		filter.ExactKey = []byte(f.key.Value.String())
+	}
+	for _, text := range f.exactHeaders {
+		header, err := records.ParseExactHeader(text)
+		if err != nil {
+			return filter, fmt.Errorf("--header: %w; --filter-header NAME selects any value", err)
+		}
+		filter.ExactHeaders = append(filter.ExactHeaders, header)
 	}
 	filter.Window, err = f.window.Window(now, stderr)
 	return filter, err

@@ -43,7 +43,7 @@ func (c *Request) checkShare(given func(flag string) bool) error {
 		{"print-control-records", "transaction markers are not delivered"},
 		{"rack", "only leaders serve share groups"},
 		{"from-bucket", "only leaders serve share groups"},
-		{"filter-key", loses}, {"filter-value", loses}, {"filter-header", loses},
+		{"filter-key", loses}, {"filter-value", loses}, {"filter-header", loses}, {"header", loses},
 		{"key", loses}, {"since", loses}, {"until", loses}, {"max-lateness", loses},
 	} {
 		if given(other.name) {

@@ -103,6 +103,11 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	}, slices.Sorted(slices.Values(headers))...) {
 		fmt.Fprintf(digest, "%x\n", line)
 	}
+	// Newer flags count only if they are given, so that replays begun by earlier releases keep their names.
+	exact, _ := flags.GetStringArray("header")
+	for _, header := range slices.Sorted(slices.Values(exact)) {
+		fmt.Fprintf(digest, "header %x\n", header)
+	}
 	return fmt.Sprintf("replay-%x", digest.Sum(nil)[:16])
 }
 
