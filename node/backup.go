@@ -27,11 +27,11 @@ func newBackup(b *base.Base, h *history, p *partitions) *backup.Service {
 		Controller: metastore.ControllerView{Store: b.Meta}, Replicas: backupReplicas{p.replicas},
 		Coordinators: p.coordinators, Gate: h.points, Heavy: b.Heavy, Layers: b.Layers,
 		Interval: func(img *image.Image) time.Duration {
-			tier := &b.Live().Tier
-			if tier.BackupInterval == 0 || !tier.Enabled || b.Restoring || !h.proof.Shared(img) {
+			interval, _ := backupInterval(b, img)
+			if interval == 0 || !b.Live().Tier.Enabled || b.Restoring || !h.proof.Shared(img) {
 				return 0
 			}
-			return tier.BackupInterval
+			return interval
 		},
 		Checkpointed: h.checkpoints.AwaitAll, Owns: h.guard.Check, MayWrite: h.guard.Allow,
 		Wake: func(tp kafka.TopicPartition) {
@@ -40,6 +40,18 @@ func newBackup(b *base.Base, h *history, p *partitions) *backup.Service {
 		},
 		Grace: b.Config.Tier.Grace, NewID: kafka.NewUUID, Now: b.Now,
 	})
+}
+
+// backupInterval returns the value of firn.backup.interval.ms that the cluster uses, and whether a setting gives it.
+func backupInterval(b *base.Base, img *image.Image) (interval time.Duration, explicit bool) {
+	layers := b.Layers(img)
+	value, explicit := layers.Lookup(settings.BackupIntervalMs)
+	// A program that embeds firn may have changed the field instead of the setting.
+	if own := b.Live().Tier.BackupInterval; layers.Agreed[settings.BackupIntervalMs] == "" && (explicit || own > 0) {
+		return own, true
+	}
+	intervalMs, _ := settings.ParseLong(value) // the setting has already been validated
+	return time.Duration(intervalMs) * time.Millisecond, explicit
 }
 
 // waitingBytes estimates how much a busy broker writes to disk while an upload waits for the next restore point.
@@ -88,10 +100,9 @@ func (r backupReplicas) Replica(id kafka.TopicIDPartition) (backup.Replica, erro
 func backupSetup(b *base.Base) func(*image.Image) health.BackupSetup {
 	_, hasStore := b.Config.Settings.Lookup("firn.object.store")
 	return func(img *image.Image) health.BackupSetup {
-		value, isSet := b.Layers(img).Lookup(settings.BackupIntervalMs)
-		intervalMs, _ := settings.ParseLong(value) // the setting has already been validated
+		interval, isSet := backupInterval(b, img)
 		return health.BackupSetup{
-			HasStore: hasStore, Wanted: intervalMs > 0, Undecided: hasStore && !isSet && mindsOccupants(&b.Config),
+			HasStore: hasStore, Wanted: interval > 0, Undecided: hasStore && !isSet && mindsOccupants(&b.Config),
 		}
 	}
 }

@@ -74,6 +74,21 @@ func TestBackupFromALostSettingsFileIsReportedAsDiscontinued(t *testing.T) {
 	})
 }
 
+func TestBackupRunsIfOnlyABrokerSetsIt(t *testing.T) {
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1}, 2, 3)
+		c.Member(3).Settings = []string{intervalSetting + "=5000"} // the other nodes have 0
+		c.Begin(1, 2, 3)
+		create(c, "t", 2)
+		write(c, c.Client(), "t", 0, "a")
+		write(c, c.Client(), "t", 1, "b")
+		c.Sleep(aPoint)
+		loseAllDisks(c)
+		c.Member(1).Settings = nil // a restore needs both roles
+		expectExact(c, c.Restore(1, firn.RestoreOptions{}))
+	})
+}
+
 // besideAnotherCluster leaves a lost cluster's records in the bucket. The node that creates the next cluster then
 // remembers that for as long as they are there.
 func besideAnotherCluster(c *testbed.Cluster) {

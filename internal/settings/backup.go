@@ -13,3 +13,25 @@ func backupIntervalMs(value string) error {
 	}
 	return nil
 }
+
+// backsUpSooner reports whether backup interval a is safer than b. Any interval is safer than 0.
+func backsUpSooner(a, b string) bool {
+	x, _ := ParseLong(a)
+	y, _ := ParseLong(b)
+	return x > 0 && (y == 0 || x < y)
+}
+
+// backupCandidates returns the values from which the cluster's BackupIntervalMs is chosen: those that nodes of any role
+// set explicitly, or only 0 if that is a node's dynamic value.
+func (c Cluster) backupCandidates() (values []string) {
+	for _, n := range c.Nodes {
+		dynamic := BrokerLayers{Dynamic: n.Dynamic, DynamicDefault: c.DynamicDefault}
+		if value, explicit := canonicalValue(dynamic, BackupIntervalMs); explicit && value == "0" {
+			return []string{value}
+		}
+		if value, explicit := canonicalValue(c.layersOf(n), BackupIntervalMs); explicit {
+			values = append(values, value)
+		}
+	}
+	return values
+}

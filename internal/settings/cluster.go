@@ -46,7 +46,7 @@ func agreed() map[string]func(a, b string) bool {
 		"auto.create.topics.enable": off, "delete.topic.enable": off, "firn.remote.storage.default": on,
 		"offsets.topic.num.partitions": higher, "offsets.topic.replication.factor": higher,
 		"transaction.state.log.num.partitions": higher, "transaction.state.log.replication.factor": higher,
-		"transaction.state.log.min.isr": higher,
+		"transaction.state.log.min.isr": higher, BackupIntervalMs: backsUpSooner,
 	}
 }
 
@@ -56,7 +56,7 @@ func readByController(name string) bool {
 	switch name {
 	case "broker.session.timeout.ms", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
 		"remote.log.storage.system.enable", "firn.tier.gc.grace.ms", "firn.tier.reservation.ms",
-		"firn.tier.checkpoint.interval.ms", BackupIntervalMs:
+		"firn.tier.checkpoint.interval.ms":
 		return true
 	}
 	return strings.HasPrefix(name, "firn.rebalance")
@@ -68,7 +68,7 @@ func readByBrokers(name string) bool {
 	switch name {
 	case "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found", "producer.id.expiration.ms",
 		"replica.lag.time.max.ms", "replica.selector.class", "firn.record.validation", "firn.tier.roll.ms",
-		"firn.timestamp.lookup", ExportWarehouse, ExportCatalog, BackupIntervalMs:
+		"firn.timestamp.lookup", ExportWarehouse, ExportCatalog:
 		return true
 	}
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
@@ -132,6 +132,9 @@ func canonicalValue(layers BrokerLayers, name string) (value string, explicit bo
 // the brokers' values always count: Kafka ignores those settings on a controller, and its sample controller file sets
 // them to 1.
 func (c Cluster) candidates(name string) []string {
+	if name == BackupIntervalMs {
+		return c.backupCandidates()
+	}
 	values, set := map[bool][]string{}, map[bool]bool{}
 	for _, n := range c.Nodes {
 		if n.Static != nil {
@@ -170,7 +173,8 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 	for name, safer := range rules {
 		mine, _ := canonicalValue(own, name)
 		values := c.candidates(name)
-		if incomplete || len(values) == 0 {
+		// All nodes must take part in a backup, so none may prefer its own interval.
+		if incomplete && name != BackupIntervalMs || len(values) == 0 {
 			values = append(values, mine)
 		}
 		if value := safest(values, safer); value != mine {
