@@ -109,7 +109,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 		Logger: b.Logger, NodeID: b.Config.NodeID, Gatherer: deps.Registry, Metadata: b.Meta,
 		Ready: node.Ready, Profiles: b.Config.PProf, Hosts: httpHosts(b.Config), Sites: b.Config.HTTPHosts,
 		Access: httpAccess(b), Console: console.New(deps.Console), InSync: inSync,
-		Routes: slices.Concat(apiRoutes(b, h, p, deps), erasureRoutes(b, p, f.tables), messageRoutes(b, p, deps.Network),
+		Routes: slices.Concat(apiRoutes(b, h, p, deps), erasureRoutes(b, p, f.tables), messageRoutes(b, h, p, deps.Network),
 			linkRoutes(b, p, f.linkCheck)),
 		Kafka: api.NewOnBehalf(handlers, p.questions),
 	})

@@ -13,9 +13,10 @@ import (
 )
 
 // messageRoutes returns the routes of the JSON API that read and write records, and show their schemas.
-func messageRoutes(b *base.Base, p *partitions, via network.Network) []call.Route {
+func messageRoutes(b *base.Base, h *history, p *partitions, via network.Network) []call.Route {
 	options := messages.Options{
 		Image: b.Meta.Image, Heavy: b.Heavy, BytesPerSecond: b.Config.Messages.BytesPerSecond, Withheld: httpSkipsLogins(b),
+		Manifests: h.tier.Manifests(),
 	}
 	if source := namedRegistry(b, via); source != nil {
 		options.Registry = schema.New(source)

@@ -16,13 +16,15 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
 )
 
 // Options configure the routes.
 type Options struct {
-	Image    func() *image.Image
-	Heavy    *heavy.Budget
-	Registry *schema.Registry // an external schema registry, or nil
+	Image     func() *image.Image
+	Heavy     *heavy.Budget
+	Manifests *manifest.Manifests
+	Registry  *schema.Registry // an external schema registry, or nil
 	// OwnRegistry returns the built-in schema registry for a topic (nil if there is none), and a function that reports
 	// whether the caller may read a subject. It is used if Registry is nil, and for attached topics that come with their
 	// source's schemas. The field may be nil.
@@ -61,6 +63,12 @@ func Routes(options Options) []call.Route {
 			Needs: "Read on the topic",
 			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`. " +
 				"It has no size or time limit. On a failure the connection is aborted.",
+		},
+		{
+			Pattern: "GET " + topic + "/histogram", Handler: s.histogram,
+			Needs: "Read on the topic",
+			Description: "Counts all matches of a search by timestamp, and streams lines of [HistogramUpdate]. If the only " +
+				"filter is a time window, more than 100,000 offsets are estimated instead.",
 		},
 		{
 			Pattern: "GET " + topic + "/{partition}/{offset}", Handler: call.JSON(s.message),

@@ -63,8 +63,8 @@ func (s *service) search(w http.ResponseWriter, r *http.Request, c *call.Caller)
 	return nil
 }
 
-func (a *results) checkBudget() error {
-	if a.search.Progress().Bytes > maxCallBytes || time.Since(a.began) > maxCallTime {
+func (r *reading) checkBudget() error {
+	if r.search.Progress().Bytes > maxCallBytes || time.Since(r.began) > maxCallTime {
 		return errBudget
 	}
 	return nil

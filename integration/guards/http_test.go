@@ -97,6 +97,7 @@ func httpRows(o objects) []routeRow {
 		{pattern: "POST /api/v1/messages/{topic}", bodies: one(`{"key":"k","headers":[`+many(`{"key":"h@"}`)+`]}`, `{"key":"k","value":`+long+`}`)},
 		{pattern: "GET /api/v1/messages/{topic}", query: filter, repeat: "partition=0", allocates: 24},
 		{pattern: "GET /api/v1/messages/{topic}/download", query: filter, repeat: "partition=0", allocates: 32, returns: 6},
+		{pattern: "GET /api/v1/messages/{topic}/histogram", query: filter, repeat: "partition=0", allocates: 24},
 		{pattern: "GET /api/v1/messages/{topic}/{partition}/{offset}", allocates: 8, returns: 1},
 		{pattern: "GET /api/v1/messages/{topic}/{partition}/{offset}/{field}", returns: 1},
 		{pattern: "POST /api/v1/messages/{topic}/replay", query: filter, repeat: "header=h", bodies: one(`{"to":"copy"}`, `{"to":"copy","range":`+long+`}`), allocates: 32},

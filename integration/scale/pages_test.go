@@ -60,6 +60,7 @@ var pages = map[string]page{
 	"/api/v1/history/{topic}":                           {bytes: 12 << 20}, // the top levels of 128 manifests
 	"/api/v1/links/{name}":                              {status: 404},
 	"/api/v1/messages/{topic}":                          {query: "partition=0&start=offset&offset={offset}"},
+	"/api/v1/messages/{topic}/histogram":                {query: "partition=0&start=offset&offset={offset}"},
 	"/api/v1/messages/{topic}/download":                 {query: "partition=0&start=offset&offset={offset}"},
 	"/api/v1/pack/{topic}/estimate":                     {topic: "narrow", bytes: 45 << 20}, // 32 samples of 1 MiB
 	"/api/v1/restore":                                   {query: "quick=true"},

@@ -111,8 +111,9 @@ var imports = []importRow{
 	{packages: "admin/search", may: "broker/record metastore/image metastore/command", never: pebbleAndRaft + " net os"},
 	{
 		packages: "admin/messages",
-		may:      "admin/call admin/view broker/auth/acl broker/record admin/search metastore/image",
-		never:    pebbleAndRaft + " os",
+		may: "admin/call admin/view broker/auth/acl broker/record admin/search metastore/image " +
+			"metastore/command tiering/manifest",
+		never: pebbleAndRaft + " os",
 	},
 	{packages: "admin/call", may: "admin/view broker/auth/acl broker/auth/audit metastore/image", never: "os"},
 	{

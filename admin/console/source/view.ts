@@ -313,6 +313,18 @@ export type HealthFinding = {
   topics: string[];
   groups: string[];
 };
+
+export type HistogramUpdate = {
+  start: number;
+  step_ms: number;
+  counts: number[];
+  untimed: number;
+  estimated: boolean;
+  progress: SearchProgress;
+  notes?: string[];
+  end?: string;
+  error?: string;
+};
 export const PathHistory = "/api/v1/history";
 
 export type History = {
