@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -193,8 +194,18 @@ func (s *Store) addressOf(node kafka.BrokerID) string {
 	return ""
 }
 
+// replicationAddress returns the address to which a node's raft messages are sent. It returns "" for a node that does
+// not vote and is not meant to, which opens the connections itself. The settings may still list such a node after it
+// was removed from the voters and has lost its controller listener.
+func (s *Store) replicationAddress(node kafka.BrokerID, votes bool) string {
+	if !votes && !slices.Contains(voterIDs(s.voters()), node) {
+		return ""
+	}
+	return s.addressOf(node)
+}
+
 // addressOfDirectory returns the network address of the raft server with the given metadata directory id, or "" if it
-// is unknown.
+// is unknown or the server must open the connections itself.
 func (s *Store) addressOfDirectory(directory kafka.UUID) string {
 	running := s.raft.Load()
 	if running == nil || s.options.Cluster == nil {
@@ -202,7 +213,7 @@ func (s *Store) addressOfDirectory(directory kafka.UUID) string {
 	}
 	for _, server := range running.GetConfiguration().Configuration().Servers {
 		if server.Address == peer.DirectoryAddress(directory) {
-			return s.addressOf(nodeOf(server.ID))
+			return s.replicationAddress(nodeOf(server.ID), server.Suffrage == raft.Voter)
 		}
 	}
 	return ""

@@ -94,7 +94,7 @@ func (m *members) report(from peer.Identity, message reportMessage) reportRespon
 	m.reports[from.Directory] = next
 	m.mu.Unlock()
 	retry.Wake(m.reported)
-	said := reportResponse{elapsedMs: m.store.ElapsedMs(), unreachable: m.store.addressOf(from.Node) == ""}
+	said := reportResponse{elapsedMs: m.store.ElapsedMs(), unreachable: m.store.replicationAddress(from.Node, false) == ""}
 	if from.Node == m.store.options.NodeID {
 		said.rejection = fmt.Sprintf("node %d is the leader: two nodes have the same node.id", from.Node)
 	} else if !m.follows(from.Directory) {

@@ -94,7 +94,7 @@ func (r *reporter) unheard(running *raft.Raft) string {
 		return fmt.Sprintf("node %d is a voter, but has no controller listener: add controller to its process.roles and "+
 			"the listener to its listeners, or run `firn cluster remove-voter %d`", id, id)
 	}
-	if address := r.store.addressOf(id); address != "" {
+	if address := r.store.replicationAddress(id, false); address != "" {
 		at = " at " + address
 	}
 	return fmt.Sprintf("the leader responds, but its log does not arrive: either the network delays it, or another "+

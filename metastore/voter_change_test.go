@@ -24,6 +24,21 @@ func (c *cluster) removeVoter(id kafka.BrokerID) {
 	}
 }
 
+// The leader's settings still list the removed voter, as after the restore of a cluster with dedicated controllers.
+func TestARemovedVoterRestartsWithoutItsListener(t *testing.T) {
+	inCluster(t, 2, func(t *testing.T, c *cluster) {
+		c.settledVoters(2)
+		c.removeVoter(2)
+		c.voting(1)
+		c.stop(2)
+		c.create(1, "after")
+		c.voters = voterList(1)
+		c.start(2)
+		c.ready()
+		c.same("after", "before")
+	})
+}
+
 func TestAVoterElectsANodeWhosePromotionItHasMissed(t *testing.T) {
 	for _, history := range []string{"known as an observer", "unknown"} {
 		t.Run(history, func(t *testing.T) {
