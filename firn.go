@@ -54,6 +54,8 @@ type (
 	// RestoreLimit is a broker setting, such as a retention limit, whose value on the restored node may delete records
 	// that the old cluster would have kept.
 	RestoreLimit = restore.RestoreLimit
+	// RestorePaused lists the managed tables and links that the restored cluster does not continue by itself.
+	RestorePaused = restore.RestorePaused
 	// RestoredBackup describes the data that a restore recovers from the continuous backup.
 	RestoredBackup = restore.RestoredBackup
 	// InexactPartition is a partition that cannot be restored exactly as it was at the restore point.

@@ -24,8 +24,8 @@ import (
 // TestARunningNodeFollowsEachSettingThatMayChange: a setting that DescribeConfigs shows as one that can be changed, and
 // that acts, must be followed, by the topics or by a part of the node.
 func TestARunningNodeFollowsEachSettingThatMayChange(t *testing.T) {
-	// These two are read from the metadata at each decision, and are in no configuration.
-	inherited := map[string]bool{settings.CordonedBrokers: true, settings.ReassignNote: true}
+	// These are read from the metadata at each decision, and are in no configuration.
+	inherited := map[string]bool{settings.CordonedBrokers: true, settings.ReassignNote: true, settings.ExportPaused: true}
 	for _, setting := range settings.Topic() {
 		for _, synonym := range setting.Synonyms {
 			inherited[synonym] = true

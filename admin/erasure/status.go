@@ -37,8 +37,8 @@ func show(s erase.Status, sees func(topic string) bool) view.Erasure {
 	return shown
 }
 
-// describe returns the erasures that wanted selects, newest first. If an erasure waits for a failing table export, the
-// result includes the reason for that failure.
+// describe returns the erasures that wanted selects, newest first. If an erasure waits for a failing or paused table,
+// the result includes the reason.
 func (a *API) describe(ctx context.Context, sees func(string) bool, wanted func(*image.Erasure) bool) []view.Erasure {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
@@ -49,8 +49,10 @@ func (a *API) describe(ctx context.Context, sees func(string) bool, wanted func(
 		}
 		shown := show(erase.Describe(img, e), sees)
 		if topic, found := img.TopicByID(e.TopicID); found && e.AwaitsTable(settings.ExportOf(topic.Configs).Table) {
-			if table, _ := tables.Describe(ctx, a.Brokers, img, topic); table.State == tables.Failing {
-				shown.Waiting, shown.Blocked = append(shown.Waiting, "table "+table.Table+" is failing: "+table.Reason), true
+			table, _ := tables.Describe(ctx, a.Brokers, img, topic)
+			if table.State == tables.Failing || table.State == tables.Paused {
+				shown.Waiting = append(shown.Waiting, "table "+table.Table+" is "+table.State+": "+table.Reason)
+				shown.Blocked = true
 			}
 		}
 		list = append(list, shown)

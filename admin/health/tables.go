@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 const (
@@ -54,7 +55,27 @@ func (j *judge) tablesWith(has func(Table) bool) (s *subject, the string) {
 	return s, "The {table|tables} of " + s.topics.text("topic")
 }
 
+// pausedTables reports firn.export.paused. Without a table it is a notice, because only future tables are affected.
+func (j *judge) pausedTables() {
+	if !settings.ExportsPaused(j.Image.BrokerConfig("")) {
+		return
+	}
+	s := &subject{}
+	for topic := range j.Image.TopicInfos() {
+		if settings.ExportOf(topic.Configs).Table != "" {
+			j.addTopic(s, topic.Name, "")
+		}
+	}
+	severity, what := view.Warning, "The {table|tables} of "+s.topics.text("topic")+" {gets|get} no updates or erasures"
+	if s.count == 0 {
+		s.count, severity, what = 1, view.Notice, "Managed tables are paused"
+	}
+	j.find("tables_paused", severity, s, what+", because `"+settings.ExportPaused+"` is set, as after a drill.",
+		"If no other cluster writes to the same tables, resume them with `"+settings.ResumeExports+"`.")
+}
+
 func (j *judge) tables() {
+	j.pausedTables()
 	describe := func(s *subject) string { return "`firn topic describe " + s.topics.first("TOPIC") + "`" }
 	s, the := j.tablesWith(Table.failing)
 	j.find("tables_failing", view.Warning, s, the+" cannot be updated"+because(s.example.Reason)+".",

@@ -43,7 +43,7 @@ func (a *API) tableOf(ctx context.Context, c *call.Caller, topic *image.Topic) *
 		shown.Notice = "the table inherits SSE-C from firn.object.store, so query engines cannot read it without the " +
 			"key to all topics: set " + settings.ExportWarehouse + " to another location, without sse=c"
 	}
-	if s.State == tables.Unknown {
+	if s.State == tables.Unknown || s.State == tables.Paused {
 		shown.LagMs = -1
 	}
 	return shown

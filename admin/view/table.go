@@ -7,10 +7,10 @@ type TopicTable struct {
 	Location string `json:"location"` // where the table's files are stored; empty until an export has reported it
 	Broker   int32  `json:"broker"`   // the exporting broker, which leads partition 0; -1 if there is none
 	// `starting` until the first export has ended; `current`; `incomplete` if there are more misfits than
-	// `firn.export.max.misfits`; `waiting` if the export has reached hidden records; `failing`; or `unknown` if the broker
-	// did not respond.
+	// `firn.export.max.misfits`; `waiting` if the export has reached hidden records; `failing`; `paused` if
+	// `firn.export.paused` is set; or `unknown` if the broker did not respond.
 	State  string `json:"state"`
-	Reason string `json:"reason,omitempty"` // why it is incomplete, waiting, failing or unknown
+	Reason string `json:"reason,omitempty"` // why it is incomplete, waiting, failing, paused or unknown
 	// Time since the table last contained all committed records, capped at the time since the broker took over the export;
 	// -1 if unknown.
 	LagMs       int64 `json:"lag_ms"`

@@ -16,8 +16,14 @@ func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
 	return kafka.NoBroker
 }
 
+// ArePaused reports whether the cluster must not write to any table.
+func ArePaused(img *image.Image) bool { return settings.ExportsPaused(img.BrokerConfig("")) }
+
 // assigned returns the tables that a broker exports.
 func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
+	if ArePaused(img) {
+		return nil
+	}
 	for topic := range img.TopicInfos() {
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
 			table := Table{Topic: topic.Name, TopicID: topic.ID, Export: export, Source: topic.Source}
@@ -36,11 +42,12 @@ func hasTable(topic image.TopicInfo, found bool) bool {
 	return found && settings.ExportOf(topic.Configs).Table != ""
 }
 
-// mayAssign reports whether a metadata change may have added or modified a table, or moved a table to another broker.
+// mayAssign reports whether a metadata change may have added or modified a table, moved one to another broker, or
+// changed the cluster-wide settings, which can resume all tables.
 func mayAssign(img *image.Image, delta image.Delta) bool {
 	return delta.Reset || delta.AttachmentsChanged ||
 		slices.ContainsFunc(delta.ConfigsChanged, func(r image.ConfigResource) bool {
-			return r.Topic && hasTable(img.TopicInfo(r.Name))
+			return r == image.ConfigResource{} || r.Topic && hasTable(img.TopicInfo(r.Name))
 		}) ||
 		slices.ContainsFunc(delta.PartitionsChanged, func(tp kafka.TopicIDPartition) bool {
 			return tp.Partition == 0 && hasTable(img.TopicInfoByID(tp.ID))

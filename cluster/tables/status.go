@@ -19,8 +19,13 @@ const (
 	Incomplete = "incomplete"
 	Waiting    = "waiting"
 	Failing    = "failing"
+	Paused     = "paused"
 	Unknown    = "unknown"
 )
+
+// pausedReason is the Status.Reason of a paused table.
+const pausedReason = settings.ExportPaused + " is set, as after a drill; if no other cluster writes to the table, " +
+	"resume with `" + settings.ResumeExports + "`"
 
 // maxReason limits the length of Status.Reason, which may quote a catalog's response.
 const maxReason = 1000
@@ -125,6 +130,10 @@ func (m *Manager) Status(_ context.Context, topic kafka.TopicID) (Status, error)
 // table.
 func Describe(ctx context.Context, brokers rpc.Brokers, img *image.Image, topic *image.Topic) (Status, bool) {
 	status := Status{Topic: topic.Name, Table: settings.ExportOf(topic.Configs).Table, State: Unknown}
+	if status.Table != "" && ArePaused(img) {
+		status.State, status.Reason = Paused, pausedReason
+		return status, true
+	}
 	broker := Exporter(img, topic.ID)
 	if status.Table == "" || broker == kafka.NoBroker {
 		status.Reason = "partition 0 has no leader"

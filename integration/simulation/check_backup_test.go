@@ -57,7 +57,7 @@ func calmRestores(e *episode) {
 		}
 		config, dependencies := e.restoreTarget(b)
 		report, err := firn.Restore(e.ended, config, dependencies,
-			firn.RestoreOptions{Cluster: b.cluster, DryRun: true, Force: true})
+			firn.RestoreOptions{Cluster: b.cluster, DryRun: true})
 		e.must("plan a restore", err)
 		b.point.takeVerdict(e.actor, report)
 		if b.point.inCommit && !kept[b.point.before] && len(kept) < 3 {

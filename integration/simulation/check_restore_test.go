@@ -202,7 +202,7 @@ func (a *actor) restoreTarget(b *backup, extra ...string) (firn.Config, firn.Dep
 // startRestored restores a single node beside the cluster, and starts it.
 func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
 	config, dependencies := a.restoreTarget(b, extra...)
-	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind, Force: true} // the bucket is a copy
+	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind, Force: true, Drill: new(false)} // of a copy
 	if b.point != nil && a.random.IntN(3) == 0 {
 		a.interruptConversion(config, dependencies, options)
 	}

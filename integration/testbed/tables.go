@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,12 +24,15 @@ type Exports struct {
 	Off         bool // the nodes are embedded
 	BucketReads atomic.Int64
 	NotFound    atomic.Bool // loading a table fails as if its catalog had responded with 404
+	// Warehouse, if not nil, holds the tables of nodes that start from now on, instead of their own bucket.
+	Warehouse objectstore.Bucket
 }
 
 func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 	if e.Off {
 		return deps
 	}
+	warehouse := cmp.Or(e.Warehouse, deps.Bucket)
 	deps.Exporter = worker.InProcess(worker.Options{
 		FS: vfs.NewMem(), Runner: export.Runner{Host: host}, IsDead: func(export.Runner) bool { return false },
 		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
@@ -39,7 +43,7 @@ func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 			if strings.HasPrefix(name, "sick/") {
 				return nil, fmt.Errorf("%s is out of order", name)
 			}
-			return &catalog.Handle{Catalog: hidingCatalog{TableIn(deps.Bucket, name), &e.NotFound}}, nil
+			return &catalog.Handle{Catalog: hidingCatalog{TableIn(warehouse, name), &e.NotFound}}, nil
 		},
 		OpenBucket: func(context.Context, string) (objectstore.Bucket, func() error, error) {
 			return countedGetter{deps.Bucket, &e.BucketReads}, func() error { return nil }, nil

@@ -90,4 +90,6 @@ const (
 	ImportMarkerTimes = 11
 	// Managed tables can leave out fields.
 	ExcludedFields = 11
+	// All nodes obey firn.export.paused. A drill sets it at any level, because it restores the buckets of older releases.
+	PausedExports = 11
 )

@@ -27,6 +27,19 @@ const (
 	ExportCatalog   = Prefix + "export.catalog"
 )
 
+// ExportPaused is the dynamic cluster-wide setting that stops all writes to exported tables. ResumeExports is the
+// command that removes it.
+const (
+	ExportPaused  = Prefix + "export.paused"
+	ResumeExports = "firn broker config --delete " + ExportPaused
+)
+
+// ExportsPaused reports whether the dynamic cluster-wide settings pause all exported tables.
+func ExportsPaused(cluster map[string]string) bool {
+	paused, _ := ParseBool(cluster[ExportPaused])
+	return paused
+}
+
 // maxTableName limits the length of a namespace or table name. Each becomes a directory name, which file systems limit
 // to 255 bytes.
 const maxTableName = 255
@@ -84,6 +97,9 @@ func exportRows() []row {
 		{ExportWarehouse, String, "", ReadOnly, nil, Acts,
 			"URL of the location of the tables that firn.export.table names, in the form of firn.object.store. A table is " +
 				"at NAMESPACE/TABLE below it. Empty is lake/ in firn.object.store, or the catalog's choice."},
+		{ExportPaused, Boolean, "false", ClusterWide, nil, Acts,
+			"Whether the cluster writes to no managed table, not even for an erasure. Set by firn restore --drill, at run " +
+				"time and cluster-wide only. Release 0.6 and older ignore it."},
 		{ExportCatalog, String, "", ReadOnly, nil, Acts,
 			"URL of an Iceberg REST catalog for the tables that firn.export.table names, or a file with its properties."},
 	}

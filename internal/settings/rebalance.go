@@ -14,7 +14,9 @@ const (
 )
 
 // OfTheCluster reports whether a setting can be set only as a dynamic cluster-wide value, not per broker or at startup.
-func OfTheCluster(name string) bool { return name == CordonedBrokers || name == ReassignNote }
+func OfTheCluster(name string) bool {
+	return name == CordonedBrokers || name == ReassignNote || name == ExportPaused
+}
 
 // rebalanceRows returns the settings for rebalancing and reassigning partitions.
 func rebalanceRows() []row {

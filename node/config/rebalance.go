@@ -27,4 +27,8 @@ func (r *reader) rejectDynamicOnly() {
 				"the node's configuration", name))
 		}
 	}
+	if paused, _ := settings.ParseBool(r.text(settings.ExportPaused)); paused {
+		r.fail(fmt.Errorf("%[1]s can be set only while the cluster runs: remove it from the node's configuration, and "+
+			"use `firn restore --drill` or `firn broker config -c %[1]s=true`", settings.ExportPaused))
+	}
 }

@@ -105,7 +105,7 @@ func changed() map[string]string {
 		"transaction.remove.expired.transaction.cleanup.interval.ms": "5", "transaction.state.log.min.isr": "5",
 		"transaction.state.log.num.partitions": "5", "transaction.state.log.replication.factor": "5",
 		"connection.failed.authentication.delay.ms": "5", "firn.bootstrap.user.file": "users",
-		settings.ExportWarehouse: "s3://lake", settings.ExportCatalog: "http://catalog",
+		settings.ExportPaused: "true", settings.ExportWarehouse: "s3://lake", settings.ExportCatalog: "http://catalog",
 		"firn.attach.allowed.endpoints": "none",
 		settings.Attach:                 "s3://source", settings.AttachPollMs: "500", settings.LinkConfigDir: "links", settings.LinkPollMs: "500",
 		settings.RefuseOccupied: "true", settings.OtherClusters: "5", settings.BackupIntervalMs: "5000",
@@ -145,7 +145,7 @@ func TestExactlyTheSettingsThatActAct(t *testing.T) {
 		// These alone decide that there is no listener to open, or that other nodes must be reached, and so whether the node
 		// starts.
 		if decides := []string{
-			settings.CordonedBrokers, settings.ReassignNote, // which no configuration may have
+			settings.CordonedBrokers, settings.ReassignNote, settings.ExportPaused, // which no configuration may have
 			"firn.http.security.listener", "firn.http.metrics.auth",
 			"controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 			"listener.security.protocol.map", "process.roles",

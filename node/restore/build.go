@@ -86,6 +86,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.restoreSettings(ctx, b); err != nil {
 		return err
 	}
+	if err := r.pauseExports(ctx, b); err != nil {
+		return fmt.Errorf("pause the managed tables: %w", err)
+	}
 	if err := r.restoreDeleted(ctx, b); err != nil {
 		return err
 	}

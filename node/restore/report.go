@@ -68,6 +68,10 @@ type RestoreReport struct {
 	// Backup describes the data recovered from the continuous backup. It is nil if the cluster had no restore point, or
 	// SkipBackup is set.
 	Backup *RestoredBackup `json:"backup,omitempty"`
+	// Drill is true if the restore is a drill, by request or because it was forced.
+	Drill bool `json:"drill"`
+	// Paused is nil if the restored cluster continues everything that the old one did.
+	Paused *RestorePaused `json:"paused,omitempty"`
 }
 
 // The values of RestoreReport.OffsetsReused.
@@ -152,6 +156,7 @@ func (r *restoration) report() *RestoreReport {
 	r.reportGap(report)
 	r.reportChangelogs(report)
 	report.Backup = r.reportBackup()
+	report.Drill, report.Paused = r.drill, r.reportPaused()
 	report.DryRun, report.GroupsRewound = r.options.DryRun, r.options.RewindGroups
 	report.NotCommitted, report.OffsetsReused = r.notCommitted, r.reuse
 	report.AddedToNode, report.OtherNodes = r.addsTopics(), !r.addsTopics() && !r.files.Config.Alone()

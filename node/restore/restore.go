@@ -50,8 +50,12 @@ type RestoreOptions struct {
 	// for a gap that scales with the partition's write rate and is at least a million. Offsets are reused if the lost
 	// cluster wrote more records than the gap after it last recorded its progress in the bucket.
 	OffsetGap int64
-	// Force skips the check that the old cluster's brokers are no longer running.
+	// Force restores even if the old cluster's brokers are still running.
 	Force bool
+	// Drill, if true, keeps the restored cluster from writing outside its object store: managed tables and their erasures
+	// are paused until the setting firn.export.paused is deleted. The store is still taken over, so it must be a copy.
+	// If Drill is nil, a restore with Force is a drill if the old cluster responds or has recorded no addresses to ask.
+	Drill *bool
 }
 
 // ParseClusterID parses a cluster id, either in hexadecimal as in object keys, or in Kafka's base64 form.
@@ -90,6 +94,9 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err := r.checkStopped(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.decideDrill(ctx); err != nil {
+		return nil, err
+	}
 	if options.DryRun {
 		r.fitPlan(nil)
 		err = r.plan.CheckObjects(ctx, r.bucket, options.Progress)
@@ -125,6 +132,9 @@ type restoration struct {
 	// interrupted is the id of the cluster that an unfinished restore into other directories was creating. This restore
 	// replaces that cluster's claim on the old cluster's objects.
 	interrupted kafka.UUID
+	// drill is true if managed tables are paused. ownTables then lists those that an existing node already had.
+	drill     bool
+	ownTables []string
 	// firstClaim is true once this restore has claimed a cluster that had no successor.
 	firstClaim   bool
 	reuse        string // why offsets are reused; "" if they are not

@@ -36,6 +36,8 @@ const (
 	maxVersionsBytes = 64 << 10
 )
 
+var errStillRunning = errors.New("still running")
+
 // checkStopped rejects a restore that would take the bucket from a running cluster.
 func (r *restoration) checkStopped(ctx context.Context) error {
 	if r.options.DryRun || r.options.Force {
@@ -46,8 +48,8 @@ func (r *restoration) checkStopped(ctx context.Context) error {
 		return err
 	}
 	return askClusters(ctx, &r.files, "if this store is the one that it uses, a restore would stop its uploads: stop "+
-		"it first, or rehearse with --dry-run or `firn serve --attach`; if this store is a copy, add --force, which "+
-		"changes only the copy", roots...)
+		"it first, or rehearse with --dry-run or `firn serve --attach`; if this store is a copy, add --force and "+
+		"--drill, which change only the copy", roots...)
 }
 
 // askClusters probes the broker addresses in the given checkpoints. If one of those brokers is still running, it
@@ -118,7 +120,8 @@ func askBroker(ctx context.Context, files *base.Options, cluster kafka.UUID, add
 	}
 	switch running, err := isBrokerOf(conn, cluster, address.Broker); {
 	case running:
-		return fmt.Errorf("cluster %s is still running: broker %d responds at %s", cluster.Hex(), address.Broker, hostPort)
+		return fmt.Errorf("cluster %s is %w: broker %d responds at %s", cluster.Hex(), errStillRunning, address.Broker,
+			hostPort)
 	case err != nil && !errors.Is(ctx.Err(), context.Canceled):
 		files.Logger.Warn("failed to identify the process at an address of the old cluster, which may still be running",
 			"broker", address.Broker, "address", hostPort, "err", err)

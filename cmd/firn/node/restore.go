@@ -36,6 +36,7 @@ type restoreFlags struct {
 	reuse    bool
 	gap      int64
 	force    bool
+	drill    bool
 	skip     bool
 }
 
@@ -81,7 +82,9 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&flags.skip, "skip-backup", false,
 		"restore only remote segments and the last checkpoint, which is quicker and loses up to an hour")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
-		"restore although the old cluster is running, as from a copy of its bucket")
+		"restore although the old cluster is running, as from a copy of its bucket; then implies --drill")
+	cmd.Flags().BoolVar(&flags.drill, "drill", false,
+		"pause managed tables, so that a cluster restored from a copy of the bucket writes only to that copy")
 	cmd.Flags().BoolVar(&flags.reuse, "reuse-offsets", false,
 		"give new records the offsets of lost ones; a reader that has stored such an offset skips records")
 	cmd.Flags().Int64Var(&flags.gap, "offset-gap", 0,
@@ -151,6 +154,9 @@ func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOption
 		Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged, ReuseOffsets: f.reuse, Force: f.force,
 		SkipBackup: f.skip,
 		OffsetGap:  f.gap,
+	}
+	if cmd.Flags().Changed("drill") {
+		options.Drill = &f.drill
 	}
 	if err := f.checkGap(cmd.Flags().Changed("offset-gap")); err != nil {
 		return firn.Config{}, options, cli.UsageError(cmd, err)

@@ -69,6 +69,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	r.writeGapWarning(w)
 	r.writeChangelogsAhead(w)
 	r.writeLimits(w)
+	r.writePaused(w)
 	r.writeNextSteps(w)
 	r.writeLastWarning(w)
 	return nil

@@ -50,7 +50,7 @@ storage:
 restore:
   # Stops all pods, and runs `firn restore` in a Job with the volume and the settings of the first pod.
   enabled: false
-  # The flags of that command. Remove --dry-run once you have read the report.
+  # The flags of that command. Remove --dry-run once you have read the report. Add --drill for a copy of the bucket.
   args: [--dry-run]
 
 resources:

@@ -7,6 +7,7 @@ const tones: Record<string, Tone> = {
   current: "good",
   incomplete: "warning",
   waiting: "warning",
+  paused: "warning",
   unknown: "warning",
   failing: "bad",
 };

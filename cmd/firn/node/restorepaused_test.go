@@ -1,0 +1,29 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/firnlog/firn"
+)
+
+func TestARestoreReportsWhatIsPaused(t *testing.T) {
+	var out strings.Builder
+	(&restoreResult{}).writePaused(&out)
+	(&restoreResult{Paused: &firn.RestorePaused{Links: []string{"east"}}}).writePaused(&out)
+	(&restoreResult{Drill: true, Paused: &firn.RestorePaused{
+		Exports: true, Tables: []string{"web.a", "web.b"}, OlderReleasesExport: true,
+	}}).writePaused(&out)
+	want := "\nPaused links: east. `firn link resume NAME` resumes one.\n" + `
+This is a drill: the restored cluster writes to nothing outside its object store.
+Paused tables, with their erasures: web.a, web.b.
+Resume them only if this cluster replaces the old one, or has its own warehouse and catalog:
+  firn broker config --delete firn.export.paused
+
+WARNING: Release 0.6 and older ignore this pause, and the cluster's feature level admits them. Run no such
+release on any node of the restored cluster.
+`
+	if out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
+	}
+}

@@ -1,0 +1,95 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/tiering/checkpoint"
+)
+
+// RestorePaused lists what the restored cluster does not continue until the operator resumes it.
+type RestorePaused struct {
+	// Exports is true if the cluster writes to no managed table, not even for an erasure. That is so after a drill, or if
+	// the old cluster had set firn.export.paused. Tables then lists the tables that topics name.
+	Exports bool     `json:"exports"`
+	Tables  []string `json:"tables"`
+	// OlderReleasesExport is true if Exports is, and the feature level admits releases that ignore the pause.
+	OlderReleasesExport bool `json:"older_releases_export"`
+	// Links lists the cluster links that are not promoted. Every restore pauses them.
+	Links []string `json:"links"`
+}
+
+// decideDrill sets r.drill. A forced restore is a drill by default, unless the old cluster was asked and did not
+// respond: a needless pause is easy to end, but a running cluster cannot get its tables back.
+func (r *restoration) decideDrill(ctx context.Context) error {
+	if r.options.Drill != nil || !r.options.Force {
+		r.drill = r.options.Drill != nil && *r.options.Drill
+		return nil
+	}
+	roots, err := r.losingRoots(ctx)
+	if err != nil {
+		return err
+	}
+	// An interrupted restore has already claimed the objects, but the old cluster may be running all the same.
+	if len(roots) == 0 {
+		roots = []*checkpoint.Root{&r.plan.Checkpoint}
+	}
+	if r.drill = len(r.plan.Checkpoint.Addresses) == 0; r.drill {
+		return nil
+	}
+	err = askClusters(ctx, &r.files, "", roots...)
+	if r.drill = errors.Is(err, errStillRunning); r.drill {
+		return nil
+	}
+	return err
+}
+
+// pauseExports pauses the managed tables of a drill. They are all that a cluster writes outside its object store: links
+// and attachments only read their sources. It must run before any topic is restored.
+func (r *restoration) pauseExports(ctx context.Context, b *base.Base) error {
+	if !r.drill {
+		return nil
+	}
+	for topic := range b.Meta.Image().TopicInfos() {
+		r.ownTables = append(r.ownTables, settings.ExportOf(topic.Configs).Table)
+	}
+	_, err := b.Meta.Propose(ctx, command.AlterConfigs{
+		Resource: command.ResourceBroker, Ops: []command.ConfigOp{{Name: settings.ExportPaused, Value: new("true")}},
+	})
+	return err
+}
+
+// reportPaused returns nil if nothing is paused.
+func (r *restoration) reportPaused() *RestorePaused {
+	paused := &RestorePaused{Tables: []string{}, Links: []string{}}
+	for _, link := range r.plan.Links {
+		if !link.Promoted {
+			paused.Links = append(paused.Links, link.Name)
+		}
+	}
+	paused.Exports = r.drill || !r.addsTopics() && settings.ExportsPaused(r.plan.Checkpoint.BrokerConfigs)
+	if !paused.Exports {
+		if len(paused.Links) == 0 {
+			return nil
+		}
+		return paused
+	}
+	tables := append([]string{}, r.ownTables...)
+	for i := range r.plan.Topics {
+		tables = append(tables, settings.ExportOf(r.plan.Topics[i].Configs).Table)
+	}
+	for _, a := range r.plan.Attachments {
+		for i := range a.Attached {
+			tables = append(tables, settings.ExportOf(a.Attached[i].Configs).Table)
+		}
+	}
+	slices.Sort(tables)
+	paused.Tables = slices.DeleteFunc(slices.Compact(tables), func(table string) bool { return table == "" })
+	paused.OlderReleasesExport = min(r.levels()) < feature.PausedExports
+	return paused
+}
