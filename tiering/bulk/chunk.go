@@ -21,7 +21,7 @@ type Chunk struct {
 
 	data []byte // the split's raw bytes
 	// head holds the bytes from the preceding checksum chunk boundary to the start of the split, and edge those from the
-	// last such boundary to the end of the split. A split's edge must equal the next split's head; see readSplit.
+	// last such boundary to the end of the split. A split's edge is a copy of the next split's head; see readSplit.
 	head, edge []byte
 }
 

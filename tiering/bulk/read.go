@@ -1,7 +1,6 @@
 package bulk
 
 import (
-	"bytes"
 	"context"
 	"iter"
 
@@ -76,7 +75,7 @@ func (r *Reader) verified(ctx context.Context, ranges []Range, room *room) iter.
 	return func(yield func(*piece, error) bool) {
 		ctx := r.inFlow(ctx)
 		next := map[int32]int64{} // the next offset of each partition
-		var held *piece           // a piece whose last bytes cannot be verified until the next split arrives
+		var held *piece           // a piece whose last bytes arrive with the next split
 		pass := func(p *piece, err error) bool {
 			partition := p.split.Partition
 			p.at = place{partition, max(p.split.From, next[partition]), p.split.Key}
@@ -95,7 +94,7 @@ func (r *Reader) verified(ctx context.Context, ranges []Range, room *room) iter.
 		for p, err := range limit.Ordered(ctx, window, r.pieces(ctx, ranges, room), r.readPiece) {
 			if held != nil {
 				if err == nil {
-					err = r.join(ctx, held, p)
+					err = r.join(held, p)
 				}
 				if !pass(held, err) {
 					return
@@ -135,18 +134,9 @@ func (r *Reader) readPiece(ctx context.Context, p *piece) (*piece, error) {
 	return p, p.err
 }
 
-// join completes the first of two consecutive splits with the verified bytes of the chunk that they share. In a packed
-// object it copies them. Otherwise it compares them, and if they differ, reads and verifies the first split by itself.
-func (r *Reader) join(ctx context.Context, first, second *piece) (err error) {
-	if first.split.borrows() {
-		copy(first.chunk.edge, second.chunk.head)
-		first.chunk, err = r.parse(first.split, first.split.tail, first.chunk.data)
-		return err
-	}
-	if bytes.Equal(first.chunk.edge, second.chunk.head) {
-		return nil
-	}
-	first.split.chained = false
-	_, err = r.readPiece(ctx, first)
+// join completes the first of two consecutive splits with the verified bytes of the chunk that they share.
+func (r *Reader) join(first, second *piece) (err error) {
+	copy(first.chunk.edge, second.chunk.head)
+	first.chunk, err = r.parse(first.split, first.split.tail, first.chunk.data)
 	return err
 }

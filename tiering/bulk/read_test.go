@@ -237,7 +237,7 @@ func TestDamageOnTheWayComesRight(t *testing.T) {
 	}
 }
 
-// A small object takes one request; a large one takes one for its tail and one a split, which overlap by little.
+// A small object takes one request; a large one takes one for its tail and one a split.
 func TestRequests(t *testing.T) {
 	h := newHistory(t, 1, 1)
 	for range 5 {
@@ -262,6 +262,21 @@ func TestRequests(t *testing.T) {
 	if bucket.data != 6 || bucket.tails != 1 || bucket.bytes > size+size/50 {
 		t.Errorf("a large object of %d bytes: %d requests for data, %d for its end, %d bytes", size, bucket.data,
 			bucket.tails, bucket.bytes)
+	}
+}
+
+func TestSplitsOfLargeBatchesDownloadNoByteTwice(t *testing.T) {
+	h := newHistory(t, 1, 1)
+	h.addRandom(0, 20*mib, 2*mib)
+	bucket := &watched{Getter: h.bucket}
+	options := Options{Bucket: bucket, Snapshot: h.snapshot}
+	got, err := collect(t.Context(), NewReader(options), h.snapshot.Ranges())
+	must(t, err)
+	if want := h.want(h.snapshot.Ranges(), options); !slices.Equal(got.records, want) {
+		t.Errorf("%d records instead of %d", len(got.records), len(want))
+	}
+	if stored := h.snapshot.Partitions[0].Items[0].Summary().ObjectBytes; bucket.bytes != stored {
+		t.Errorf("downloaded %d bytes of %d", bucket.bytes, stored)
 	}
 }
 

@@ -118,9 +118,8 @@ func (b *buffer) of(size int64) []byte {
 }
 
 // readSplit reads a split into a buffer, which the chunk aliases. Checksums cover whole object chunks, so the range
-// is rounded outward to chunk boundaries. If the next split is read too, it verifies the chunk that the two share, so
-// it suffices to check that both saw the same overlapping bytes. In a packed object only the next split reads that
-// chunk, and the result has no batches until Reader.join has completed it.
+// is rounded outward to chunk boundaries. If the next split is read too, only that one downloads the chunk that the
+// two share, and the result has no batches until Reader.join has completed it.
 func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chunk, error) {
 	if split.Size == 0 {
 		return &Chunk{Split: split, Next: split.To}, nil
@@ -143,8 +142,8 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 	data, edge := into.of(readEnd-begin), end/tail.ChunkBytes*tail.ChunkBytes
 	for attempt := 1; ; attempt++ {
 		var chunk *Chunk
-		err := r.readRange(ctx, split.Key, tail, begin, data, verified-begin)
-		if own := data[split.Position-begin : end-begin]; err == nil && split.borrows() {
+		err := r.codec.Read(ctx, r.bucket, split.Key, tail, begin, data[:verified-begin])
+		if own := data[split.Position-begin : end-begin]; err == nil && split.chained {
 			chunk = &Chunk{data: own}
 		} else if err == nil {
 			chunk, err = r.parse(split, tail, own)
@@ -157,20 +156,6 @@ func (r *Reader) readSplit(ctx context.Context, split Split, into *buffer) (*Chu
 			return nil, err
 		}
 	}
-}
-
-// readRange fills data from the object at position, and checks the checksums of data[:verified]. For a packed object it
-// fills only data[:verified].
-func (r *Reader) readRange(ctx context.Context, key string, tail *segment.Tail, position int64, data []byte,
-	verified int64,
-) error {
-	if verified == int64(len(data)) || tail.IsPacked() {
-		return r.codec.Read(ctx, r.bucket, key, tail, position, data[:verified])
-	}
-	if _, err := r.bucket.Get(ctx, key, position, data); err != nil {
-		return err
-	}
-	return tail.VerifyChunks(position, data[:verified])
 }
 
 // readWhole reads and parses a split that covers an entire small object, fetching the data and the segment.Tail

@@ -24,8 +24,8 @@ type Split struct {
 	From, To int64
 
 	tail *segment.Tail // the object's indexes; nil if they were not read when the split was planned
-	// chained is true if the next split is also read. The checksum chunk that the two share is then verified through the
-	// next split; see Reader.readSplit.
+	// chained is true if the next split is also read. Only that one then downloads the checksum chunk that the two
+	// share; see Reader.readSplit.
 	chained bool
 	last    bool // the last split to read from this object
 }
@@ -33,12 +33,8 @@ type Split struct {
 // whole reports whether the split covers an entire small object, whose data and segment.Tail are read together.
 func (s *Split) whole() bool { return s.Position == 0 && s.Size == s.Entry.DataBytes && s.tail == nil }
 
-// borrows reports whether the split's last bytes are copied from the next split instead of downloaded, because the
-// chunks of a packed object can only be read whole.
-func (s *Split) borrows() bool { return s.chained && s.tail.IsPacked() }
-
-// span returns the byte range [begin, end) that the split's buffer holds. The object's chunk checksums can verify the
-// bytes in [begin, verified).
+// span returns the byte range [begin, end) that the split's buffer holds. The whole chunks in [begin, verified)
+// are downloaded.
 func (s *Split) span(tail *segment.Tail) (begin, verified, end int64) {
 	begin, end = s.Position/tail.ChunkBytes*tail.ChunkBytes, s.Position+s.Size
 	if s.chained {
