@@ -49,6 +49,8 @@ type (
 	// RestoreChangelog describes a Kafka Streams application whose changelog topics are newer than its rewound group
 	// offsets. The application would apply some input records to its state stores twice.
 	RestoreChangelog = restore.RestoreChangelog
+	// RestoreReason is one cause of a restore that is not whole.
+	RestoreReason = restore.RestoreReason
 	// RestoreRange is a range of lost offsets, from Start (inclusive) to End (exclusive).
 	RestoreRange = restore.RestoreRange
 	// RestoreLimit is a broker setting, such as a retention limit, whose value on the restored node may delete records

@@ -29,7 +29,6 @@ const (
 	BucketWrong         = "bucket_wrong"
 	PartitionsUnchecked = "partitions_unchecked"
 	ControllerUnchecked = "controller_unchecked"
-	ObjectsUnchecked    = "objects_unchecked"
 	UploadsStopped      = "uploads_stopped"
 	UploadsBehind       = "uploads_behind"
 	BackupNotTaken      = "backup_not_taken"
@@ -65,15 +64,14 @@ func rules() []rule {
 		{RecordsCorrupt, Damaged, "partition", "Records of {count} were corrupt before their upload.", 0},
 		{PartitionsUnchecked, Unknown, "partition", "{count} could not be checked.", 0},
 		{ControllerUnchecked, Unknown, "", "The controller has not reported the state of checkpoints and the backup.", 0},
-		{ObjectsUnchecked, Unknown, "", "The check of the objects in the bucket did not finish.", 0},
 		{UploadsStopped, Behind, "", "Uploads have stopped, because another cluster has written to the bucket.", 0},
 		{CheckpointMissing, Behind, "", "The bucket has no checkpoint of the cluster.", 0},
 		{BackupNotTaken, Behind, "", "The continuous backup is configured, but there are no restore points.", 0},
-		{BackupBehind, Behind, "", "The continuous backup is {time} behind.", BackupTolerance},
+		{BackupBehind, Behind, "", "The restore point is {time} behind.", BackupTolerance},
 		{UploadsBehind, Behind, "partition", "Uploads of {count} are {time} behind.", 0},
-		{CheckpointsOld, Behind, "", "No checkpoint has succeeded for {time}.", 0},
+		{CheckpointsOld, Behind, "", "The checkpoint is {time} behind.", 0},
 		{CheckpointsSkipped, Behind, "newer checkpoint", "{count} cannot be used.", 0},
-		{TopicsMissing, Behind, "topic", "The checkpoint lacks {count} that a newer one has.", 0},
+		{TopicsMissing, Behind, "topic", "The chosen checkpoint lacks {count} that a newer one has.", 0},
 		{BackupInexact, Behind, "partition", "The restore is not exact in {count}.", 0},
 	}
 }

@@ -22,7 +22,7 @@ func TestRecordsThatAwaitTheirUploadLeaveTheStateWhole(t *testing.T) {
 func TestTheWorstReasonDecidesTheState(t *testing.T) {
 	var facts Facts
 	for i, step := range []struct{ kind, state, text string }{
-		{BackupBehind, Behind, "The continuous backup is 61 seconds behind."},
+		{BackupBehind, Behind, "The restore point is 61 seconds behind."},
 		{PartitionsUnchecked, Unknown, "2 partitions could not be checked."},
 		{ObjectsDamaged, Damaged, "Missing, corrupt or archived in the bucket: 2 objects."},
 	} {

@@ -23,6 +23,8 @@ import (
 type RestoredBackup struct {
 	// PointAt is the time of the restore point. It is "" if no restore point can be read.
 	PointAt string `json:"point_at"`
+	// PointAgeMs is the time from PointAt to this report. An idle cluster keeps an old restore point.
+	PointAgeMs int64 `json:"point_age_ms"`
 	// Exact is true if all partitions in the backup, and the committed offsets, are restored exactly as they were at the
 	// restore point.
 	Exact   bool               `json:"exact"`
@@ -68,7 +70,7 @@ func (r *restoration) reportBackup() *RestoredBackup {
 	_, isSet := layers.Lookup(settings.BackupIntervalMs)
 	report.Discontinued = !isSet && !r.addsTopics()
 	if b.Point != nil {
-		report.PointAt = timeText(b.Point.At)
+		report.PointAt, report.PointAgeMs = timeText(b.Point.At), ageMs(b.Point.At)
 	}
 	for _, partition := range b.Inexact {
 		report.Inexact = append(report.Inexact, InexactPartition(partition))

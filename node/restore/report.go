@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/verdict"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
@@ -23,6 +24,23 @@ type RestoreReport struct {
 	NotCommitted   []string        `json:"not_committed"` // groups whose offsets were rejected, with the reason
 	NextProducerID int64           `json:"next_producer_id"`
 	Seconds        float64         `json:"seconds"`
+
+	// State is "whole" if only records that were not overdue for the bucket are lost. Otherwise it is "behind", "unknown"
+	// or "damaged", for the given Reasons.
+	State   string          `json:"state"`
+	Reasons []RestoreReason `json:"reasons"`
+	// LostOffsets counts the offsets that are known to be lost or unreadable, without deleted records. LostAgeMs is an
+	// upper bound on the age of the oldest one at its leader's last report: 0 if there is none, and -1 if it is unknown.
+	LostOffsets int64 `json:"lost_offsets"`
+	LostAgeMs   int64 `json:"lost_age_ms"`
+	// CheckpointAgeMs is the time from CheckpointAt to this report.
+	CheckpointAgeMs int64 `json:"checkpoint_age_ms"`
+	// PassedCheckpoints describes the newer, readable checkpoints that were skipped because objects are missing.
+	PassedCheckpoints []string `json:"passed_checkpoints"`
+	// ObjectsChecked is true if the names and sizes of all needed objects were checked.
+	ObjectsChecked bool `json:"objects_checked"`
+	// GroupsConsistent is true if the committed offsets match the restored records, so that groups need no rewind.
+	GroupsConsistent bool `json:"groups_consistent"`
 
 	ACLs        int `json:"acls,omitempty"`
 	Credentials int `json:"credentials,omitempty"`
@@ -72,6 +90,15 @@ type RestoreReport struct {
 	Drill bool `json:"drill"`
 	// Paused is nil if the restored cluster continues everything that the old one did.
 	Paused *RestorePaused `json:"paused,omitempty"`
+}
+
+// RestoreReason is one cause of a RestoreReport.State other than "whole".
+type RestoreReason struct {
+	Kind  string `json:"kind"` // a stable name, such as "objects_damaged"
+	State string `json:"state"`
+	Text  string `json:"text"` // one sentence, whose wording may change
+	// Topics names the first ten affected topics. It is empty if the reason is about the whole cluster.
+	Topics []string `json:"topics"`
 }
 
 // The values of RestoreReport.OffsetsReused.
@@ -139,6 +166,10 @@ type RestoredPartition struct {
 	Lost       []RestoreRange `json:"lost"`
 	ReportedAt string         `json:"reported_at"`
 	NextOffset int64          `json:"next_offset"` // the offset of the first new record
+	// Unreadable lists the offsets between Start and End whose records are missing, corrupt or archived.
+	Unreadable []RestoreRange `json:"unreadable"`
+	// Unchecked is why the partition's objects could not be checked, or "".
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // RestoreClamp is a committed offset that is lowered, because the restored log ends before it or groups are rewound.
@@ -152,6 +183,7 @@ type RestoreClamp struct {
 
 func (r *restoration) report() *RestoreReport {
 	report := newReport(r.plan)
+	r.reportVerdict(report)
 	r.reportAccess(report)
 	r.reportGap(report)
 	r.reportChangelogs(report)
@@ -170,6 +202,21 @@ func (r *restoration) report() *RestoreReport {
 	return report
 }
 
+func (r *restoration) reportVerdict(report *RestoreReport) {
+	v := r.plan.Verdict()
+	report.State, report.Reasons, report.LostOffsets, report.LostAgeMs = v.State, []RestoreReason{}, v.Lost, v.AgeMs
+	for _, reason := range v.Reasons {
+		report.Reasons = append(report.Reasons, RestoreReason(reason))
+	}
+	report.CheckpointAgeMs = ageMs(r.plan.Checkpoint.WrittenAt)
+	report.PassedCheckpoints = append([]string{}, r.plan.Passed...)
+	report.ObjectsChecked = (r.plan.Checked || r.options.DryRun) && !v.Has(verdict.PartitionsUnchecked)
+	report.GroupsConsistent = r.plan.Consistent()
+}
+
+// ageMs returns the time since a Unix time in milliseconds, or 0 if the clocks disagree about their order.
+func ageMs(ms int64) int64 { return max(time.Now().UnixMilli()-ms, 0) }
+
 func newReport(from *plan.Plan) *RestoreReport {
 	report := &RestoreReport{
 		From: from.Cluster.Hex(), Checkpoint: from.Checkpoint.Index,
@@ -186,13 +233,13 @@ func newReport(from *plan.Plan) *RestoreReport {
 		report.Damaged = []string{}
 	}
 	for i := range from.Topics {
-		report.Topics = append(report.Topics, restoredTopic(&from.Topics[i]))
+		report.Topics = append(report.Topics, restoredTopic(from, &from.Topics[i]))
 		if slices.ContainsFunc(from.Topics[i].Partitions, func(p plan.Partition) bool { return p.Incomplete }) {
 			report.CompleteUntil = ""
 		}
 	}
 	for i := range from.Deleted {
-		report.DeletedTopics = append(report.DeletedTopics, restoredTopic(&from.Deleted[i].Topic))
+		report.DeletedTopics = append(report.DeletedTopics, restoredTopic(from, &from.Deleted[i].Topic))
 	}
 	for _, group := range from.Groups {
 		report.Offsets += len(group.Offsets) + len(group.Shares)
@@ -214,7 +261,15 @@ func timeText(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-func restoredTopic(topic *plan.Topic) RestoredTopic {
+func restoreRanges(ranges []plan.Range) []RestoreRange {
+	converted := []RestoreRange{}
+	for _, offsets := range ranges {
+		converted = append(converted, RestoreRange(offsets))
+	}
+	return converted
+}
+
+func restoredTopic(from *plan.Plan, topic *plan.Topic) RestoredTopic {
 	restored := RestoredTopic{
 		Name: topic.Name, ID: topic.ID.String(), Tiered: topic.Tiered, Partitions: []RestoredPartition{},
 		TieredAgain: topic.TieredAgain, MayForgetProducers: topic.MayForgetProducers(),
@@ -228,15 +283,12 @@ func restoredTopic(topic *plan.Topic) RestoredTopic {
 		if damaged == nil {
 			damaged = []string{}
 		}
-		lost := []RestoreRange{}
-		for _, offsets := range p.Unrestored() {
-			lost = append(lost, RestoreRange(offsets))
-		}
 		restored.Partitions = append(restored.Partitions, RestoredPartition{
 			Partition: int32(i), Start: p.VisibleStart(), End: p.End, CheckpointEnd: p.CheckpointEnd, Segments: p.Segments,
 			Found: p.Found, Bytes: p.Bytes, LeaderEpoch: int32(p.LeaderEpoch), Damaged: damaged,
-			CompleteUntil: timeText(p.CompleteUntil), Lost: lost, ReportedAt: timeText(p.LastReport().ReportedAt),
-			NextOffset: max(p.End, p.Ceiling),
+			CompleteUntil: timeText(p.CompleteUntil), ReportedAt: timeText(p.LastReport().ReportedAt),
+			Lost: restoreRanges(from.LostRanges(topic, i)), Unreadable: restoreRanges(p.UnreadableRanges()),
+			NextOffset: max(p.End, p.Ceiling), Unchecked: p.Unchecked,
 		})
 		if p.Incomplete {
 			restored.Partitions[i].CompleteUntil = ""

@@ -29,6 +29,9 @@ type protection struct {
 	Age       time.Duration // time since the log was last known to end at End
 }
 
+// NoLeader is the Entry.Problem of a partition that had no leader. Restore points store it, so do not change it.
+const NoLeader = "it has no leader"
+
 // Unchecked is the value of Risk.Age when the age is unknown.
 const Unchecked time.Duration = -1
 
@@ -39,6 +42,7 @@ type Risk struct {
 	// and Unchecked if the age is unknown.
 	Age     time.Duration
 	End     int64 // the bucket has the records below this offset
+	Offsets int64 // number of committed offsets from End on, excluding deleted records
 	Covered bool  // whether the backup is on and covers the partition
 }
 
@@ -48,10 +52,8 @@ func HasRisk(topic *image.Topic, backupOn bool) bool {
 	return backupOn && topic.Name == kafka.GroupMetadataTopic || settings.IsTiered(topic.Configs) && !topic.Attached()
 }
 
-// ageOf returns Risk.Age for a log whose records are in remote segments up to remoteEnd, and committed up to end.
-func ageOf(segments []storage.SegmentInfo, remoteEnd, end int64, covered bool, p protection, now time.Time,
-) time.Duration {
-	saved := max(remoteEnd, p.End)
+// ageOf returns Risk.Age for a log whose records are in the bucket or deleted up to saved, and committed up to end.
+func ageOf(segments []storage.SegmentInfo, saved, end int64, covered bool, p protection, now time.Time) time.Duration {
 	lag := upload.LagOf(segments, saved)
 	age := now.Sub(time.UnixMilli(lag.Oldest))
 	switch {
@@ -72,6 +74,7 @@ type exposed struct {
 	Risk
 	log            *storage.Log // nil if the replica is offline or is not the leader
 	remoteEnd, end int64
+	ceiling        int64
 	protection     protection
 }
 
@@ -100,7 +103,13 @@ func (s *Service) Risks(ctx context.Context, only kafka.TopicID) []Risk {
 	risks, now := make([]Risk, len(logs)), s.options.Now()
 	for i, l := range logs {
 		if l.End = max(l.remoteEnd, l.protection.End); l.log != nil {
-			l.Age = ageOf(l.log.Segments(), l.remoteEnd, l.end, l.Covered, l.protection, now)
+			first := max(l.End, l.log.VisibleStartOffset()) // deleted records are not at risk
+			if l.ceiling <= l.end {                         // the log has skipped the offsets below its ceiling
+				l.Offsets = max(l.end-max(first, l.ceiling), 0)
+			} else {
+				l.Offsets = max(l.end-first, 0)
+			}
+			l.Age = ageOf(l.log.Segments(), first, l.end, l.Covered, l.protection, now)
 		}
 		risks[i] = l.Risk
 	}
@@ -110,7 +119,7 @@ func (s *Service) Risks(ctx context.Context, only kafka.TopicID) []Risk {
 func (s *Service) expose(id kafka.TopicIDPartition, p *image.Partition, covered bool) exposed {
 	l := exposed{Risk: Risk{Partition: id, Age: Unchecked, Covered: covered}}
 	if p.Tier != nil {
-		l.remoteEnd = p.Tier.End
+		l.remoteEnd, l.ceiling = p.Tier.End, p.Tier.Ceiling
 	}
 	replica, err := s.options.Replicas.Replica(id)
 	if err != nil || replica.CheckLeader(p.Epoch) != nil {

@@ -46,7 +46,7 @@ type round struct {
 func (r *round) run(ctx context.Context) error {
 	for _, p := range r.partitions {
 		if p.Leader == kafka.NoBroker {
-			r.problems[p.ID] = "it has no leader"
+			r.problems[p.ID] = NoLeader
 		} else if !slices.Contains(r.brokers, p.Leader) {
 			r.brokers = append(r.brokers, p.Leader)
 		}

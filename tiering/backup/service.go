@@ -228,6 +228,7 @@ type Status struct {
 	// previous controller if a running broker remembers it.
 	SinceComplete time.Duration
 	Problem       error // why the last round was not complete, or nil
+	Damaged       bool  // an object is missing or corrupt, and no new restore point has replaced it yet
 	// Number of backup objects that the newest restore point lists, excluding snapshots of committed offsets.
 	Objects      int
 	Bytes        int64 // total size of those objects
@@ -247,6 +248,7 @@ func (s *Service) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	status.Controls, status.SinceComplete, status.Problem = true, c.sinceComplete(), c.problem
+	status.Damaged = c.damaged
 	if c.newest != nil {
 		status.Objects = len(c.newest.Objects)
 		for _, o := range c.newest.Objects {

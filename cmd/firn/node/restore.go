@@ -1,13 +1,11 @@
 package node
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,8 +47,9 @@ func RestoreCommand() *cobra.Command {
 			"records, and the committed offsets of groups.\n\n" +
 			"With the continuous backup, tiered topics and committed offsets come back as they were at one\n" +
 			"instant, normally at most ten seconds before the loss. Otherwise the report names the partitions\n" +
-			"that differ, and the exit status is 3, or 0 with --allow-damaged. Only records that no remote\n" +
-			"segment has are downloaded.\n\n" +
+			"that differ. Only records that no remote segment has are downloaded.\n\n" +
+			"The report states whether the restore is whole, behind, unknown or damaged. Unless it is whole,\n" +
+			"the exit status is 3, also in a dry run, or 0 with --allow-damaged.\n\n" +
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
 			"cluster's objects. Make sure that the old cluster is permanently stopped. From feature level 10,\n" +
 			"the restore refuses if one of its brokers responds.\n\n" +
@@ -115,27 +114,9 @@ func (f *restoreFlags) run(cmd *cobra.Command) (*restoreResult, error) {
 	progress.End()
 	result := (*restoreResult)(report)
 	if err == nil && !f.damaged {
-		err = cmp.Or(result.damage(), result.inexact())
+		err = result.status()
 	}
 	return result, err
-}
-
-// damage returns the error for exit status 3 if the report lists a missing or corrupt object of a checkpoint or a
-// partition. Damage to the continuous backup is reported by inexact.
-func (r *restoreResult) damage() error {
-	if len(r.LostShards) > 0 {
-		return cli.Partial(errors.New("the checkpoint is damaged, so a restore needs --allow-damaged: see the report"))
-	}
-	count := len(r.Damaged)
-	for _, topic := range slices.Concat(r.Topics, r.DeletedTopics) {
-		for _, p := range topic.Partitions {
-			count += len(p.Damaged)
-		}
-	}
-	if count == 0 {
-		return nil
-	}
-	return cli.Partial(fmt.Errorf("found %s in the bucket: see the report", human.Count(count, "unreadable object")))
 }
 
 func (f *restoreFlags) checkGap(given bool) error {

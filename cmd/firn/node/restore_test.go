@@ -10,16 +10,19 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/internal/verdict"
 )
 
 func TestARestoreIsReported(t *testing.T) {
 	report := &firn.RestoreReport{
 		From: "aa", Cluster: "bb", CheckpointAt: "2026-01-02T03:04:05Z", Checkpoint: 77, Damaged: []string{"x is damaged"},
+		State: "damaged", Reasons: []firn.RestoreReason{{Text: "An object is missing.", Topics: []string{"events"}}},
+		LostOffsets: 40, CheckpointAgeMs: 300_000, ObjectsChecked: true,
 		Topics: []firn.RestoredTopic{
 			{Name: "events", Tiered: true, Partitions: []firn.RestoredPartition{
 				{Start: 10, End: 50, NextOffset: 1000080, Lost: []firn.RestoreRange{{Start: 50, End: 80}},
 					ReportedAt: "2026-01-02T03:04:00Z", Segments: 3, Bytes: 2048, Found: 2, Damaged: []string{"y is damaged"},
-					CompleteUntil: "2026-01-02T03:00:00Z"},
+					CompleteUntil: "2026-01-02T03:00:00Z", Unreadable: []firn.RestoreRange{{Start: 20, End: 30}}},
 				{Partition: 1, Start: 7, End: 7, NextOffset: 1000007},
 			}},
 			{Name: "local", Partitions: []firn.RestoredPartition{{}}},
@@ -32,18 +35,19 @@ func TestARestoreIsReported(t *testing.T) {
 	if err := (*restoreResult)(report).WriteText(&out); err != nil {
 		t.Fatal(err)
 	}
-	want := `Restored 2 topics of cluster aa, from the checkpoint of 2026-01-02T03:04:05Z (index 77) and the segments uploaded since.
+	want := `Restored 2 topics of cluster aa, from the checkpoint of 2026-01-02T03:04:05Z (index 77, 5 minutes old) and the segments uploaded since.
 Skipped a newer checkpoint: x is damaged.
 
-TOPIC   PARTITION  OFFSETS            NEXT OFFSET  SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
-events  0          10–50              1000080      3         2.0 KiB  2                      2026-01-02T03:00:00Z
-events  1          none, starts at 7  1000007      0         0 B      0                      -
-local   0          not in the bucket  0            0         0 B      0                      -
+TOPIC   PARTITION  OFFSETS               NEXT OFFSET  SEGMENTS  BYTES    NEWER THAN CHECKPOINT  COMPLETE UNTIL
+events  0          10–50, 10 unreadable  1000080      3         2.0 KiB  2                      2026-01-02T03:00:00Z
+events  1          none, starts at 7     1000007      0         0 B      0                      -
+local   0          not in the bucket     0            0         0 B      0                      -
 Topic old with id cc (7 B) stays deleted; ` + "`firn undo topic`" + ` brings it back.
 events-0: y is damaged.
 
-Some partitions lack records, because objects are missing or corrupt.
-Older objects were not checked. The node verifies them when it starts: see ` + "`firn tier verify --status`" + `.
+Restore state: damaged.
+- An object is missing. See events.
+The names and sizes of all objects were checked, but not their contents.
 Partitions end at different times, so a transaction may be restored partially.
 
 2 committed offsets of 1 group.
@@ -53,8 +57,9 @@ g      events  0          60         50
 Not committed: g: has members.
 
 TOPIC   PARTITION  LOST OFFSETS  COUNT  NEXT OFFSET
+events  0          20–30         10     1000080
 events  0          50–80         30     1000080
-Known to be lost: 30 offsets in 1 partition.
+Known to be lost: 40 offsets in 1 partition.
 Records written after a partition's last report may be lost too. The oldest report is from 2026-01-02T03:04:00Z.
 The loss is unknown in 1 partition: the checkpoint does not say how far those logs had come. That needs
 feature level 9, and a report of their leaders.
@@ -90,9 +95,9 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 	for want, report := range map[string]restoreResult{
 		"wide   all 600    6000 in all  1000010 to 1000609": {Topics: []firn.RestoredTopic{wide}},
 		"wide   599        10–609        599    1000609":    {Topics: []firn.RestoredTopic{wide}},
-		"add --rewind-groups complete.":                     {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true},
+		"add --rewind-groups complete.":                     {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true, LostOffsets: 599},
 		"WARNING: below feature level 9, new records get":   {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
-		"There is no time up to which every partition":      {},
+		"There is no time up to which every partition":      {State: "whole"},
 		"a-0: 90 more":                                          {Topics: []firn.RestoredTopic{{Name: "a", Partitions: []firn.RestoredPartition{{Damaged: make([]string, 100)}}}}},
 		"WARNING: groups may be ahead":                          {Offsets: 1},
 		"stop the old producers of: a.":                         {Topics: []firn.RestoredTopic{{Name: "a", MayForgetProducers: true}, {Name: "b"}}},
@@ -112,7 +117,7 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 
 func TestRewoundGroupsAreReported(t *testing.T) {
 	report := &restoreResult{
-		CompleteUntil: "2026-01-02T03:00:00Z", GroupsRewound: true, RewoundTo: "2026-01-02T02:59:00Z", Offsets: 1,
+		State: "whole", CompleteUntil: "2026-01-02T03:00:00Z", GroupsRewound: true, RewoundTo: "2026-01-02T02:59:00Z", Offsets: 1,
 		Rewinds: []firn.RestoreClamp{{Group: "g", Topic: "events", Committed: 60, Restored: 20}},
 	}
 	var out bytes.Buffer
@@ -128,15 +133,28 @@ func TestRewoundGroupsAreReported(t *testing.T) {
 	}
 }
 
-func TestARestoreThatSkipsUnreadableObjectsIsPartial(t *testing.T) {
-	damaged := []firn.RestoredTopic{{Partitions: []firn.RestoredPartition{{Damaged: []string{"y is corrupt"}}}}}
-	for _, result := range []restoreResult{{Damaged: []string{"x"}}, {Topics: damaged}, {DeletedTopics: damaged}} {
-		if err := result.damage(); err == nil || !strings.Contains(err.Error(), "1 unreadable object") {
-			t.Errorf("%+v: %v", result, err)
+func TestOnlyAWholeRestoreSucceedsAndIsCalledExact(t *testing.T) {
+	for _, state := range verdict.States() {
+		report := restoreResult{
+			State: state, CompleteUntil: "then", Backup: &firn.RestoredBackup{PointAt: "then", PointAgeMs: 70_000, Exact: true},
+			Topics: []firn.RestoredTopic{{Tiered: true, Partitions: []firn.RestoredPartition{{ReportedAt: "then"}}}},
 		}
-	}
-	if err := new(restoreResult).damage(); err != nil {
-		t.Errorf("nothing is damaged: %v", err)
+		var out strings.Builder
+		if err := report.WriteText(&out); err != nil {
+			t.Fatal(err)
+		}
+		whole := state == verdict.Whole
+		for words, want := range map[string]bool{
+			"Restore state: " + state: true, "The restore point is 70 seconds old.": true, "Exact": whole,
+			"is complete until": whole || state == verdict.Behind, "No offset had been": whole || state == verdict.Behind,
+		} {
+			if strings.Contains(out.String(), words) != want {
+				t.Errorf("%q should be printed: %v\n%s", words, want, &out)
+			}
+		}
+		if err := report.status(); (err == nil) != whole {
+			t.Errorf("%s gives the error %v", state, err)
+		}
 	}
 }
 

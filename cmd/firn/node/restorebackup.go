@@ -3,13 +3,12 @@ package node
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/verdict"
 )
 
 // maxInexactRows limits how many partitions that differ from the restore point are listed in the text output.
@@ -17,15 +16,6 @@ const maxInexactRows = 100
 
 // usedPoint reports whether the restore used a restore point of the continuous backup.
 func (r *restoreResult) usedPoint() bool { return r.Backup != nil && r.Backup.PointAt != "" }
-
-// exact reports whether the restore matches the restore point exactly, and no topic outside the backup is known to have
-// lost records. If so, no group is known to have committed input whose output was lost.
-func (r *restoreResult) exact() bool {
-	return r.Backup != nil && r.Backup.Exact && !slices.ContainsFunc(r.Topics, func(topic firn.RestoredTopic) bool {
-		return slices.Contains(r.Backup.Uncovered, topic.Name) &&
-			slices.ContainsFunc(topic.Partitions, func(p firn.RestoredPartition) bool { return len(p.Lost) > 0 })
-	})
-}
 
 func (r *restoreResult) writeBackup(w io.Writer) error {
 	b := r.Backup
@@ -44,6 +34,7 @@ func (r *restoreResult) writeBackup(w io.Writer) error {
 		fmt.Fprintln(w, "No restore point can be read, so a transaction may be restored partially.")
 		return nil
 	}
+	fmt.Fprintf(w, "The restore point is %s.\n", ageText(b.PointAgeMs))
 	if b.PassedPoints > 0 {
 		fmt.Fprintf(w, "Skipped %s whose objects are not all in the bucket.\n",
 			human.Count(b.PassedPoints, "newer restore point"))
@@ -57,6 +48,11 @@ func (r *restoreResult) writeBackup(w io.Writer) error {
 	if len(b.Uncovered) > 0 {
 		fmt.Fprintf(w, "The backup does not cover these topics, which end with their remote segments: %s.\n",
 			strings.Join(b.Uncovered, ", "))
+	}
+	if b.Exact && r.State != verdict.Whole {
+		fmt.Fprintf(w, "\nApart from the problems above, the topics in the backup and the committed offsets are those of %s.\n",
+			b.PointAt)
+		return nil
 	}
 	if b.Exact && len(b.Uncovered) > 0 {
 		fmt.Fprintf(w, "\nExact only for the other tiered topics: they and the committed offsets are those of %s.\n"+
@@ -79,20 +75,4 @@ func (r *restoreResult) writeBackup(w io.Writer) error {
 		fmt.Fprintf(w, "%d more, which `-f json` lists.\n", more)
 	}
 	return err
-}
-
-// inexact returns the error for exit status 3 if the backup is damaged, or if some partitions differ from the restore
-// point.
-func (r *restoreResult) inexact() error {
-	switch b := r.Backup; {
-	case b == nil:
-		return nil
-	case len(b.Damaged) > 0:
-		return cli.Partial(fmt.Errorf("found %s in the backup: see the report",
-			human.Count(len(b.Damaged), "unreadable object")))
-	case !b.Exact:
-		return cli.Partial(fmt.Errorf("the restore is not exact in %s: see the report",
-			human.Count(len(b.Inexact), "partition")))
-	}
-	return nil
 }

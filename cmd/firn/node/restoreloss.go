@@ -10,14 +10,14 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/node/restore"
 )
 
 // restoreLoss summarizes the offsets of tiered topics that a restore could not recover.
 type restoreLoss struct {
 	rows                 [][]string
-	offsets              int64
-	partitions           int // number of partitions with lost offsets
+	partitions           int // number of partitions with lost offsets, excluding deleted topics
 	reported, unreported int
 	earliestReport       string
 }
@@ -36,9 +36,11 @@ func (r *restoreResult) loss() (loss restoreLoss) {
 			case topic.Tiered && i < len(r.Topics):
 				loss.unreported++
 			}
-			loss.partitions += min(len(p.Lost), 1)
-			for _, lost := range p.Lost {
-				loss.offsets += lost.End - lost.Start
+			ranges := slices.Concat(p.Unreadable, p.Lost)
+			if i < len(r.Topics) {
+				loss.partitions += min(len(ranges), 1)
+			}
+			for _, lost := range ranges {
 				loss.rows = append(loss.rows, []string{topic.Name, strconv.Itoa(int(p.Partition)),
 					fmt.Sprintf("%d–%d", lost.Start, lost.End), cli.Decimal(lost.End - lost.Start),
 					cli.Decimal(p.NextOffset)})
@@ -55,24 +57,23 @@ func (r *restoreResult) lostRecords() bool {
 	for _, topic := range r.Topics {
 		tiered[topic.Name] = topic.Tiered
 	}
-	return r.loss().offsets > 0 ||
+	return r.LostOffsets > 0 ||
 		slices.ContainsFunc(r.Clamps, func(c firn.RestoreClamp) bool { return tiered[c.Topic] })
 }
 
 func (r *restoreResult) writeLoss(w io.Writer) error {
 	loss := r.loss()
-	if loss.reported+loss.unreported+loss.partitions == 0 {
+	if loss.reported+loss.unreported+len(loss.rows) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	if loss.partitions > 0 {
+	if len(loss.rows) > 0 {
 		header := []string{"TOPIC", "PARTITION", "LOST OFFSETS", "COUNT", "NEXT OFFSET"}
 		if err := cli.Table(w, header, loss.rows); err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "Known to be lost: %s in %s.\n", human.Count(int(loss.offsets), "offset"),
-			human.Count(loss.partitions, "partition"))
-	} else if loss.reported > 0 {
+		r.writeLossTotal(w, loss.partitions)
+	} else if loss.reported > 0 && r.readable() {
 		fmt.Fprintf(w, "No offset had been reported beyond the restored end in %s.\n",
 			human.Count(loss.reported, "partition"))
 	}
@@ -93,6 +94,18 @@ func (r *restoreResult) writeLoss(w io.Writer) error {
 		fmt.Fprintln(w, "WARNING: below feature level 9, new records get the offsets of lost ones. "+skips)
 	}
 	return nil
+}
+
+func (r *restoreResult) writeLossTotal(w io.Writer, partitions int) {
+	if partitions == 0 {
+		fmt.Fprintln(w, "These records were deleted, but an undo cannot bring them back.")
+		return
+	}
+	fmt.Fprintf(w, "Known to be lost: %s in %s.", human.Count(r.LostOffsets, "offset"), human.Count(partitions, "partition"))
+	if r.State == verdict.Whole {
+		fmt.Fprint(w, " They were still awaiting their upload.")
+	}
+	fmt.Fprintln(w)
 }
 
 func (r *restoreResult) writeForgottenProducers(w io.Writer) {
@@ -146,7 +159,7 @@ func quotedIfEmpty(value string) string {
 // writeLastWarning warns if an inexact restore has lost records and groups were not rewound. It comes last in the
 // report, so that an operator cannot miss it.
 func (r *restoreResult) writeLastWarning(w io.Writer) {
-	if r.GroupsRewound || r.exact() || !r.lostRecords() {
+	if r.GroupsRewound || r.GroupsConsistent || !r.lostRecords() {
 		return
 	}
 	const ahead = "WARNING: records are lost, and groups were not rewound: they skip input whose results are lost."

@@ -17,9 +17,9 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	if r.DryRun {
 		verb = "Would restore"
 	}
-	fmt.Fprintf(w, "%s %s of cluster %s, from the checkpoint of %s (index %d) and the segments uploaded since.\n", verb,
-		human.Count(len(r.Topics), "topic"), r.From, r.CheckpointAt, r.Checkpoint)
-	for _, damaged := range r.Damaged {
+	fmt.Fprintf(w, "%s %s of cluster %s, from the checkpoint of %s (index %d, %s) and the segments uploaded since.\n",
+		verb, human.Count(len(r.Topics), "topic"), r.From, r.CheckpointAt, r.Checkpoint, ageText(r.CheckpointAgeMs))
+	for _, damaged := range slices.Concat(r.Damaged, r.PassedCheckpoints) {
 		fmt.Fprintf(w, "Skipped a newer checkpoint: %s.\n", damaged)
 	}
 	for _, lost := range r.LostShards {
@@ -38,7 +38,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	r.writeDeleted(w)
 	r.writeDamage(w)
 	r.writeForgottenProducers(w)
-	r.writeCompleteness(w)
+	r.writeVerdict(w)
 	if err := r.writeBackup(w); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (r *restoreResult) writeTopics(w io.Writer) error {
 			continue
 		}
 		for _, p := range topic.Partitions {
-			offsets := fmt.Sprintf("%d–%d", p.Start, p.End)
+			offsets := fmt.Sprintf("%d–%d", p.Start, p.End) + unreadableText(p)
 			switch {
 			case !topic.Tiered:
 				offsets = "not in the bucket"
@@ -109,6 +109,20 @@ func (r *restoreResult) writeTopics(w io.Writer) error {
 	return err
 }
 
+// unreadableText qualifies the restored offsets of partitions. It returns "" if all can be read.
+func unreadableText(partitions ...firn.RestoredPartition) string {
+	count := int64(0)
+	for _, p := range partitions {
+		for _, unreadable := range p.Unreadable {
+			count += unreadable.End - unreadable.Start
+		}
+	}
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d unreadable", count)
+}
+
 // topicRow returns one table row that summarizes all partitions of a topic.
 func topicRow(topic *firn.RestoredTopic) []string {
 	sum := topic.Partitions[0]
@@ -118,7 +132,7 @@ func topicRow(topic *firn.RestoredTopic) []string {
 		sum.Found, sum.CompleteUntil = sum.Found+p.Found, min(sum.CompleteUntil, p.CompleteUntil)
 		sum.NextOffset, highestNext = min(sum.NextOffset, p.NextOffset), max(highestNext, p.NextOffset)
 	}
-	restored, next := fmt.Sprintf("%d in all", offsets), cli.Decimal(sum.NextOffset)
+	restored, next := fmt.Sprintf("%d in all", offsets)+unreadableText(topic.Partitions...), cli.Decimal(sum.NextOffset)
 	if !topic.Tiered {
 		restored = "not in the bucket"
 	}
@@ -171,6 +185,9 @@ func (r *restoreResult) writeDamage(w io.Writer) {
 			for _, damaged := range p.Damaged[:min(len(p.Damaged), maxDamageLines)] {
 				fmt.Fprintf(w, "%s-%d: %s.\n", topic.Name, p.Partition, damaged)
 			}
+			if p.Unchecked != "" {
+				fmt.Fprintf(w, "%s-%d: not checked: %s.\n", topic.Name, p.Partition, p.Unchecked)
+			}
 			if more := len(p.Damaged) - maxDamageLines; more > 0 {
 				fmt.Fprintf(w, "%s-%d: %d more, which `-f json` lists.\n", topic.Name, p.Partition, more)
 			}
@@ -178,33 +195,8 @@ func (r *restoreResult) writeDamage(w io.Writer) {
 	}
 }
 
-func (r *restoreResult) writeCompleteness(w io.Writer) {
-	damaged := slices.ContainsFunc(r.Topics, func(topic firn.RestoredTopic) bool {
-		return slices.ContainsFunc(topic.Partitions, func(p firn.RestoredPartition) bool { return len(p.Damaged) > 0 })
-	})
-	switch {
-	case len(r.LostShards) > 0:
-		fmt.Fprintln(w, "\nTopics or records may be missing, because the checkpoint is damaged.")
-	case damaged:
-		fmt.Fprintln(w, "\nSome partitions lack records, because objects are missing or corrupt.")
-	case r.CompleteUntil == "":
-		fmt.Fprintln(w, "\nThere is no time up to which every partition is known to be complete: some have no records "+
-			"in the bucket.")
-	case r.DryRun:
-		fmt.Fprintf(w, "\nEvery tiered partition is complete until %s.\n", r.CompleteUntil)
-	default:
-		fmt.Fprintf(w, "\nIf its older objects are intact, every tiered partition is complete until %s.\n", r.CompleteUntil)
-	}
-	if r.DryRun {
-		fmt.Fprintln(w, "The names and sizes of all objects were checked, but not their contents.")
-	} else {
-		fmt.Fprintln(w, "Older objects were not checked. The node verifies them when it starts: see `firn tier verify "+
-			"--status`.")
-	}
-}
-
 func (r *restoreResult) writeRewinds(w io.Writer) error {
-	if r.exact() && len(r.Rewinds) == 0 {
+	if r.GroupsConsistent && len(r.Rewinds) == 0 {
 		if r.GroupsRewound {
 			fmt.Fprintln(w, "No offset was rewound.")
 		}
