@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"time"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/human"
@@ -61,6 +62,25 @@ func (j *judge) bucket() {
 	j.find("bucket_missing", view.Notice, s,
 		"The cluster has no object store, so it cannot use tiered storage and cannot be restored from a bucket.",
 		"Set `firn.object.store` to the same value on all nodes.")
+}
+
+// deletionsLate is how long garbage collection may fail before it is reported.
+const deletionsLate = time.Minute
+
+// deletions reports failing garbage collection, unless it only fails because the store or the quorum is unavailable. It
+// loses no records, so it is no part of the verdict.
+func (j *judge) deletions() {
+	s, first := j.nodesWith(func(r *Report) bool {
+		return r.Bucket.DeletionsFailing > deletionsLate && r.Bucket.Error == "" && r.Node == j.Quorum.Leader
+	})
+	if first == nil {
+		return
+	}
+	j.find("deletions_failing", view.Warning, s,
+		"Objects could not be deleted from the bucket for "+span(first.Bucket.DeletionsFailing)+
+			because(j.unlessHidden(first.Bucket.DeletionError))+". Deleted and expired records stay there, and are billed.",
+		"Allow the nodes to delete objects, and check the bucket's policy and locks. `firn tier gc` shows the last error. "+
+			"The controller retries at least every 5 minutes.")
 }
 
 func (j *judge) uploads() {

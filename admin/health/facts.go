@@ -146,6 +146,9 @@ type Bucket struct {
 	Error      string // why requests fail
 	// CheckpointsLate is how long the node has failed to write its share of a checkpoint, or 0 if it is not overdue.
 	CheckpointsLate time.Duration
+	// DeletionsFailing is how long garbage collection has failed on the controller, and DeletionError its last error.
+	DeletionsFailing time.Duration `json:",omitempty"`
+	DeletionError    string        `json:",omitempty"`
 }
 
 // Verified is the result of a verification of the bucket, as run by `firn tier verify`.

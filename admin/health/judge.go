@@ -16,6 +16,7 @@ type judge struct {
 	*Facts
 	sight    Sight
 	survey   *survey
+	risk     *view.Risk // nil if Facts.Risk is
 	findings []view.HealthFinding
 }
 
@@ -23,13 +24,17 @@ type judge struct {
 func Judge(facts *Facts, sight Sight) view.Health {
 	j := &judge{Facts: facts, sight: sight, findings: []view.HealthFinding{}}
 	j.survey = j.surveyPartitions()
+	if facts.Risk != nil {
+		j.risk = facts.Risk.View(facts.Risk.Facts(facts.Reports), sight.Topic)
+	}
 	for _, check := range []func(){
 		j.unhealthyNodes,
 		j.quorum, j.brokers, j.metadata, j.disks, j.logs, j.partitions, j.bucket, j.occupants, j.uploads, j.hiddenOnDisk,
-		j.backup,
+		j.backup, j.deletions,
 		j.disabling, j.attachments, j.lastUploads, j.verification, j.certificates, j.cleaner, j.groups, j.delivery,
 		j.links, j.moves, j.placement, j.load, j.releases,
 		j.featureLevel, j.metadataDiffers, j.settingsDiffer, j.settingsIgnored, j.registry, j.tables, j.erasures,
+		j.unexplainedRisk,
 	} {
 		check()
 	}
@@ -41,7 +46,7 @@ func Judge(facts *Facts, sight Sight) view.Health {
 		Status: view.OK, Node: int32(j.Node), CheckedAt: j.Now.UnixMilli(), Brokers: len(j.Image.Brokers),
 		BrokersAnswering: len(j.Image.AliveBrokers()) - len(j.Silent),
 		Topics:           j.survey.topics, Partitions: j.survey.partitions, Findings: j.findings,
-		Risk: j.risk(),
+		Risk: j.risk,
 	}
 	if len(j.findings) > 0 && j.findings[0].Severity != view.Notice {
 		health.Status = j.findings[0].Severity

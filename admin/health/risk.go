@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -10,12 +9,9 @@ import (
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/command"
 )
-
-// backupLate is how long the continuous backup may go without a complete restore point before it is reported. It equals
-// the time that segment uploads wait for a restore point.
-const backupLate = time.Minute
 
 // Risk describes the records of the whole cluster that a restore from the bucket would lose.
 type Risk struct {
@@ -26,6 +22,12 @@ type Risk struct {
 	// Unchecked counts the partitions that could not be checked, Untiered the topics without tiered storage, and Uncovered
 	// the tiered topics that the enabled backup does not cover.
 	Unchecked, Untiered, Uncovered int
+	// Leaders holds the losses that the partition leaders report, and the partitions that could not be checked.
+	Leaders verdict.Facts
+	// ControllerUnchecked is true if the controller has not reported, and Older if some node's release cannot report.
+	ControllerUnchecked, Older bool
+	// BackupNotTaken is true if the backup is on for some node, but off for the controller, which takes restore points.
+	BackupNotTaken bool
 
 	Interval time.Duration // time between backups; 0 while the backup is off
 	// State of the controller's backup rounds; nil while the backup is off, or if the controller has not responded.
@@ -47,25 +49,24 @@ type Rounds struct {
 	SinceComplete time.Duration
 	Problem       string // why the last round was not complete; it may name a partition
 	PurgeFailure  string
+	Damaged       bool // an object of the backup is missing or corrupt, and not replaced yet
 	Objects       int
 	Bytes         int64
 }
 
-// View converts the risk to its JSON document, naming only topics that the caller may see. It returns nil for a nil
-// Risk.
-func (r *Risk) View(seesTopic func(name string) bool) *view.Risk {
-	if r == nil {
-		return nil
-	}
+// View returns the JSON document with the verdict on facts, which Risk.Facts has returned. It names only topics that
+// the caller may see.
+func (r *Risk) View(facts *verdict.Facts, seesTopic func(name string) bool) *view.Risk {
+	v := verdict.Of(facts, seesTopic)
 	shown := &view.Risk{
-		AgeMs: r.Oldest.Milliseconds(), Summary: r.summary(seesTopic), Unchecked: r.Unchecked, Untiered: r.Untiered,
-		Uncovered: r.Uncovered,
+		State: v.State, Reasons: []view.RiskReason{}, Lost: v.Lost, AgeMs: v.AgeMs, Summary: r.summary(v, seesTopic),
+		Unchecked: r.Unchecked, Untiered: r.Untiered, Uncovered: r.Uncovered,
 		Backup: view.BackupStatus{
 			Enabled: r.Interval > 0, IntervalMs: r.Interval.Milliseconds(), CompleteAgeMs: -1, Objects: -1, Bytes: -1,
 		},
 	}
-	if r.Unchecked > 0 {
-		shown.AgeMs = -1
+	for _, reason := range v.Reasons {
+		shown.Reasons = append(shown.Reasons, view.RiskReason(reason))
 	}
 	if b := &shown.Backup; r.Rounds != nil {
 		b.CompleteAgeMs, b.Objects, b.Bytes = r.Rounds.SinceComplete.Milliseconds(), r.Rounds.Objects, r.Rounds.Bytes
@@ -73,26 +74,32 @@ func (r *Risk) View(seesTopic func(name string) bool) *view.Risk {
 	return shown
 }
 
-func (r *Risk) summary(seesTopic func(string) bool) string {
-	const start = "If all disks were lost now, a restore would lack "
-	age := span((r.Oldest + time.Second - 1).Truncate(time.Second))
+// cost describes the records that are not in the bucket yet. It promises that there are none only if v is whole.
+func (r *Risk) cost(v verdict.Verdict, seesTopic func(string) bool) string {
+	records := "records"
+	if v.Lost > 0 {
+		records = "up to " + human.Count(v.Lost, "record")
+	}
+	records += " of the last " + span((r.Oldest + time.Second - 1).Truncate(time.Second))
 	if seesTopic(r.Topic) {
-		age += " (topic " + sanitized(r.Topic) + ")"
+		records += " (topic " + sanitized(r.Topic) + ")"
 	}
-	var text string
+	const start = " If all disks were lost now, a restore would "
 	switch {
-	case r.Unchecked > 0:
-		text = "What a restore would lack is unknown: " + human.Count(r.Unchecked, "partition") + " could not be checked."
-		if r.Oldest > 0 {
-			text += " Of the others, it would lack records of the last " + age + "."
-		}
+	case r.Oldest > 0 && (v.State == verdict.Damaged || v.State == verdict.Unknown):
+		return start + "also lack " + records + "."
 	case r.Oldest > 0:
-		text = start + "records of the last " + age + "."
+		return start + "lack " + records + "."
+	case v.State != verdict.Whole:
+		return ""
 	case r.Interval > 0:
-		text = start + "no records of tiered topics, and no committed offsets."
-	default:
-		text = start + "no records of tiered topics."
+		return start + "lack no records of tiered topics, and no committed offsets."
 	}
+	return start + "lack no records of tiered topics."
+}
+
+func (r *Risk) summary(v verdict.Verdict, seesTopic func(string) bool) string {
+	text := strings.TrimSpace("Restore state: "+v.State+". "+verdict.Explain(v.Reasons)) + r.cost(v, seesTopic)
 	if r.Uncovered > 0 {
 		text += " The backup leaves out " + human.Count(r.Uncovered, "tiered topic") + "."
 	}
@@ -103,18 +110,6 @@ func (r *Risk) summary(seesTopic func(string) bool) string {
 		text += " `firn.object.store` is not set, so the bucket would be lost with the data directory."
 	}
 	return text
-}
-
-// risk returns the view of j.Risk, which counts every uploaded record as safe. Its summary says so if the findings show
-// that the bucket lacks some.
-func (j *judge) risk() *view.Risk {
-	shown := j.Risk.View(j.sight.Topic)
-	if shown != nil && slices.ContainsFunc(j.findings, func(f view.HealthFinding) bool {
-		return f.Check == "objects_damaged" || f.Check == "bucket_wrong"
-	}) {
-		shown.Summary += " However, objects in the bucket are missing or corrupt, and a restore would lack their records."
-	}
-	return shown
 }
 
 func (j *judge) backup() {
@@ -136,10 +131,15 @@ func (j *judge) backup() {
 			"Set `"+settings.BackupIntervalMs+"=5000` for all brokers to lose at most about 10 seconds. That adds requests "+
 				"to the object store, and uploads records twice. Set it to 0 to dismiss this notice.")
 	}
+	if j.hasReason(verdict.BackupNotTaken) {
+		j.find("backup_not_taken", view.Warning, one,
+			"The continuous backup is on for some nodes, but not for the controller, so nobody takes restore points.",
+			"Turn it on for all nodes: `firn broker config -c "+settings.BackupIntervalMs+"=5000`.")
+	}
 	if r.Rounds == nil {
 		return
 	}
-	if r.Rounds.SinceComplete > backupLate {
+	if j.hasReason(verdict.BackupBehind) {
 		j.find("backup_behind", view.Warning, one,
 			"The continuous backup has taken no complete restore point for "+span(r.Rounds.SinceComplete)+
 				because(j.unlessHidden(r.Rounds.Problem))+". A restore may lack the records since then, and may not be "+

@@ -125,14 +125,4 @@ const day = 24 * time.Hour
 
 // span formats a duration in the largest unit in which its value is at least 2, such as "90 minutes" or "3 days". The
 // smallest unit is seconds.
-func span(d time.Duration) string {
-	switch {
-	case d >= 2*day:
-		return human.Count(int(d/day), "day")
-	case d >= 2*time.Hour:
-		return human.Count(int(d/time.Hour), "hour")
-	case d >= 2*time.Minute:
-		return human.Count(int(d/time.Minute), "minute")
-	}
-	return human.Count(int(d/time.Second), "second")
-}
+func span(d time.Duration) string { return human.Span(d) }

@@ -136,7 +136,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk) *r
 	return &row{
 		HistoryRow: view.HistoryRow{
 			Name: topic.Name, Use: use, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1,
-			AtRiskMs: risk.TopicAgeMs(topic),
+			AtRiskMs: risk.TopicAgeMs(topic), State: risk.TopicState(topic.Name),
 		},
 		topic: topic,
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
@@ -104,8 +105,14 @@ func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) 
 		}
 	}
 	t.askLeaders(r.Context(), status.Partitions)
+	states := map[kafka.TopicID]string{}
+	for topic := range t.Image().Topics() {
+		if settings.IsTiered(topic.Configs) && !topic.Attached() {
+			states[topic.ID] = risk().TopicState(topic.Name)
+		}
+	}
 	for i, id := range ids {
-		status.Partitions[i].AtRiskMs = new(risk().AgeMs(id))
+		status.Partitions[i].AtRiskMs, status.Partitions[i].State = new(risk().AgeMs(id)), states[id.ID]
 	}
 	status.Risk = risk().View(c.SeesTopic)
 	return status, nil

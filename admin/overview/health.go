@@ -79,7 +79,7 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 		}
 	})
 	if h.Risks != nil {
-		asking.Go(func() { facts.Risk = &h.Risks.Gather(ctx, kafka.TopicID{}).Risk })
+		asking.Go(func() { facts.Risk = &h.Risks.Losses(ctx, kafka.TopicID{}).Risk })
 	}
 	facts.EndpointsUnrestricted, facts.UnlistedEndpoint = h.EndpointsUnrestricted, h.UnlistedEndpoint
 	asking.Go(func() { facts.Attachments = h.Attachments(ctx, func(string) bool { return true }) })

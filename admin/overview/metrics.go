@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/verdict"
 )
 
 const (
@@ -24,10 +25,10 @@ const (
 // HealthMetrics exports the findings of Health. Only a scrape starts a check, so it costs nothing without Prometheus.
 // The series name no topic, group or node: there is at most one for each check and severity.
 type HealthMetrics struct {
-	health             *Health
-	ready              func() bool
-	findings, complete *prometheus.Desc
-	wake               chan struct{}
+	health                      *Health
+	ready                       func() bool
+	findings, complete, restore *prometheus.Desc
+	wake                        chan struct{}
 
 	mu      sync.Mutex
 	last    checkResult
@@ -40,6 +41,7 @@ type checkResult struct {
 	at       time.Time
 	counts   map[findingKind]int
 	complete bool
+	restore  string // the state of the verdict; "" if there is none
 }
 
 // NewHealthMetrics returns the collector for h. It checks only while ready returns true, which implies that Run is
@@ -52,6 +54,8 @@ func NewHealthMetrics(h *Health, ready func() bool) *HealthMetrics {
 			[]string{"check", "severity"}, nil),
 		complete: prometheus.NewDesc("firn_health_complete",
 			"1 if this node has recently checked the controller and all unfenced brokers, otherwise 0.", nil, nil),
+		restore: prometheus.NewDesc("firn_restore_state",
+			"1 for the state that a restore of the cluster would have now, and 0 for the others.", []string{"state"}, nil),
 	}
 }
 
@@ -84,7 +88,11 @@ func resultOf(facts *health.Facts) checkResult {
 		result.complete = result.complete && reported[broker.ID]
 	}
 	none := func(string) bool { return false }
-	for _, finding := range health.Judge(facts, health.Sight{Topic: none, Group: none}).Findings {
+	judged := health.Judge(facts, health.Sight{Topic: none, Group: none})
+	if judged.Risk != nil {
+		result.restore = judged.Risk.State
+	}
+	for _, finding := range judged.Findings {
 		result.counts[findingKind{finding.Check, finding.Severity}] += finding.Count
 	}
 	return result
@@ -94,6 +102,7 @@ func resultOf(facts *health.Facts) checkResult {
 func (m *HealthMetrics) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- m.findings
 	descriptions <- m.complete
+	descriptions <- m.restore
 }
 
 // Collect implements prometheus.Collector.
@@ -106,6 +115,16 @@ func (m *HealthMetrics) Collect(metrics chan<- prometheus.Metric) {
 		complete = 1
 	}
 	metrics <- prometheus.MustNewConstMetric(m.complete, prometheus.GaugeValue, complete)
+	if result.restore == "" {
+		return
+	}
+	for _, state := range verdict.States() {
+		value := 0.0
+		if state == result.restore {
+			value = 1
+		}
+		metrics <- prometheus.MustNewConstMetric(m.restore, prometheus.GaugeValue, value, state)
+	}
 }
 
 // current returns the newest result that is available within scrapeWait, or the zero value if that is too old.

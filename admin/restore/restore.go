@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -62,6 +63,7 @@ type reading struct {
 	checkpoints []checkpoint.Listed
 	plan        *planning.Plan // nil if a restore is impossible; the field impossible then holds the reason
 	ahead       []planning.ChangelogAhead
+	facts       verdict.Facts // what the bucket shows; empty in an estimate
 	impossible  string
 	estimated   bool // the plan was estimated from the metadata, not read from the bucket
 }
@@ -102,10 +104,11 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 		return shown, err
 	}
 	look := a.options.Cluster.Look()
+	risk.Facts.MergeProblems(&read.facts)
 	shown = view.RestorePreview{
 		Checkpoints: checkpointsOf(read), Impossible: read.impossible, Directory: a.options.Directory,
 		Estimated: read.estimated, ChangelogsAhead: changelogsFor(read.ahead, c.SeesGroup, c.SeesTopic),
-		Point: pointOf(read, risk, c.SeesTopic), Risk: risk.View(c.SeesTopic),
+		Point: pointOf(read, risk, c.SeesTopic), Risk: risk.View(c.SeesTopic), VerifiedAt: risk.VerifiedAt,
 	}
 	plan := &planning.Plan{}
 	if read.plan != nil {
@@ -126,11 +129,9 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 		return shown, err
 	}
 	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Bounds), counts)
-	var damaged map[string]int
-	shown.VerifiedAt, damaged = a.options.Nodes.LastVerification(r.Context())
 	for _, one := range rows {
-		if one.Fate == "restored" {
-			one.Damaged = max(one.Damaged, damaged[one.Name]) // the plan and the nodes may have counted the same damaged objects
+		if one.State = risk.TopicState(one.Name); one.Fate == "restored" {
+			one.Damaged = risk.Facts.Count(verdict.ObjectsDamaged, one.Name)
 		}
 		shown.Lost, shown.Damaged = shown.Lost+one.Lost, shown.Damaged+one.Damaged
 	}
@@ -158,13 +159,16 @@ func (a *API) read(ctx context.Context, img *image.Image, topics []string, risk 
 			planning.Options{Bucket: a.options.Bucket, Cluster: img.ClusterID, Topics: topics, Backup: a.options.Replay})
 	}
 	if err == nil {
+		read.facts = *read.plan.Facts()
 		read.ahead, err = read.plan.PreviewChangelogsAhead(ctx, a.options.Bucket)
 	}
 	switch {
 	case errors.Is(err, checkpoint.ErrNone) && len(read.checkpoints) == 0:
+		read.facts.AddIf(true, verdict.CheckpointMissing)
 		read.impossible = "The bucket has no checkpoint of this cluster. The controller writes one every " +
 			"firn.tier.checkpoint.interval.ms if anything has changed, provided that all nodes have the same firn.object.store."
 	case errors.Is(err, checkpoint.ErrNone), errors.Is(err, planning.ErrNoTopic):
+		read.facts.AddIf(errors.Is(err, checkpoint.ErrNone), verdict.CheckpointDamaged)
 		read.impossible = err.Error()
 	case err != nil && ctx.Err() != nil:
 		return nil, call.Reject(http.StatusServiceUnavailable,

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/admin/health"
-	"github.com/firnlog/firn/internal/kafka"
 )
 
 // maxRanges limits the damaged offset ranges that a health report lists for one partition.
@@ -28,19 +27,4 @@ func (w *Watch) damagedObjects() (damaged []health.DamagedObjects) {
 		})
 	}
 	return damaged
-}
-
-// damagedByTopic counts the missing or corrupt objects in reports, by topic. It takes the highest count for each
-// partition, because several replicas may report the same objects.
-func damagedByTopic(reports []health.Report) map[string]int {
-	topics, partitions := map[string]int{}, map[kafka.TopicPartition]int{}
-	for i := range reports {
-		for _, damaged := range reports[i].Objects {
-			partition := kafka.TopicPartition{Topic: damaged.Topic, Partition: damaged.Partition}
-			more := max(0, damaged.Count-partitions[partition])
-			partitions[partition] += more
-			topics[damaged.Topic] += more
-		}
-	}
-	return topics
 }

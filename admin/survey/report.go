@@ -28,10 +28,16 @@ const (
 )
 
 // HealthRPC returns a node's health report.
-const HealthRPC = rpc.Method[struct{}, health.Report](rpc.Health)
+const HealthRPC = rpc.Method[HealthRequest, health.Report](rpc.Health)
+
+// HealthRequest is the request of HealthRPC. Releases up to 0.6 ignore it.
+type HealthRequest struct {
+	// SkipPing omits the request that tests whether the object store responds.
+	SkipPing bool `json:",omitempty"`
+}
 
 // Report returns this node's health report. It is the handler of HealthRPC.
-func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
+func (w *Watch) Report(ctx context.Context, request HealthRequest) (health.Report, error) {
 	disks := w.disks()
 	w.mu.Lock()
 	report := w.seen
@@ -72,7 +78,7 @@ func (w *Watch) Report(ctx context.Context, _ struct{}) (health.Report, error) {
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
 	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
 	report.Objects, report.OversizedGroups = w.damagedObjects(), w.oversizedGroups()
-	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx)
+	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx, request.SkipPing)
 	return report, nil
 }
 
@@ -144,14 +150,14 @@ func (w *Watch) outrun() []health.Trouble {
 }
 
 // askBucket checks that the bucket is reachable and still owned by this cluster.
-func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
+func (w *Watch) askBucket(ctx context.Context, skipPing bool) (bucket health.Bucket) {
 	if !w.Proof.Shared(w.Image()) {
 		return health.Bucket{Missing: true}
 	}
 	w.mu.Lock()
 	trusted := time.Since(w.bucketAt) < bucketTrust
 	w.mu.Unlock()
-	if !trusted {
+	if !trusted && !skipPing {
 		ctx, cancel := context.WithTimeout(ctx, bucketCheckTimeout)
 		defer cancel()
 		if err := w.Guard.Ping(ctx); err != nil {
@@ -171,30 +177,9 @@ func (w *Watch) askBucket(ctx context.Context) (bucket health.Bucket) {
 	if late := w.Checkpoints.SinceSuccess(); late > w.CheckpointInterval+checkpointGracePeriod {
 		bucket.CheckpointsLate = late
 	}
+	if status := w.Tier.Collection(); status.Err != nil {
+		text := status.Err.Error()
+		bucket.DeletionsFailing, bucket.DeletionError = time.Since(status.FailingSince), text[:min(len(text), maxReason)]
+	}
 	return bucket
-}
-
-// LastVerification returns the start time of the last completed verification of all topics, or -1 if there is none. It
-// also returns each topic's number of missing or corrupt objects, whether a verification or a read found them.
-func (n *Nodes) LastVerification(ctx context.Context) (startedAt int64, damaged map[string]int) {
-	var reports []health.Report
-	for _, response := range n.CallAll(ctx, rpc.Health, nil) {
-		if result := HealthRPC.Decode(response); result.Err == nil {
-			reports = append(reports, result.Response)
-		}
-	}
-	startedAt, damaged = -1, damagedByTopic(reports)
-	for i := range reports {
-		verified := &reports[i].Verified
-		if !verified.Holds(reports) {
-			continue
-		}
-		if verified.Whole && verified.StartedAt > 0 {
-			startedAt = max(startedAt, verified.StartedAt)
-		}
-		for _, bad := range verified.Bad {
-			damaged[bad.Name] = max(damaged[bad.Name], bad.Count)
-		}
-	}
-	return startedAt, damaged
 }

@@ -2,10 +2,15 @@ package survey
 
 import (
 	"context"
+	"errors"
+	"sync"
+	"time"
 
 	"github.com/firnlog/firn/admin/health"
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/backup"
 )
@@ -15,6 +20,7 @@ const riskRPC = rpc.Method[kafka.TopicID, riskResponse](rpc.SurveyRisk)
 
 type riskResponse struct {
 	Partitions []backup.Risk
+	Interval   time.Duration // the node's time between backups; 0 if the backup is off, and from releases up to 0.6
 	// Rounds is the state of the continuous backup, and Point its newest restore point. Only the controller, which takes
 	// the restore points, sets them.
 	Rounds *health.Rounds
@@ -32,6 +38,10 @@ type Risks struct {
 type Risk struct {
 	health.Risk
 	Point backup.Summary // the newest restore point; zero if it is not known
+	// Facts is the input of the verdict. VerifiedAt is the start time of the last completed verification of all topics, or
+	// -1 if there is none. Only Gather sets them.
+	Facts      verdict.Facts
+	VerifiedAt int64
 
 	partitions map[kafka.TopicIDPartition]*backup.Risk
 }
@@ -40,10 +50,10 @@ type Risk struct {
 func (r *Risks) Serve() { riskRPC.Serve(r.Nodes, r.report) }
 
 func (r *Risks) report(ctx context.Context, topic kafka.TopicID) (riskResponse, error) {
-	response := riskResponse{Partitions: r.Backup.Risks(ctx, topic), Point: r.Backup.Newest()}
-	if status := r.Backup.Status(); status.Controls {
+	response, status := riskResponse{Partitions: r.Backup.Risks(ctx, topic), Point: r.Backup.Newest()}, r.Backup.Status()
+	if response.Interval = status.Interval; status.Controls {
 		response.Rounds = &health.Rounds{
-			SinceComplete: status.SinceComplete, Problem: errorText(status.Problem),
+			SinceComplete: status.SinceComplete, Problem: errorText(status.Problem), Damaged: status.Damaged,
 			PurgeFailure: errorText(status.PurgeFailure), Objects: status.Objects, Bytes: status.Bytes,
 		}
 	}
@@ -57,21 +67,47 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// Gather asks all nodes which records of the given topic a restore would lose. A zero topic id selects all topics. It
-// takes at most rpc.DefaultTimeout.
+// Gather asks all nodes which records of the given topic a restore would lose, and for the other facts of the verdict.
+// A zero topic id selects all topics. It takes at most rpc.DefaultTimeout.
 func (r *Risks) Gather(ctx context.Context, only kafka.TopicID) *Risk {
+	var reports []health.Report
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for _, raw := range r.Nodes.CallAll(ctx, rpc.Health, HealthRPC.Encode(HealthRequest{SkipPing: true})) {
+			if result := HealthRPC.Decode(raw); result.Err == nil {
+				reports = append(reports, result.Response)
+			}
+		}
+	})
+	risk := r.Losses(ctx, only)
+	asking.Wait()
+	risk.Facts, risk.VerifiedAt = *risk.Risk.Facts(reports), -1
+	for i := range reports {
+		if verified := &reports[i].Verified; verified.Whole && verified.StartedAt > 0 && verified.Holds(reports) {
+			risk.VerifiedAt = max(risk.VerifiedAt, verified.StartedAt)
+		}
+	}
+	return risk
+}
+
+// Losses is like Gather, for a caller that collects the nodes' health reports itself.
+func (r *Risks) Losses(ctx context.Context, only kafka.TopicID) *Risk {
 	img := r.Nodes.Metadata.Image()
 	risk := &Risk{
-		Risk:       health.Risk{Interval: r.Backup.Status().Interval, Setup: r.Setup(img)},
+		Risk:       health.Risk{Interval: r.Backup.Status().Interval, Setup: r.Setup(img), ControllerUnchecked: true},
 		partitions: map[kafka.TopicIDPartition]*backup.Risk{},
 	}
+	backupOn := risk.Interval > 0 // on any node
 	for _, raw := range r.Nodes.CallAll(ctx, rpc.SurveyRisk, riskRPC.Encode(only)) {
 		result := riskRPC.Decode(raw)
 		if result.Err != nil {
+			risk.Older = risk.Older || errors.Is(result.Err, rpc.ErrUnsupported)
 			continue
 		}
+		backupOn = backupOn || result.Response.Interval > 0
 		if result.Broker == img.Controller {
 			risk.Rounds, risk.Point = result.Response.Rounds, result.Response.Point
+			risk.ControllerUnchecked = result.Response.Interval > 0 && risk.Rounds == nil // it is starting or resigning
 		}
 		for i := range result.Response.Partitions {
 			one := &result.Response.Partitions[i]
@@ -81,6 +117,7 @@ func (r *Risks) Gather(ctx context.Context, only kafka.TopicID) *Risk {
 			}
 		}
 	}
+	risk.BackupNotTaken = backupOn && risk.Rounds == nil && !risk.ControllerUnchecked
 	for topic := range img.Topics() {
 		if only.IsZero() || topic.ID == only {
 			risk.add(topic)
@@ -102,7 +139,13 @@ func (r *Risk) add(topic *image.Topic) {
 		switch {
 		case one == nil || one.Age == backup.Unchecked:
 			r.Unchecked++
-		case one.Age > r.Oldest:
+			r.Leaders.Add(verdict.PartitionsUnchecked, topic.Name, 1, 0)
+		case topic.Name == kafka.GroupMetadataTopic: // commits are not counted as records
+			r.Leaders.AddLoss(topic.Name, 0, one.Age)
+		default:
+			r.Leaders.AddLoss(topic.Name, one.Offsets, one.Age)
+		}
+		if one != nil && one.Age > r.Oldest {
 			r.Oldest, r.Topic = one.Age, topic.Name
 		}
 		uncovered = uncovered || one != nil && !one.Covered
@@ -111,6 +154,14 @@ func (r *Risk) add(topic *image.Topic) {
 		r.Uncovered++
 	}
 }
+
+// View returns the JSON document with the verdict. It names only topics that the caller may see.
+func (r *Risk) View(seesTopic func(name string) bool) *view.Risk {
+	return r.Risk.View(&r.Facts, seesTopic)
+}
+
+// TopicState returns the state of the verdict on one topic.
+func (r *Risk) TopicState(name string) string { return verdict.Of(r.Facts.Topic(name), nil).State }
 
 // AgeMs returns the age of the oldest record of a partition that a restore would lose: 0 if there is none, and -1 if
 // that is not known.

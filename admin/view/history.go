@@ -72,8 +72,9 @@ type HistoryRow struct {
 	RemoteUntil int64      `json:"remote_until"` // timestamp of the newest remote record
 	Newest      int64      `json:"newest"`       // timestamp of the newest record
 	// Age of the topic's oldest record that a restore would lose; see `age_ms` of a [Risk].
-	AtRiskMs int64 `json:"at_risk_ms"`
-	Pins     int   `json:"pins"` // number of pins
+	AtRiskMs int64  `json:"at_risk_ms"`
+	State    string `json:"state"` // the topic's verdict; see `state` of a [Risk]
+	Pins     int    `json:"pins"`  // number of pins
 	// When the last verification ended, if it ran to completion and covered objects of the topic; otherwise 0. It may have
 	// found problems: see `findings`.
 	VerifiedAt int64 `json:"verified_at"`

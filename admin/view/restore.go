@@ -29,7 +29,8 @@ type RestorePreview struct {
 	ChangelogsAhead []RestoreChangelog `json:"changelogs_ahead"`
 	// The restore point that a restore would use; omitted if it would not use the continuous backup.
 	Point *RestorePoint `json:"point,omitempty"`
-	// The records that a restore from the bucket would lose, in the whole cluster.
+	// The records that a restore from the bucket would lose, in the whole cluster. Its state also reflects what the
+	// preview has found in the bucket.
 	Risk *Risk `json:"risk"`
 }
 
@@ -73,6 +74,7 @@ type RestoreTopic struct {
 	// What a restore would do to the topic: `restored`; `empty` if it is not tiered; `missing` if it is newer than the
 	// checkpoint; `revived` if it was deleted after the checkpoint.
 	Fate     string `json:"fate"`
+	State    string `json:"state"`           // the topic's verdict; see `state` of a [Risk]
 	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
 	Bytes    int64  `json:"bytes"`           // total size of the restored records
 	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks

@@ -3,6 +3,13 @@ package view
 // Risk describes what a restore from the bucket would lose if all disks failed now. It covers tiered topics and, with
 // the continuous backup, committed offsets.
 type Risk struct {
+	// The verdict: `whole` if only records that are not overdue for the bucket would be lost, otherwise the worst state
+	// of `reasons`.
+	State   string       `json:"state"`
+	Reasons []RiskReason `json:"reasons"` // worst first; empty if the state is `whole`
+	// Number of offsets of tiered topics that the leaders have not yet saved in the bucket, excluding deleted records.
+	// Leaders that run firn 0.6 or older report none.
+	Lost int64 `json:"lost,string"`
 	// Upper bound on the age of the oldest record that a restore would lose. It is 0 if nothing would be lost, and -1 if
 	// some partitions were not checked.
 	AgeMs   int64  `json:"age_ms"`
@@ -15,6 +22,15 @@ type Risk struct {
 	// uploaded.
 	Uncovered int          `json:"uncovered_topics"`
 	Backup    BackupStatus `json:"backup"`
+}
+
+// RiskReason is one cause of a state other than `whole`.
+type RiskReason struct {
+	Kind  string `json:"kind"`  // a stable name, such as `backup_behind`
+	State string `json:"state"` // `behind`, `unknown` or `damaged`
+	Text  string `json:"text"`  // one sentence, whose wording may change
+	// The first ten affected topics that the caller may describe. Empty if the reason is about the whole cluster.
+	Topics []string `json:"topics"`
 }
 
 // BackupStatus is the state of the continuous backup. Values that only the controller knows are -1 if it does not

@@ -37,6 +37,8 @@ type TierPartition struct {
 	// Age of the oldest record that a restore would lose; 0 if there is none. It is -1 if the partition was not checked,
 	// is attached or is no longer tiered.
 	AtRiskMs *int64 `json:"at_risk_ms,omitempty"`
+	// The verdict on the partition's topic; see `state` of a [Risk]. Omitted if the topic is attached or no longer tiered.
+	State string `json:"state,omitempty"`
 
 	Attached bool `json:"attached,omitempty"` // whether the partition is served from another cluster's bucket
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 )
 
-// With a verification, no lost records and no damaged objects, the console says "All records would be restored."
 func TestRestorePreviewCountsTheObjectsThatHealthReports(t *testing.T) {
 	for name, find := range map[string]func(objectCluster){
 		"a read has found it": func(c objectCluster) { c.FetchAt(4, "", 0) },
@@ -28,7 +27,8 @@ func TestRestorePreviewCountsTheObjectsThatHealthReports(t *testing.T) {
 				find(c)
 				c.Sleep(5 * time.Second)
 				testbed.ExpectWords(c.T, c.Findings(4), "objects_damaged", "offsets 0 to 19 of t-0")
-				if preview := testbed.GetJSON[view.RestorePreview](c.Cluster, 4, view.PathRestore); preview.Damaged != 1 {
+				if preview := testbed.GetJSON[view.RestorePreview](c.Cluster, 4, view.PathRestore); preview.Damaged != 1 ||
+					preview.Risk.State != "damaged" {
 					c.Errorf("the preview has %d damaged objects and %d lost records, and was verified at %d",
 						preview.Damaged, preview.Lost, preview.VerifiedAt)
 				}

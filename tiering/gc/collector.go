@@ -95,6 +95,8 @@ type Status struct {
 	Waits Waits
 	At    time.Time // when the round ended; zero before the first one
 	Err   error     // why the round failed, or nil; a failed round is retried
+	// FailingSince is when the first of the consecutive failed rounds ended. It is zero if Err is nil.
+	FailingSince time.Time
 }
 
 // Status returns the outcome of the last round.
@@ -114,6 +116,11 @@ func (c *Collector) ended(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.At, c.status.Err = time.Now(), err
+	if err == nil {
+		c.status.FailingSince = time.Time{}
+	} else if c.status.FailingSince.IsZero() {
+		c.status.FailingSince = c.status.At
+	}
 }
 
 // New returns a Collector.

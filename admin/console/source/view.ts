@@ -387,6 +387,7 @@ export type HistoryRow = {
   remote_until: number;
   newest: number;
   at_risk_ms: number;
+  state: string;
   pins: number;
   verified_at: number;
   findings: number;
@@ -872,6 +873,7 @@ export type RestoreCheckpoint = {
 export type RestoreTopic = {
   name: string;
   fate: string;
+  state: string;
   offsets: string;
   bytes: number;
   lost: string;
@@ -889,12 +891,22 @@ export type RestoreGroup = {
 };
 
 export type Risk = {
+  state: string;
+  reasons: RiskReason[];
+  lost: string;
   age_ms: number;
   summary: string;
   unchecked_partitions: number;
   untiered_topics: number;
   uncovered_topics: number;
   backup: BackupStatus;
+};
+
+export type RiskReason = {
+  kind: string;
+  state: string;
+  text: string;
+  topics: string[];
 };
 
 export type BackupStatus = {
@@ -1086,6 +1098,7 @@ export type TierPartition = {
   leader_epoch: number;
   upload_lag_bytes: number;
   at_risk_ms?: (number | null);
+  state?: string;
   attached?: boolean;
 };
 

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -40,7 +41,9 @@ func statusCommand() *cobra.Command {
 		Short: "Show how much of each tiered partition is in the bucket, and the attached clusters",
 		Long: "Show how much of each tiered partition is in the bucket, and the attached clusters.\n\n" +
 			"AT RISK is the age of the oldest record that a restore would lack if all disks were lost now.\n" +
-			"TO UPLOAD counts only sealed segments. The lines below the table are about the whole cluster.",
+			"TO UPLOAD counts only sealed segments. The lines below the table are about the whole cluster:\n" +
+			"a restore would be whole, behind, unknown or damaged. Unless it is whole, the column STATE\n" +
+			"shows the state of each topic.",
 	}
 	server := cli.AddHTTPFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, topics []string) (*tierStatus, error) {
@@ -77,6 +80,10 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 	if s.Risk != nil {
 		header = append(header, "AT RISK")
 	}
+	troubled := s.Risk != nil && len(s.Risk.Reasons) > 0
+	if troubled {
+		header = append(header, "STATE")
+	}
 	several := slices.ContainsFunc(s.Partitions, func(p view.TierPartition) bool {
 		return p.Leader >= 0 && p.Leader != s.Broker
 	})
@@ -93,6 +100,9 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 		}
 		if s.Risk != nil {
 			row = append(row, atRisk(p.AtRiskMs))
+		}
+		if troubled {
+			row = append(row, cmp.Or(p.State, "-"))
 		}
 		if several {
 			row = append(row, knownOffset(int64(p.Leader)))

@@ -147,6 +147,33 @@ func TestAlertsFireForLastingWarningsAndNotForNotices(t *testing.T) {
 	s.run(t)
 }
 
+func TestAlertsFireWhileARestoreIsNotWhole(t *testing.T) {
+	s := newScenario(20)
+	// The state is unknown during a restart, and later changes from one bad state to another.
+	states := strings.Fields("whole unknown unknown whole whole" + strings.Repeat(" behind damaged", 5) +
+		strings.Repeat(" whole", 6))
+	for _, state := range []string{"whole", "behind", "unknown", "damaged"} {
+		s.onAllNodes("firn_restore_state", fmt.Sprintf("state=%q", state), func(minute int) any {
+			if states[minute] == state {
+				return 1
+			}
+			return 0
+		})
+	}
+	s.find("restore_at_risk", "warning", 15)
+	s.expect(9, "count_over_time("+firing+"[1d])", 0)
+	s.expectOnly(10, `alertname="FirnRestoreNotWhole"`)
+	s.expect(15, "ALERTS", 0)
+	s.run(t)
+}
+
+func TestAlertsFireWhileDeletionsFail(t *testing.T) {
+	s := newScenario(10)
+	s.find("deletions_failing", "warning", 10)
+	s.expectOnly(6, `alertname="FirnHealthWarning",check="deletions_failing"`)
+	s.run(t)
+}
+
 func TestAlertsTellThatHealthIsUnchecked(t *testing.T) {
 	for name, complete := range map[string]any{"incomplete": 0, "not exported": stale} {
 		t.Run(name, func(t *testing.T) {

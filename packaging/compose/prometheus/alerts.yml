@@ -20,7 +20,7 @@ groups:
         expr: >-
           max by (job, check) (firn_health_findings{severity="warning",
           check!~"partitions_under_replicated|replication_failing|directories_failed|disks_nearly_full",
-          check!~"backup_behind|logs_set_aside|certificates_ending|link_(stopped|waiting|behind|source_written)"})
+          check!~"backup_behind|restore_at_risk|logs_set_aside|certificates_ending|link_(stopped|waiting|behind|source_written)"})
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "health reports {{ $labels.check }}: run `firn cluster health`"}
@@ -110,6 +110,11 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "uploads of {{ $labels.instance }} are failing repeatedly"}
+      - alert: FirnRestoreNotWhole
+        expr: max by (job) (firn_restore_state{state="whole"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "a restore from the bucket would be behind, damaged or unknown: run `firn tier status`"}
       - alert: FirnRecordsAtRisk
         expr: firn_tier_at_risk_age_seconds{backup="true"} > 60 or firn_tier_at_risk_age_seconds{backup="false"} > 2 * 3600
         for: 2m

@@ -4,7 +4,7 @@ import { FormDialog, opens } from "../parts/dialog";
 import { Field, type Values } from "../parts/form";
 import { Act, Facts, Loaded, Note, Screen, Section, tell } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
-import { Badge, Meter, Prose, Time, utc } from "../parts/text";
+import { Badge, Meter, Prose, Time, utc, type Tone } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
 import { Attachments } from "./attachments";
@@ -26,6 +26,7 @@ export function History() {
               use={{ ...history.total, cost: history.bill?.total ?? history.total.cost }}
               prices={history.prices}
               atRiskMs={history.risk?.age_ms ?? -1}
+              state={history.risk?.state ?? "unknown"}
             />
             <Bill history={history} />
             <Risk risk={history.risk} />
@@ -48,21 +49,45 @@ function atRisk(ms: number): string {
   return ms < 0 ? "unknown" : ms === 0 ? "nothing" : `last ${duration(ms)}`;
 }
 
+const stateTones: Record<string, Tone> = { whole: "good", damaged: "bad" };
+
+/** stateTone is the colour of a restore's state. */
+export function stateTone(state: string): Tone {
+  return stateTones[state] ?? "warning";
+}
+
+/** AtRisk shows the age of the oldest record at risk, and the state of a restore unless it is whole. */
+function AtRisk({ ms, state }: { ms: number; state: string }) {
+  if (state === "whole") return <>{atRisk(ms)}</>;
+  return (
+    <>
+      <Badge tone={stateTone(state)}>{state}</Badge> {ms > 0 && atRisk(ms)}
+    </>
+  );
+}
+
+export function BackupState({ backup: { enabled, objects, bytes } }: { backup: view.BackupStatus }) {
+  return (
+    <>
+      The continuous backup is {enabled ? "on" : "off"}
+      {objects >= 0 && `, with ${counted(objects, "object")} of ${size(bytes)} in total`}.
+    </>
+  );
+}
+
 /** Risk shows what would be lost if all disks failed now. */
-export function Risk({ risk }: { risk: view.Risk | null }) {
+function Risk({ risk }: { risk: view.Risk | null }) {
   if (!risk) return null;
-  const { enabled, objects, bytes } = risk.backup;
   return (
     <p class="soft">
-      <Prose text={risk.summary} /> The continuous backup is {enabled ? "on" : "off"}
-      {objects >= 0 && `, with ${counted(objects, "object")} of ${size(bytes)} in total`}.
+      <Prose text={risk.summary} /> <BackupState backup={risk.backup} />
     </p>
   );
 }
 
-type UseProps = { use: view.HistoryUse; prices: view.Prices | null; atRiskMs: number };
+type UseProps = { use: view.HistoryUse; prices: view.Prices | null; atRiskMs: number; state: string };
 
-export function Use({ use, prices, atRiskMs }: UseProps) {
+export function Use({ use, prices, atRiskMs, state }: UseProps) {
   return (
     <Facts
       facts={{
@@ -71,7 +96,7 @@ export function Use({ use, prices, atRiskMs }: UseProps) {
         Objects: count(use.objects),
         "Local size": size(use.local_bytes),
         "Sealed, to upload": size(use.upload_lag_bytes),
-        "At risk": atRisk(atRiskMs),
+        "At risk": <AtRisk ms={atRiskMs} state={state} />,
         "Monthly cost": prices ? money(use.cost, prices.currency) : undefined,
       }}
     />
@@ -101,7 +126,7 @@ function TopicTable({ history: { topics, page, prices } }: { history: view.Histo
         },
         { head: "Local size", sort: "local_bytes", kind: "number", cell: (t) => size(t.use.local_bytes) },
         { head: "Sealed, to upload", sort: "upload_lag", kind: "number", cell: (t) => size(t.use.upload_lag_bytes) },
-        { head: "At risk", kind: "number", cell: (t) => atRisk(t.at_risk_ms) },
+        { head: "At risk", kind: "number", cell: (t) => <AtRisk ms={t.at_risk_ms} state={t.state} /> },
         prices !== null && {
           head: "Monthly cost",
           sort: "cost",

@@ -37,7 +37,12 @@ export function TopicHistory({ name }: { name: string }) {
       <Loaded asked={asked}>
         {(history) => (
           <>
-            <Use use={history.summary.use} prices={history.prices} atRiskMs={history.summary.at_risk_ms} />
+            <Use
+              use={history.summary.use}
+              prices={history.prices}
+              atRiskMs={history.summary.at_risk_ms}
+              state={history.summary.state}
+            />
             <div class="card">
               <Bar topic={history.summary} />
               <div class="summary">

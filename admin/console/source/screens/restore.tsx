@@ -5,10 +5,9 @@ import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Estimate, Prose, Time, type Tone } from "../parts/text";
 import { address, here, route } from "../route";
 import * as view from "../view";
-import { Risk } from "./history";
+import { BackupState, stateTone } from "./history";
 
 const fates: Record<string, [Tone, string]> = {
-  restored: ["good", "restored"],
   empty: ["warning", "restored empty: not tiered"],
   missing: ["bad", "not in the checkpoint"],
   revived: ["plain", "restored, although deleted"],
@@ -42,43 +41,43 @@ export function Restore() {
   );
 }
 
-function verdict(preview: view.RestorePreview): [Tone, string] {
-  if (preview.damaged_objects > 0) {
-    return ["bad", `Records would be lost with ${counted(preview.damaged_objects, "missing or corrupt object")}.`];
-  }
-  if (Number(preview.lost) > 0) {
-    return ["warning", `Up to ${counted(preview.lost, "record")} would be lost, because they are only on local disks.`];
-  }
-  if (preview.silent.length > 0 || preview.risk?.age_ms === -1) {
-    return ["warning", "Some partitions could not be checked, so records may be lost."];
-  }
-  if (preview.point?.exact === false || preview.estimated || preview.directory || preview.verified_at < 0) {
-    return ["warning", "All records have been uploaded."];
-  }
-  return ["good", "All records would be restored."];
+// Green means that nothing would be lost: the state is whole, and no record awaits its upload.
+function toneOf(state: string, lost: string): Tone {
+  return state === "whole" && Number(lost) > 0 ? "plain" : stateTone(state);
 }
 
-function Point({ point, estimated }: { point: view.RestorePoint; estimated: boolean }) {
+function Fate({ topic: { fate, state, lost, offsets } }: { topic: view.RestoreTopic }) {
+  if (fate !== "restored") return <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
+  const part = Number(offsets) > 0 ? "restored without its newest records" : "restored empty: nothing uploaded yet";
+  return <Badge tone={toneOf(state, lost)}>{state !== "whole" ? state : Number(lost) > 0 ? part : "restored"}</Badge>;
+}
+
+function Point({ point, estimated, state }: { point: view.RestorePoint; estimated: boolean; state: string }) {
   const exact = estimated
     ? "The point is complete. Only a check tells whether the restore would be exact."
     : "The restore would be exact: the covered topics and the committed offsets are those of that instant.";
   return (
     <p>
-      A restore would use the restore point of <Time at={point.at} />.{" "}
-      {point.exact ? exact : "The restore would not be exact: some partitions differ from that instant."}
+      A restore would use the restore point of <Time at={point.at} />. {point.exact && state === "whole" && exact}
+      {!point.exact && "The restore would not be exact: some partitions differ from that instant."}
     </p>
   );
 }
 
 function Outcome({ preview }: { preview: view.RestorePreview }) {
-  const [tone, text] = verdict(preview);
-  const fate = ({ fate }: view.RestoreTopic) => <Badge tone={fates[fate]?.[0]}>{fates[fate]?.[1] ?? fate}</Badge>;
+  const risk = preview.risk!;
   return (
     <>
-      <div class={`card health ${tone}`}>
-        <p class="verdict">{text}</p>
-        <Risk risk={preview.risk} />
-        {preview.point && <Point point={preview.point} estimated={preview.estimated} />}
+      <div class={`card health ${toneOf(risk.state, preview.lost)}`}>
+        <p class="verdict">
+          <span>
+            <Prose text={risk.summary} />
+          </span>
+        </p>
+        <p class="soft">
+          <BackupState backup={risk.backup} />
+        </p>
+        {preview.point && <Point point={preview.point} estimated={preview.estimated} state={risk.state} />}
         {preview.estimated && (
           <p>
             This is an estimate from the brokers, because a check would take many requests. No object was read.{" "}
@@ -123,7 +122,7 @@ function Outcome({ preview }: { preview: view.RestorePreview }) {
               head: "Outcome",
               cell: (t) => (
                 <>
-                  {fate(t)}{" "}
+                  <Fate topic={t} />{" "}
                   {t.damaged_objects > 0 && <Badge tone="bad">{counted(t.damaged_objects, "damaged object")}</Badge>}
                 </>
               ),
@@ -183,7 +182,7 @@ function Checkpoints({ checkpoints }: { checkpoints: view.RestoreCheckpoint[] })
             head: "Written",
             cell: (c) => (
               <>
-                <Time at={c.written_at} /> {c.used && <Badge tone="good">used for a restore</Badge>}
+                <Time at={c.written_at} /> {c.used && <Badge>used for a restore</Badge>}
               </>
             ),
           },
