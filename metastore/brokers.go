@@ -163,7 +163,11 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 		// above, so all nodes agree.
 		return nil
 	}
+	stored := t.image.Supports(feature.Inheritance)
 	t.image = t.image.WithFeatureLevel(cmd.Name, cmd.Level)
+	if !stored && t.image.Supports(feature.Inheritance) {
+		t.inherit(command.Inherit{}) // stores the predecessors that were derived so far
+	}
 	key := append([]byte{keyFeature}, cmd.Name...)
 	if cmd.Level == 0 {
 		t.batch.Delete(state.SpaceMetadata, key)

@@ -3,7 +3,6 @@ package metastore
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -71,38 +70,6 @@ func (scan tierScan) bucketRecord(img *image.Image) (record command.BucketRecord
 	}
 	record.Predecessors, err = scan.predecessors(img)
 	return record, err
-}
-
-// predecessors returns the ids of the other clusters that wrote objects of this cluster's topics, such as a cluster
-// that it was restored from. It includes deleted topics and those that an erasure still has to collect, but not
-// attached ones.
-func (scan tierScan) predecessors(img *image.Image) ([]kafka.UUID, error) {
-	var all []kafka.UUID
-	add := func(origins []kafka.UUID) {
-		for _, origin := range origins {
-			if origin != img.ClusterID && !slices.Contains(all, origin) {
-				all = append(all, origin)
-			}
-		}
-	}
-	for topic := range img.TopicInfos() {
-		if !topic.Attached() {
-			add(topic.Origins)
-		}
-	}
-	for _, e := range img.Erasures { // a restore keeps an erasure even if its topic is gone
-		if e.Stage < image.ErasureFinishing {
-			add(e.Origins)
-			for _, namesake := range e.Namesakes {
-				add(namesake.Origins)
-			}
-		}
-	}
-	deleted, err := scan.deletedTopics()
-	for _, topic := range deleted {
-		add(topic.Origins)
-	}
-	return all, err
 }
 
 // Inherit adds the checkpoints and generations in record, which the surviving node's metadata lacks, so that the

@@ -41,6 +41,7 @@ import (
 //	'k' id                               pin: a range whose objects are kept
 //	'w' index(8) id                      checkpoint that is durable in the bucket, one of the newest
 //	'W' number(8)                        token of a generation, one of the newest
+//	'P' cluster                          predecessor
 //	'x' id                               erasure, without its partitions
 //	'y' id partition(4)                  an erasure's range and progress in a partition
 const (
@@ -74,6 +75,7 @@ const (
 	keyPin          = 'k'
 	keyCheckpoint   = 'w'
 	keyGeneration   = 'W'
+	keyPredecessor  = 'P'
 	keyErasure      = 'x'
 	keyErased       = 'y'
 )

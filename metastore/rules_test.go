@@ -116,7 +116,7 @@ func TestEveryCommandIsTriedInEveryTopicStateOrExempt(t *testing.T) {
 		command.TypeSetSickness, command.TypeRaiseLeaderEpochs,
 		// So do garbage and pins.
 		command.TypeCollected, command.TypeTopicCollected, command.TypeLapseReservations, command.TypeExtendPin,
-		command.TypeUnpin,
+		command.TypeUnpin, command.TypeInherit, command.TypeForgetPredecessor,
 		// The source decides what happens to an attached topic.
 		command.TypeAttach, command.TypeDetach, command.TypeFollowSource,
 	}

@@ -58,6 +58,12 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 		return t.applyLink(cmd)
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
 		return nil, t.applyDeleted(cmd)
+	case command.Inherit:
+		t.inherit(cmd)
+		return nil, nil
+	case command.ForgetPredecessor:
+		t.batch.Delete(state.SpaceTier, predecessorKey(cmd.Cluster))
+		return nil, nil
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:

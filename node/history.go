@@ -67,9 +67,9 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: unguarded, Metadata: b.Meta, Quorum: b.Meta, Ownership: h.guard, Uncollected: b.Meta.Uncollected,
-		SavedOffsets: b.Meta.SavedOffsets,
-		Level:        func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
-		Internal:     kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
+		SavedOffsets: b.Meta.SavedOffsets, Inheritance: b.Meta.Inheritance,
+		Level:    func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
+		Internal: kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
 		Now: b.Now, Static: brokerSettings(&b.Config), Hosts: listenerHosts(b), Serving: h.serving.Load,
 		MinShards: deps.Thresholds.MinCheckpointShards,
 	})
@@ -86,7 +86,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Reign: b.Meta.Reign, Reserved: b.Meta.Reserved, Damaged: b.State.Space(state.SpaceVerify),
 		Cache: newCache(b), Heavy: b.Heavy, Shared: h.proof.Shared, Now: b.Now, Packer: packer, Reads: h.reads,
 		Config: tierConfig(b.Live().Tier, manifest.Shape(deps.Thresholds.Manifest)), Registered: m.member.RegisteredIn,
-		LookupsCountMarkers: b.Config.Log.LookupsCountMarkers,
+		LookupsCountMarkers: b.Config.Log.LookupsCountMarkers, UnusedPredecessors: b.Meta.UnusedPredecessors,
 	})
 	h.verifier = verify.New(verify.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,

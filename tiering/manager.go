@@ -104,7 +104,7 @@ func New(options Options) *Manager {
 		Logger: options.Logger, Registerer: options.Registerer, BrokerID: options.BrokerID, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Source: options.Garbage, ObjectDeleted: events.ObjectDeleted,
 		Claim: options.Claim, Reign: options.Reign, CheckpointsNeeded: cfg.Checkpoints,
-		Reserved: options.Reserved, Has: m.manifests.Has,
+		Reserved: options.Reserved, Has: m.manifests.Has, UnusedPredecessors: options.UnusedPredecessors,
 		Interval: cfg.TaskInterval, Grace: cfg.Grace, UploadDeadline: cfg.UploadDeadline, Reservation: cfg.Reservation,
 	})
 	if options.Registerer != nil {

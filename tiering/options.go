@@ -61,6 +61,8 @@ type Options struct {
 	Reads      segment.Getter // serves remote reads, including those of attached topics; nil means Bucket
 	Metadata   Metadata
 	Garbage    gc.Source // lists the objects to delete; metastore.Store implements it
+	// UnusedPredecessors lists the predecessors that the metadata no longer refers to. It may be nil.
+	UnusedPredecessors func() ([]kafka.UUID, error)
 	// LookupsCountMarkers makes lookups by timestamp find transaction markers too (firn.timestamp.lookup=kafka).
 	LookupsCountMarkers bool
 	// Reserved lists the upload ids of a partition that are not committed yet; metastore.Store provides it.

@@ -86,7 +86,8 @@ func (e *erasing) status() erase.Status {
 func (e *erasing) await(stage image.ErasureStage) {
 	e.Helper()
 	for begun := time.Now(); e.status().Stage < stage; time.Sleep(20 * time.Millisecond) {
-		if s := e.status(); time.Since(begun) > 5*time.Minute {
+		// An erasure in a deleted topic also waits for the upload deadline of five minutes.
+		if s := e.status(); time.Since(begun) > 6*time.Minute {
 			e.Fatalf("the erasure is %v instead of %v: %q", s.Stage, stage, s.Waiting)
 		}
 	}
@@ -234,7 +235,6 @@ func TestErasureLeavesNoCopyInAPredecessorWithoutTieredTopics(t *testing.T) {
 		})
 	})
 	t.Run("ordered for a new topic of that name", func(t *testing.T) {
-		t.Skip("open defect: a cluster knows its predecessors only through its tiered topics and erasures")
 		whileErasing(t, 1, func(e *erasing) {
 			restoreNoTopic(e)
 			create(e.Cluster, "t", 1)

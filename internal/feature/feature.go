@@ -92,4 +92,6 @@ const (
 	ExcludedFields = 11
 	// All nodes obey firn.export.paused. A drill sets it at any level, because it restores the buckets of older releases.
 	PausedExports = 11
+	// The metadata and its checkpoints store the predecessors, and checkpoints the topics whose deletion is final.
+	Inheritance = 11
 )

@@ -74,6 +74,8 @@ const (
 	TypeRequestDigests      Type = 96
 	TypeReportDigests       Type = 97
 	TypeRenewUpload         Type = 98
+	TypeInherit             Type = 110
+	TypeForgetPredecessor   Type = 111
 )
 
 // String returns the command's name, as used in metrics and logs.
@@ -142,6 +144,8 @@ func (t Type) String() string {
 		TypeRecordLogStart:      "record_log_start",
 		TypeRequestDigests:      "request_digests",
 		TypeReportDigests:       "report_digests",
+		TypeInherit:             "inherit",
+		TypeForgetPredecessor:   "forget_predecessor",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -278,7 +282,8 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 	}
 }
 
-// readClusterBody decodes the commands that carry controller decisions, and returns nil for others.
+// readClusterBody decodes the commands that carry controller decisions or concern the whole cluster, and returns nil
+// for others.
 func readClusterBody(kind Type, version uint8, c *Cursor) Command {
 	switch kind {
 	case TypeAdmitBroker:
@@ -291,6 +296,10 @@ func readClusterBody(kind Type, version uint8, c *Cursor) Command {
 		return readSetSickness(c)
 	case TypeUnregisterBroker:
 		return UnregisterBroker{ID: c.Broker()}
+	case TypeInherit:
+		return c.Inherit()
+	case TypeForgetPredecessor:
+		return ForgetPredecessor{Cluster: c.UUID()}
 	case TypeSetFeatureLevel:
 		return SetFeatureLevel{Name: c.String(), Level: c.Int16()}
 	case TypeWantReplicas:

@@ -34,5 +34,5 @@ func (c TakeGeneration) appendBody(dst []byte) []byte {
 type BucketRecord struct {
 	Checkpoints  []CheckpointID // the newest durable checkpoints, oldest first
 	Generations  []Generation   // the newest generations, oldest first
-	Predecessors []kafka.UUID   // the earlier clusters that wrote objects of this cluster's topics
+	Predecessors []kafka.UUID   // the earlier clusters whose objects this one has taken over
 }

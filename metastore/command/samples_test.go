@@ -84,7 +84,7 @@ func sampleDetailedChanges() []PartitionChange {
 func samples() []Command {
 	return slices.Concat(baseSamples(), []Command{sampleSickness()}, hiddenSamples(), deletedSamples(), attachSamples(),
 		erasureSamples(), linkSamples(), digestSamples(), ceilingSamples(),
-		[]Command{sampleRenewal(), sampleLogStart(), sampleGeneration()})
+		[]Command{sampleRenewal(), sampleLogStart(), sampleGeneration()}, sampleInheritance())
 }
 
 // baseSamples are the commands of commands.golden, with every field set.

@@ -113,7 +113,10 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 		_, added := b.Meta.Image().Erasure(e.ID) // an interrupted restore may have added it
 		return added
 	})
-	return r.restoreErasures(ctx, b)
+	if err := r.restoreErasures(ctx, b); err != nil {
+		return err
+	}
+	return r.restoreInheritance(ctx, b)
 }
 
 func (r *restoration) markUnstarted(b *base.Base) error {

@@ -36,6 +36,7 @@ const (
 	attachmentsStep
 	linksStep
 	erasuresStep
+	inheritanceStep
 )
 
 // kinds returns all kinds of metadata, in the order in which a quorum recovery applies them. Every field of
@@ -76,6 +77,10 @@ func kinds() []kind {
 		{name: "links", fields: fields{"Links.Links"}, shared: takeLinks, step: linksStep, always: true},
 		{name: "link states", fields: fields{"Links.Topics"}, recover: (*recovery).takeLinkStates, always: true},
 		{name: "erasures", fields: fields{"Erasures"}, shared: takeErasures, step: erasuresStep},
+		{
+			name: "predecessors and final deletions", fields: fields{"Inheritance.Predecessors", "Inheritance.Deletions"},
+			shared: takeInheritance, step: inheritanceStep,
+		},
 		{
 			name: "committed offsets", fields: fields{"Groups.Name", "Groups.Offsets", "Groups.Shares"},
 			recover: (*recovery).takeOffsets, always: true,

@@ -187,6 +187,15 @@ func (s *Service) isOver(cluster kafka.UUID, l *listed) bool {
 	return !c.running || l.round() != c.round
 }
 
+// PurgeIfEmpty deletes the old versions of a backup that has no objects left. It reports whether nothing remains.
+func (f Location) PurgeIfEmpty(ctx context.Context) (gone bool, err error) {
+	if found, err := f.HasObjects(ctx); found || err != nil {
+		return false, err
+	}
+	err = f.purge(ctx, func(*listed) bool { return true })
+	return err == nil, err
+}
+
 func (f Location) purge(ctx context.Context, match func(*listed) bool) error {
 	_, err := objectstore.Purge(ctx, f.Bucket, Prefix(f.Cluster), func(key string) bool {
 		l, ours := f.parse(objectstore.ObjectInfo{Key: key})

@@ -20,6 +20,8 @@ type Checkpoint struct {
 	Attachments []Attachment
 	Links       Links
 	Erasures    []*image.Erasure
+	// Inheritance lists the predecessors and the topics whose deletion is final. It is empty below feature level 11.
+	Inheritance command.Inherit
 	// Damaged lists the newer checkpoints that were skipped as unreadable, each with the reason.
 	Damaged []string
 	// LostShards names the shards that Salvage could not read, and the consequences. LostWatermarks is true if some high

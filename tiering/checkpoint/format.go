@@ -43,6 +43,7 @@ import (
 //	  kind 8, erasures: list of erasures, as command.AppendErasure writes them
 //	  kind 9, links: list of links, list of (topic id, its link state)
 //	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at, gap start)
+//	  kind 11, inheritance: list of predecessors, list of final deletions (topic id, name, partitions, origins)
 //
 // Version 1 lacks the per-broker settings and the expiry times of offsets. Version 2 is written at feature level 0.
 // Version 3, from feature level 1, adds the feature level and the replication factors. A root may reference unchanged
@@ -61,8 +62,9 @@ import (
 //
 // Version 5, from feature level 3, adds the undo state. Version 6, from feature level 9, adds static settings, ceilings
 // and kind 10. No two roots share a shard of kind 10. Version 7, from feature level 10, adds the addresses.
+// Version 8, from feature level 11, adds kind 11.
 //
-// An empty shard of kind 1, 2 or 5 to 9 is omitted. The object keys are:
+// An empty shard of kind 1, 2, 5 to 9 or 11 is omitted. The object keys are:
 //
 //	<cluster id>/meta/ckpt/<index, 20 digits>-<id>.ckpt
 //	<cluster id>/meta/shard/<id>.shard
@@ -81,6 +83,7 @@ const (
 	shardOfAttachments  shardKind = 7
 	shardOfLinks        shardKind = 9
 	shardOfWatermarks   shardKind = 10
+	shardOfInheritance  shardKind = 11
 )
 
 // The number of group shards and access shards. More shards mean fewer bytes to write after a few changes, but more
@@ -98,6 +101,7 @@ const (
 	versionOfLevel3  = 5
 	versionOfLevel9  = 6
 	versionOfLevel10 = 7
+	versionOfLevel11 = 8
 	digestSize       = 16
 )
 
@@ -143,6 +147,8 @@ func versionAt(level int16) int {
 	switch {
 	case level == 0:
 		return versionOfLevel0
+	case level >= command.Level11:
+		return versionOfLevel11
 	case level >= command.Level10:
 		return versionOfLevel10
 	case level >= command.Level9:
@@ -194,9 +200,9 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
-	if version < oldestVersion || version > versionOfLevel10 {
+	if version < oldestVersion || version > versionOfLevel11 {
 		return nil, 0, fmt.Errorf("format version %d is not supported by release %s, which reads versions %d to %d: %w",
-			version, buildinfo.Release, oldestVersion, versionOfLevel10, ErrNewerFormat)
+			version, buildinfo.Release, oldestVersion, versionOfLevel11, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {

@@ -67,6 +67,8 @@ func (k shardKind) String() string {
 		return "erasures"
 	case shardOfWatermarks:
 		return "watermarks"
+	case shardOfInheritance:
+		return "predecessors and final deletions"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }

@@ -73,6 +73,8 @@ type Options struct {
 	Uncollected func() (uint64, error)
 	// SavedOffsets returns the committed offsets of a deleted topic. It may be nil.
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
+	// Inheritance returns the predecessors and the final deletions. It may be nil.
+	Inheritance func() (command.Inherit, error)
 	// Level returns the cluster's feature level, which selects the format version.
 	Level func(*image.Image) int16
 	// Static looks up the settings that this node was started with. It is nil on a node that is not a broker.

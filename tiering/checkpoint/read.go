@@ -283,6 +283,9 @@ func (c *Checkpoint) join(shards []*shard) error {
 		c.Erasures = append(c.Erasures, s.erasures...)
 		c.Attachments = append(c.Attachments, s.attachments...)
 		c.Links = Links{append(c.Links.Links, s.links.Links...), append(c.Links.Topics, s.links.Topics...)}
+		if s.kind == shardOfInheritance {
+			c.Inheritance = s.inheritance
+		}
 		for _, record := range s.topics {
 			topic := record.topic
 			byID[topic.ID], total = &topic, total+record.partitions

@@ -94,9 +94,13 @@ func TestTheFormatIsForEver(t *testing.T) {
 	}}})
 	addressed := sampleRoot(10)
 	addressed.Addresses = []Address{{1, "INSIDE", "PLAINTEXT", "::1", 9092}, {2, "OUTSIDE", "SASL_SSL", "two", 9094}}
+	inheriting := []*shard{{shardID: shardID{kind: shardOfInheritance}, inheritance: command.Inherit{
+		Predecessors: []kafka.UUID{id(0x30)},
+		Deletions:    []command.FinalDeletion{{ID: id(0x40), Name: "gone", Partitions: 2, Origins: []kafka.UUID{id(0x30), ours}}},
+	}}}
 	for root, shards := range map[*Root][]*shard{
 		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
-		static: marked, addressed: marked,
+		static: marked, addressed: marked, sampleRoot(11): inheriting,
 	} {
 		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}

@@ -36,6 +36,7 @@ type shard struct {
 	deleted     []DeletedTopic // in DeletedTopic.Topic, only ID is set
 	erasures    []*image.Erasure
 	marks       []mark
+	inheritance command.Inherit
 }
 
 // omitted reports whether the shard need not be stored because it is empty. Shards of committed offsets or group
@@ -55,6 +56,9 @@ func (s *shard) omitted() bool {
 	}
 	if s.kind == shardOfDeleted {
 		return len(s.deleted) == 0
+	}
+	if s.kind == shardOfInheritance {
+		return len(s.inheritance.Predecessors)+len(s.inheritance.Deletions) == 0
 	}
 	return s.kind < shardOfOffsets && len(s.topics)+len(s.partitions)+len(s.groups) == 0
 }
@@ -80,6 +84,8 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		return command.AppendList(dst, s.erasures, command.AppendErasure)
 	case shardOfWatermarks:
 		return command.AppendList(dst, s.marks, appendMark)
+	case shardOfInheritance:
+		return command.AppendInherit(dst, s.inheritance)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.topics)))
 	for _, record := range s.topics {
@@ -174,6 +180,8 @@ func parseShard(object []byte, cluster kafka.UUID, wanted shardID) (*shard, erro
 		s.erasures = readErasures(&c)
 	case shardOfWatermarks:
 		s.marks = readMarks(&c)
+	case shardOfInheritance:
+		s.inheritance = c.Inherit()
 	default:
 		return nil, fmt.Errorf("shard kind %d is not supported by release %s: %w", s.kind, buildinfo.Release, ErrNewerFormat)
 	}

@@ -327,6 +327,9 @@ func (w *Writer) fillDraft(ctx context.Context, d *draft, img *image.Image, dirt
 	if err := w.putShard(d, gatherLinks(img)); err != nil {
 		return err
 	}
+	if err := w.writeInheritance(d); err != nil {
+		return err
+	}
 	switch err := w.writeAccess(d, img); {
 	case err != nil || w.journals == nil:
 		return err

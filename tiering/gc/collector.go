@@ -56,6 +56,8 @@ type Options struct {
 	Reserved      func(tp kafka.TopicIDPartition) ([]kafka.UUID, error)
 	Has           func(ctx context.Context, key segment.Key) (bool, error)
 	ObjectDeleted func(key string) // called for each deleted object, possibly concurrently; may be nil
+	// UnusedPredecessors lists the predecessors that the metadata no longer refers to. It may be nil.
+	UnusedPredecessors func() ([]kafka.UUID, error)
 
 	Interval time.Duration // maximum wait after a successful round
 	Grace    time.Duration // how long readers may still use a removed object
@@ -208,7 +210,7 @@ func (c *Collector) round(ctx context.Context) (due time.Duration, err error) {
 	r.waiver, r.image = c.waiver, c.options.Metadata.Image()
 	next := c.lapseAt
 	for _, collect := range []func(context.Context, rule) (int64, error){
-		c.dropDue, c.collectGarbage, c.collectTopics,
+		c.dropDue, c.collectGarbage, c.collectTopics, c.forgetPredecessors,
 	} {
 		dueAt, err := collect(ctx, r)
 		if err != nil {

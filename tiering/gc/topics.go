@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
@@ -101,12 +102,12 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 	return nextMs, nil
 }
 
-// forgetTopic removes a deleted topic's entry from the metadata, unless a cluster from which the topic was restored
-// still has backup objects. Both the deletion of old backups and the ownership check find such clusters only through
+// forgetTopic removes a deleted topic's entry from the metadata. Below feature.Inheritance, the entry stays while a
+// cluster from which the topic was restored still has backup objects, because predecessors are then known only through
 // the origins of topics.
 func (c *Collector) forgetTopic(ctx context.Context, topic command.DeletedTopic) error {
 	for _, cluster := range topic.Origins {
-		if cluster == c.options.ClusterID {
+		if cluster == c.options.ClusterID || c.options.Metadata.Image().Supports(feature.Inheritance) {
 			continue
 		}
 		found, err := backup.Location{Bucket: c.options.Bucket, Cluster: cluster}.HasObjects(ctx)

@@ -112,7 +112,7 @@ func (c *Continued) readCheckpoint(ctx context.Context, bucket objectstore.Bucke
 
 func (c *Continued) takeWhole(read *checkpoint.Checkpoint, survivor *image.Image) {
 	c.Checkpoint, c.NextProducerID = read.Root, read.Root.NextProducerID
-	c.Access, c.Erasures = read.Access, read.Erasures
+	c.Access, c.Erasures, c.Inheritance = read.Access, read.Erasures, read.Inheritance
 	c.Attachments, c.Links, c.TopicLinks = read.Attachments, read.Links.Links, read.Links.ByTopic()
 	listed := partitionsByID(read)
 	for deleted := range survivor.DeletedTopics() {

@@ -44,6 +44,7 @@ type Plan struct {
 	Topics         []Topic        // in the order of Options.Topics, or else sorted by name
 	Deleted        []DeletedTopic // empty unless the whole cluster is restored
 	Erasures       []*image.Erasure
+	Inheritance    command.Inherit // see InheritedBy
 	Groups         []checkpoint.Group
 	Access         checkpoint.Access
 	Attachments    []checkpoint.Attachment // empty unless the whole cluster is restored
@@ -221,6 +222,7 @@ func MakePlan(ctx context.Context, options Options) (*Plan, error) {
 // complete adds the rest of the plan once the topics are planned: deleted topics, the backup, groups and safety
 // margins.
 func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, options Options) error {
+	p.plan.Inheritance = read.Inheritance
 	if len(options.Topics) == 0 {
 		p.plan.Erasures = read.Erasures
 		p.plan.Attachments = read.Attachments
