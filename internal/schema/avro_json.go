@@ -124,8 +124,8 @@ func (t *avroTypes) resolve(node *avro.SchemaNode, namespace string) *avro.Schem
 // toJSON converts an Avro value to JSON, and fails if the JSON exceeds limit bytes while values remain to be converted.
 // Unlike Avro's own JSON encoding, it omits most union tags, and prints decimals, UUIDs and durations in readable form.
 // It builds no tree of the value, so limit also bounds memory and time.
-func (t *avroTypes) toJSON(data []byte, limit int64) (Decoded, error) {
-	c := avroConversion{avroTypes: t, rest: data, limit: limit}
+func (t *avroTypes) toJSON(data []byte, limit int64, typed bool) (Decoded, error) {
+	c := avroConversion{avroTypes: t, rest: data, limit: limit, typed: typed}
 	if c.value(t.root, "", 0); c.err == nil && len(c.rest) > 0 {
 		c.err = fmt.Errorf("%d unexpected trailing bytes", len(c.rest))
 	}
@@ -140,6 +140,7 @@ type avroConversion struct {
 	*avroTypes
 	rest, json    []byte
 	limit, sorted int64
+	typed         bool // as in Frame
 	replaced      bool
 	err           error
 }
@@ -187,6 +188,16 @@ func (c *avroConversion) write(primitive string, value any) {
 	}
 }
 
+func (c *avroConversion) leaf(node *avro.SchemaNode, value any) {
+	if c.typed {
+		if typed := appendTypedAvro(c.json, node.LogicalType, value); typed != nil {
+			c.json = typed
+			return
+		}
+	}
+	c.write(node.Type, value)
+}
+
 func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth int) {
 	switch node = c.resolve(node, namespace); {
 	case c.err != nil:
@@ -203,7 +214,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 	case c.primitives[node.Type] != nil:
 		var leaf any
 		c.rest, c.err = c.primitives[node.Type].Decode(c.rest, &leaf)
-		c.write(node.Type, leaf)
+		c.leaf(node, leaf)
 	case node.Type == "enum":
 		if index, ok := c.choice(len(node.Symbols)); ok {
 			c.write("string", node.Symbols[index])
@@ -225,7 +236,7 @@ func (c *avroConversion) value(node *avro.SchemaNode, namespace string, depth in
 
 func (c *avroConversion) branch(node *avro.SchemaNode, namespace string, depth int) {
 	tag, tagged := c.tags[node]
-	if tagged {
+	if tagged = tagged && !c.typed; tagged {
 		c.json = append(c.json, '{')
 		c.write("string", tag)
 		c.json = append(c.json, ':')

@@ -50,6 +50,11 @@ func protobufDecoder(file *protoschema.Schema) decoder {
 		if err != nil {
 			return Decoded{}, err
 		}
+		if frame.Typed {
+			typed := typedProtobuf{wellKnown: write, limit: frame.jsonLimit()}
+			typed.message(message)
+			return Decoded{Kind: Protobuf, JSON: typed.json, Message: string(named.FullName())}, typed.err
+		}
 		loose, err := write.Marshal(message)
 		if err != nil {
 			return Decoded{}, err
