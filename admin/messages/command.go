@@ -40,6 +40,8 @@ func (q *query) command(topic string) string {
 		}
 		words = append(words, "--filter-header="+call.ShellWord(text))
 	}
+	add(q.where != "", "--where="+call.ShellWord(q.where))
+	add(q.fields != "", "--fields="+call.ShellWord(q.fields))
 	add(q.committed, "--isolation=read_committed")
 	add(q.markers, "--print-control-records")
 	if strings.HasPrefix(topic, "-") {

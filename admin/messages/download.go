@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // attach makes a browser save the response as a file, whatever its content.
@@ -25,7 +27,7 @@ func attach(w http.ResponseWriter, name string) {
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
 }
 
-// download sends all matches in the format of `firn consume -f json`, which `firn produce` can read.
+// download sends all matches, by default in the format of `firn consume -f json`, which `firn produce` can read.
 func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Caller) error {
 	read, err := s.begin(w, r, c, "messages downloaded")
 	if err != nil {
@@ -36,23 +38,58 @@ func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Calle
 	if err != nil {
 		return err
 	}
-	attach(w, read.topic.Name+".jsonl")
-	answer := http.NewResponseController(w)
+	read.evaluator.SetStrict(true) // a file has no place for a warning
+	output, extension := read.downloadFormat()
+	answer, begun := http.NewResponseController(w), false
+	begin := func() {
+		if !begun {
+			attach(w, read.topic.Name+extension)
+		}
+		begun = true
+	}
 	read.between = func(context.Context) error {
+		// Until the response has begun, a mistake in the expression can be explained.
+		if read.evaluator != nil && !begun && time.Since(read.began) < explainTime {
+			return nil
+		}
+		begin()
 		_ = answer.SetWriteDeadline(time.Now().Add(writeTimeout)) // on failure, the listener's timeout applies
 		return answer.Flush()
 	}
 	var line []byte
-	if _, err := read.search.Each(r.Context(), spans, func(hit search.Hit) (err error) {
+	_, err = read.search.Each(r.Context(), spans, func(hit search.Hit) (err error) {
 		hit.Topic = read.topic.Name
-		if line, err = records.AppendJSON(line[:0], nil, hit.Record); err == nil {
+		if line, err = output(line[:0], nil, hit.Record); err == nil {
+			begin()
 			_, err = w.Write(line)
 		}
 		return err
-	}); err != nil {
-		panic(http.ErrAbortHandler) // abort the connection, so that a partial download does not look complete
+	})
+	switch err = cmp.Or(err, read.evaluator.CheckFields()); {
+	case err == nil:
+		begin()
+		return nil
+	case !begun && (where.IsMismatch(err) || errors.Is(err, where.ErrLimit)):
+		return call.Reject(http.StatusBadRequest, "%w", err)
 	}
-	return nil
+	panic(http.ErrAbortHandler) // abort the connection, so that a partial download does not look complete
+}
+
+// explainTime is how long a download with an expression delays its response while nothing matches. It is below the
+// usual timeouts of proxies.
+const explainTime = 10 * time.Second
+
+func (r *reading) downloadFormat() (_ records.Output, extension string) {
+	switch raw := r.as == asRawCSV; {
+	case r.as == asJSONLines && r.fields == "":
+		return records.AppendJSON, ".jsonl"
+	case r.as == asJSONLines:
+		return r.evaluator.JSONOutput(), ".jsonl"
+	case r.fields == "":
+		return records.NewCSVOutput(raw), ".csv"
+	default:
+		return r.evaluator.CSVOutput(raw), ".csv"
+	}
 }
 
 // record reads the record that the request path names.

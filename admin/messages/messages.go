@@ -61,8 +61,8 @@ func Routes(options Options) []call.Route {
 		{
 			Pattern: "GET " + topic + "/download", Handler: s.download,
 			Needs: "Read on the topic",
-			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`. " +
-				"It has no size or time limit. On a failure the connection is aborted.",
+			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`, " +
+				"or as `as` and `fields` select. It has no size or time limit. On a failure the connection is aborted.",
 		},
 		{
 			Pattern: "GET " + topic + "/histogram", Handler: s.histogram,

@@ -33,6 +33,13 @@ const (
 	startLive   = "live"
 )
 
+// The values of ?as=, which selects the format of a download.
+const (
+	asJSONLines = "jsonl"
+	asCSV       = "csv"
+	asRawCSV    = "raw_csv"
+)
+
 // query is a search, parsed from URL parameters.
 type query struct {
 	start      string
@@ -44,6 +51,9 @@ type query struct {
 	limit      int
 	format     string // the display format; "" auto-detects it for each key and value
 	cursor     string
+
+	where, fields string
+	as            string // the format of a download
 }
 
 // parameters reads URL query parameters, and keeps the first error.
@@ -125,6 +135,7 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 		markers:   p.flag("markers"), format: p.format(), cursor: p.text("cursor"), filter: p.filter(),
 		limit: int(p.number("limit", cmp.Or(p.text("limit"), strconv.Itoa(usualLimit)), 1, maxLimit)),
 	}
+	q.where, q.fields, q.as = p.text("where"), p.text("fields"), p.choice("as", asJSONLines, asCSV, asRawCSV)
 	q.offsets, q.filter.Window = p.offsets(q.start, now), p.window(now)
 	for _, list := range p.all("partition") {
 		for text := range strings.SplitSeq(list, ",") {
@@ -231,5 +242,6 @@ func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 }
 
 func (q *query) filters() bool {
-	return q.filter.Key != nil || q.filter.Value != nil || len(q.filter.Headers) > 0 || !q.filter.Window.IsZero()
+	return q.filter.Key != nil || q.filter.Value != nil || len(q.filter.Headers) > 0 || !q.filter.Window.IsZero() ||
+		q.where != ""
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -39,6 +40,9 @@ type reading struct {
 	leave  func() // releases the call's slot
 	// between is called between reads of the log. If it returns an error, the search ends.
 	between func(ctx context.Context) error
+
+	evaluator *where.Evaluator // nil without an expression and fields
+	overdue   func() error     // is called during expensive evaluations; an error ends the search
 
 	w        http.ResponseWriter
 	began    time.Time
@@ -74,7 +78,12 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	for _, note := range q.filter.Window.Notes() {
 		read.notes = append(read.notes, "Check the time window: "+note+".")
 	}
-	read.search = &search.Search{Log: log, Match: read.matcher(r.Context()), Markers: q.markers, Heavy: s.Heavy}
+	if err := s.compileWhere(r, c, read); err != nil {
+		leave()
+		return nil, err
+	}
+	match := read.withWhere(read.matcher(r.Context()))
+	read.search = &search.Search{Log: log, Match: match, Markers: q.markers, Heavy: s.Heavy}
 	read.search.Pause = func(ctx context.Context, paid int) error {
 		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {
 			return err

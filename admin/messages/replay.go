@@ -52,6 +52,7 @@ func (s *service) replay(w http.ResponseWriter, r *http.Request, c *call.Caller)
 		return err
 	}
 	read.cursor, read.search.Markers = p.Range, false
+	read.evaluator.SetStrict(true)
 	if p.left, err = read.whole(r.Context()); err != nil {
 		return err
 	}
@@ -103,6 +104,10 @@ func (p *replay) run(ctx context.Context) error {
 		return err
 	}
 	if err := p.flush(ctx); err != nil {
+		return err
+	}
+	// A range has been checked by its preview, or is only the rest of a replay.
+	if err := p.evaluator.CheckFields(); err != nil && p.Range == "" {
 		return err
 	}
 	if !p.Preview {

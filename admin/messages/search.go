@@ -45,6 +45,7 @@ func (s *service) search(w http.ResponseWriter, r *http.Request, c *call.Caller)
 		return err
 	}
 	answer := &results{reading: read}
+	read.overdue = answer.checkBudget
 	if read.start == startLive {
 		err = answer.follow(r.Context(), spans)
 	} else {
@@ -90,7 +91,7 @@ func (a *results) page(ctx context.Context, spans []search.Span) error {
 		if !found {
 			return err
 		}
-		a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, hit.Gap))
+		a.waiting = append(a.waiting, a.row(ctx, hit.Record, hit.Gap))
 	}
 	return nil
 }
@@ -110,7 +111,7 @@ func (a *results) follow(ctx context.Context, spans []search.Span) error {
 			return ctx.Err()
 		}
 		err := tail.Poll(ctx, lineEvery, func(hit search.Hit) {
-			if a.waiting = append(a.waiting, a.viewer.message(ctx, hit.Record, 0)); len(a.waiting) == 2*a.limit {
+			if a.waiting = append(a.waiting, a.row(ctx, hit.Record, 0)); len(a.waiting) == 2*a.limit {
 				a.keepNewest()
 			}
 		})
@@ -131,7 +132,7 @@ func (a *results) send(line view.MessagesUpdate) error {
 	line.Messages, line.Progress, line.Notes = append([]view.Message{}, a.waiting...), a.progress(), a.takeNotes()
 	a.sent += int64(len(a.waiting))
 	line.Progress.Found, line.Progress.Skipped = a.sent, line.Progress.Found-a.sent
-	line.Cursor = a.cursorOf(a.rest(), line.End != "")
+	line.Cursor, line.Where = a.cursorOf(a.rest(), line.End != ""), a.whereSummary()
 	if a.lastLine.IsZero() {
 		line.Command = a.command(a.topic.Name)
 	}

@@ -118,8 +118,11 @@ func (t *Tail) take(ctx context.Context, chunk *Chunk, from Span, deliver func(H
 		return next, err
 	}
 	from.Start = matched[max(len(matched)-t.most, 0)]
-	_, err = s.walk(chunk, from, func(record *kgo.Record, matches bool) bool {
-		if matches {
+	match := s.Match
+	s.Match = nil // the filter counts what it sees, so it must see each record once
+	defer func() { s.Match = match }()
+	_, err = s.walk(chunk, from, func(record *kgo.Record, _ bool) bool {
+		if _, matches := slices.BinarySearch(matched, record.Offset); matches {
 			deliver(Hit{Record: record})
 		}
 		return true

@@ -9,6 +9,8 @@ type MessagesUpdate struct {
 	Progress SearchProgress `json:"progress"`
 	// Messages about anything that the search could not do as requested, such as skipped partitions. Each is sent once.
 	Notes []string `json:"notes,omitempty"`
+	// With `where` or `fields`: what they have met since the start of the request.
+	Where *WhereSummary `json:"where,omitempty"`
 	// In the first line: the same search as a `firn consume` command, whose filters see raw bytes and ignore schemas.
 	Command string `json:"command,omitempty"`
 	// A token to pass as `cursor` with the same search, to continue after these messages. Omitted when nothing is left.
@@ -17,6 +19,18 @@ type MessagesUpdate struct {
 	// In the last line: `done`, `limit`, `budget` (the request reached its size or time limit) or `error`.
 	End   string `json:"end,omitempty"`
 	Error string `json:"error,omitempty"`
+}
+
+// WhereSummary counts the records for which the expression of a search had no result. They do not match. A search may
+// evaluate records beyond its page, and a backward search may evaluate them twice.
+type WhereSummary struct {
+	Records     int64 `json:"records"` // records that were evaluated
+	Missing     int64 `json:"missing"` // records in which a field was absent or null
+	TypeErrors  int64 `json:"type_errors"`
+	Undecodable int64 `json:"undecodable"`
+	// Describes the type errors, the undecodable records, and each field that no record had. Unless it is empty, the
+	// search may have missed records that the user wants.
+	Problems []string `json:"problems"`
 }
 
 // The values of `end`: the reasons why a search or a replay has ended.
@@ -57,6 +71,9 @@ type Message struct {
 	Compression   string          `json:"compression"`
 	ProducerID    int64           `json:"producer_id,string"` // -1 without idempotence
 	Transactional bool            `json:"transactional"`
+	// The value of each path in the search's `fields`, truncated to 256 bytes. Its format is `json`, `text` (a string or a
+	// time), `null` or `missing`.
+	Fields []Content `json:"fields,omitempty"`
 }
 
 // MessageHeader is a header of a record.
@@ -82,7 +99,8 @@ type Content struct {
 // JSON.
 const (
 	FormatNull       = "null"
-	FormatText       = "text" // also used for empty content
+	FormatMissing    = "missing" // only in Message.Fields
+	FormatText       = "text"    // also used for empty content
 	FormatJSON       = "json"
 	FormatHex        = "hex" // two digits for each byte, with nothing between them
 	FormatAvro       = "avro"

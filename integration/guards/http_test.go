@@ -36,6 +36,8 @@ func httpRows(o objects) []routeRow {
 	credential := `{"user":"u@","mechanism":"SCRAM-SHA-256","iterations":4096,"salt":"` + key + `","stored_key":"` + key + `","server_key":"` + key + `"}`
 	settings, keys := `{`+many(`"setting.@":"1"`)+`}`, one(strings.ReplaceAll(many("key-@"), ",", "\n"))
 	const confirm, filter, topic = "confirm=private", "regex=true&value=(?:a?b){1000}|", "topic=private"
+	loops := "where=" + strings.Repeat("[0,1,2,3,4,5,6,7,8,9].all(a,", 30) + "true" + strings.Repeat(")", 30)
+	doubling := "where=[record.topic]" + strings.Repeat(".map(x,x%2Bx)", 60) + "==[]"
 	const job = 64 // MiB for a route that has the topic's segments read or written
 	return []routeRow{
 		{pattern: "GET /", stranger: 200},
@@ -96,6 +98,8 @@ func httpRows(o objects) []routeRow {
 
 		{pattern: "POST /api/v1/messages/{topic}", bodies: one(`{"key":"k","headers":[`+many(`{"key":"h@"}`)+`]}`, `{"key":"k","value":`+long+`}`)},
 		{pattern: "GET /api/v1/messages/{topic}", query: filter, repeat: "partition=0", allocates: 24},
+		{pattern: "GET /api/v1/messages/{topic}", query: loops, repeat: "where=a", allocates: 32},
+		{pattern: "GET /api/v1/messages/{topic}", query: doubling, repeat: "fields=a", allocates: 64},
 		{pattern: "GET /api/v1/messages/{topic}/download", query: filter, repeat: "partition=0", allocates: 32, returns: 6},
 		{pattern: "GET /api/v1/messages/{topic}/histogram", query: filter, repeat: "partition=0", allocates: 24},
 		{pattern: "GET /api/v1/messages/{topic}/{partition}/{offset}", allocates: 8, returns: 1},

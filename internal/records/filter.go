@@ -79,6 +79,9 @@ func (f *Filter) Matches(record *kgo.Record) bool {
 	return true
 }
 
+// ReadsContent reports whether the filter looks at keys or values, so that it matters whether they are decoded.
+func (f *Filter) ReadsContent() bool { return f.Key != nil || f.ExactKey != nil || f.Value != nil }
+
 func (h HeaderFilter) among(headers []kgo.RecordHeader) bool {
 	for _, header := range headers {
 		if header.Key == h.Key && (h.Value == nil || header.Value != nil && h.Value.Match(header.Value)) {

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/broker/record"
-	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
 	"github.com/firnlog/firn/table/columns"
 )
 
@@ -25,8 +25,7 @@ const (
 	// glancesAtATime limits concurrent sample reads. Each needs up to 2 MiB, and together they need less memory than one
 	// export job.
 	glancesAtATime = 32
-	// searchBytes limits how far one sample read searches for records in the time window, once any read has found a
-	// record.
+	// searchBytes limits how far one sample read searches for selected records, once any read has found one.
 	searchBytes = 8 << 20
 )
 
@@ -35,14 +34,14 @@ type glance struct {
 	Range
 	records         []columns.Record // the sampled records, with only their keys, values and schema headers
 	stored, offsets int64
-	window          records.Window
+	plan            *Plan
 	anyFound        *atomic.Bool // true once any read of the same sample has found a record
 }
 
 var errEnough = errors.New("enough records have been read")
 
 // glanceAt samples the records at the start, middle and end of up to samplePartitions of the ranges.
-func glanceAt(ctx context.Context, source Source, window records.Window, ranges []Range) ([]glance, error) {
+func (e *Export) glanceAt(ctx context.Context, plan *Plan, ranges []Range) ([]glance, error) {
 	chosen := min(len(ranges), samplePartitions)
 	if chosen == 0 {
 		return nil, nil
@@ -61,17 +60,25 @@ func glanceAt(ctx context.Context, source Source, window records.Window, ranges 
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(glancesAtATime)
 	var anyFound atomic.Bool
+	newSelector := e.selectors(ctx, plan.Layout, new(where.Tally))
 	for i := range glances {
-		glances[i].window, glances[i].anyFound = window, &anyFound
-		group.Go(func() error { return glances[i].read(ctx, source, int(most), sampleBytes/len(glances)) })
+		glances[i].plan, glances[i].anyFound = plan, &anyFound
+		group.Go(func() error {
+			chosen, err := newSelector()
+			if err != nil {
+				return err
+			}
+			return glances[i].read(ctx, e.Source, chosen, int(most), sampleBytes/len(glances))
+		})
 	}
 	return glances, group.Wait()
 }
 
-func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes int) error {
+func (g *glance) read(ctx context.Context, source Source, chosen *selector, maxRecords, maxBytes int) error {
 	var it record.Iterator
+	window := g.plan.Layout.Window
 	_, err := readPastGaps(ctx, source, Reading{g.Range, true}, func(batch record.Batch, wanted Range) error {
-		if !g.window.IsZero() && g.stored > searchBytes && g.anyFound.Load() {
+		if (!window.IsZero() || chosen != nil) && g.stored > searchBytes && g.anyFound.Load() {
 			return errEnough
 		}
 		g.stored += int64(len(batch))
@@ -81,7 +88,12 @@ func (g *glance) read(ctx context.Context, source Source, maxRecords, maxBytes i
 			return err
 		}
 		for it.Next() {
-			if it.Offset() < wanted.From || it.Offset() >= wanted.To || !g.window.Contains(it.Timestamp()) {
+			if it.Offset() < wanted.From || it.Offset() >= wanted.To || !window.Contains(it.Timestamp()) {
+				continue
+			}
+			if selected, err := chosen.selects(g.plan.Topic, wanted.Partition, &it); err != nil {
+				return err
+			} else if !selected {
 				continue
 			}
 			g.anyFound.Store(true)

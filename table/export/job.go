@@ -38,8 +38,9 @@ type job struct {
 	writer     *parquetfile.Writer
 	file, dead spill.File
 	later      laterDays
-	byFields   fieldPartitions             // its Partitioner is nil unless the table is partitioned by fields
-	decoder    upsert.Decoder              // nil if values are used as they are
+	byFields   fieldPartitions // its Partitioner is nil unless the table is partitioned by fields
+	decoder    upsert.Decoder  // nil if values are used as they are
+	selector   *selector
 	divert     func(*columns.Record) error // if set, records are passed to divert instead of being converted to rows
 
 	at   Range
@@ -128,6 +129,11 @@ func (j *job) addBatch(batch record.Batch, wanted Range) error {
 			continue
 		}
 		if !j.plan.Layout.Window.Contains(it.Timestamp()) {
+			continue
+		}
+		if selected, err := j.selector.selects(j.plan.Topic, wanted.Partition, it); err != nil {
+			return err
+		} else if !selected {
 			continue
 		}
 		read := it.Record()

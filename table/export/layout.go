@@ -51,6 +51,8 @@ type Layout struct {
 	// Window restricts the export to a range of record timestamps. It cannot be changed later, because the export position
 	// has already moved past the records outside it.
 	Window records.Window `json:"window,omitzero"`
+	// Where is a CEL expression that selects the records. Like Window, it cannot be changed later.
+	Where string `json:"where,omitempty"`
 	// Exclude lists the fields that are left out, as tableoption.ParseExclusions returns them. ExcludeAliases are the
 	// paths that those fields have in other versions of their schemas.
 	Exclude        []string `json:"exclude,omitempty"`
@@ -130,7 +132,7 @@ func (l Layout) or(before Layout) Layout {
 		maps.Copy(l.Types, added)
 	}
 	l.PartitionBy, l.Bytes = cmp.Or(l.PartitionBy, before.PartitionBy), cmp.Or(l.Bytes, before.Bytes)
-	l.Window = cmp.Or(l.Window, before.Window)
+	l.Window, l.Where = cmp.Or(l.Window, before.Window), cmp.Or(l.Where, before.Where)
 	if l.ExcludeAliases, l.ExcludeNumbers = before.ExcludeAliases, before.ExcludeNumbers; !l.excludes() {
 		l.Exclude = before.Exclude
 	}

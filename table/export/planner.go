@@ -33,7 +33,7 @@ type Request struct {
 	InSteps bool
 	// Once is true for a one-time export, and false for a continuous one. Only a one-time export may have a time window.
 	Once bool
-	// NamedRegistry sets Layout.NamedRegistry if the table has SchemaRegistry, and is ignored otherwise.
+	// NamedRegistry sets Layout.NamedRegistry if the table may use a registry, and is ignored otherwise.
 	NamedRegistry bool
 	// ContinueAfter is the hexadecimal id of an earlier topic with the same name. A table that was last written from that
 	// topic continues with this one. Otherwise it has no effect.
@@ -79,12 +79,15 @@ func (e *Export) Plan(ctx context.Context, last *Plan, request Request) (_ *Plan
 	if err != nil {
 		return nil, err
 	}
-	glances, err := glanceAt(ctx, e.Source, plan.Layout.Window, slices.Concat(filled...))
+	if err := e.testWhere(ctx, plan, slices.Concat(filled...)); err != nil {
+		return nil, err
+	}
+	glances, err := e.glanceAt(ctx, plan, slices.Concat(filled...))
 	if err != nil {
 		return nil, err
 	}
 	if e.Table != nil {
-		missed, err := glanceAt(ctx, e.Source, plan.Layout.Window, e.Table.unsampled)
+		missed, err := e.glanceAt(ctx, plan, e.Table.unsampled)
 		if err != nil {
 			return nil, err
 		}
@@ -161,12 +164,13 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 		return errors.New("--properties requires an Iceberg table: add --iceberg")
 	case !p.acceptsPartitioning(layout.PartitionBy):
 		return fmt.Errorf("the table was created with --partition-by %s: %s", p.Layout.PartitionBy, advice)
-	case layout.NamedRegistry && layout.Schema != SchemaRegistry:
-		return errors.New("--registry requires --schema registry")
+	case layout.NamedRegistry && !layout.usesRegistry():
+		return errors.New("--registry requires --schema registry or --where")
 	case len(layout.Types) > 0 && layout.Schema != SchemaInfer:
 		return errors.New("--types requires a table with --schema infer")
 	}
-	if err := cmp.Or(p.acceptsWindow(layout), p.acceptsMode(layout), p.acceptsExclusions(layout)); err != nil {
+	err := cmp.Or(p.acceptsWindow(layout), p.acceptsWhere(layout), p.acceptsMode(layout), p.acceptsExclusions(layout))
+	if err != nil {
 		return err
 	}
 	for _, part := range []columns.Part{columns.Key, columns.Value} {
@@ -174,7 +178,7 @@ func (p *Plan) Accepts(topic string, layout Layout) error {
 			return fmt.Errorf("the table's %s has the type %s: %s", part, has, advice)
 		}
 	}
-	_, err := declare(new(columns.Sample), p.Columns, layout.Types)
+	_, err = declare(new(columns.Sample), p.Columns, layout.Types)
 	return err
 }
 
@@ -203,7 +207,7 @@ func (p *Plan) follow(request Request) (plan *Plan, ranges []Range, err error) {
 		Partitions: request.Partitions, Layout: request.Layout.or(p.Layout), Columns: p.Columns, Splits: []Split{},
 		Gaps: []Range{}, Next: map[string]map[int32]int64{}, Generation: p.Generation,
 	}
-	if plan.Version = plan.neededVersion(); plan.Layout.Schema == SchemaRegistry {
+	if plan.Version = plan.neededVersion(); plan.Layout.usesRegistry() {
 		plan.Layout.NamedRegistry = plan.Layout.NamedRegistry || request.NamedRegistry
 	}
 	plan.Layout.ChoseZstd = p.Layout.ChoseZstd || p.Table != nil && request.Layout.Compression == zstd

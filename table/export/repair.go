@@ -277,7 +277,7 @@ func (e *Export) sampleSurvey(ctx context.Context, plan *Plan, s *survey) (*samp
 	slices.SortFunc(records, func(a, b Range) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
 	})
-	glances, err := glanceAt(ctx, e.Source, plan.Layout.Window, records)
+	glances, err := e.glanceAt(ctx, plan, records)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ type Export struct {
 	Lineage Lineage
 	// Compaction reads the topic's current compaction settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
-	// Schemas opens the schema registry. It is required only if Layout.Schema is SchemaRegistry.
+	// Schemas opens the schema registry. It is required only if Layout.Schema is SchemaRegistry, or for Layout.Where.
 	Schemas func(context.Context, Layout) (schema.Source, error)
 	// Runner identifies this process. IsDead reports whether another export process is known to have exited.
 	Runner Runner
@@ -45,6 +45,8 @@ type Export struct {
 	// Overlap is the number of ranges that may be in progress in addition to one per job, so that their I/O overlaps with
 	// the jobs' work. Each needs a few MiB of memory.
 	Overlap int
+	// Filtering matters only if Layout.Where is set.
+	Filtering Filtering
 	// Progress may be read at any time.
 	Progress Progress
 }
@@ -92,6 +94,7 @@ func (e *Export) Run(ctx context.Context, plan *Plan, ranges []Range, jobs int) 
 	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, e))
 	group.SetLimit(jobs + e.Overlap)
 	w := &writing{Export: e, plan: plan, intact: found.ends, schemas: schemas, jobs: semaphore.NewWeighted(int64(jobs))}
+	w.newSelector = e.selectors(ctx, plan.Layout, &e.Filtering.Tally)
 	defer w.close()
 	results := make([]Totals, len(ranges))
 	for i, r := range ranges {
@@ -117,6 +120,8 @@ type writing struct {
 	intact  map[int32]int64 // for plain files, the offset up to which each log still matches the plan
 	schemas *typed.Schemas
 	jobs    *semaphore.Weighted
+
+	newSelector func() (*selector, error)
 
 	mu   sync.Mutex // guards the field below
 	idle []*job
@@ -182,7 +187,11 @@ func (w *writing) takeJob(ctx context.Context) (*job, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.idle) == 0 {
-		return newJob(w.Export, w.plan, w.plan.decoder(ctx, w.schemas))
+		j, err := newJob(w.Export, w.plan, w.plan.decoder(ctx, w.schemas))
+		if err == nil {
+			j.selector, err = w.newSelector()
+		}
+		return j, err
 	}
 	j := w.idle[len(w.idle)-1]
 	w.idle = w.idle[:len(w.idle)-1]

@@ -130,7 +130,7 @@ func (t *Table) committed() (*Plan, error) {
 		return nil, err
 	}
 	version := properties[keyVersion]
-	if n, _ := strconv.Atoi(version); n != Version && n != windowVersion && n != exclusionVersion {
+	if n, _ := strconv.Atoi(version); n != Version && (n < windowVersion || n > whereVersion) {
 		return nil, fmt.Errorf("the table's property %s is %.20q, but release %s supports %d",
 			keyVersion, version, buildinfo.Release, Version)
 	}
@@ -145,6 +145,9 @@ func (t *Table) committed() (*Plan, error) {
 	}
 	if err == nil && version == strconv.Itoa(exclusionVersion) && !last.Layout.excludes() {
 		err = errors.New("it lacks the excluded fields")
+	}
+	if err == nil && version == strconv.Itoa(whereVersion) && last.Layout.Where == "" {
+		err = errors.New("it lacks the expression")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the table's property %s or %s is %w: %w", keyLayout, keyColumns, errDamaged, err)

@@ -13,6 +13,8 @@ const windowVersion = 4
 // tableVersion returns the format version to store in the table property keyVersion.
 func (l Layout) tableVersion() string {
 	switch {
+	case l.Where != "":
+		return strconv.Itoa(whereVersion)
 	case l.excludes():
 		return strconv.Itoa(exclusionVersion)
 	case !l.Window.IsZero():

@@ -601,10 +601,19 @@ export type MessagesUpdate = {
   messages: Message[];
   progress: SearchProgress;
   notes?: string[];
+  where?: (WhereSummary | null);
   command?: string;
   cursor?: string;
   end?: string;
   error?: string;
+};
+
+export type WhereSummary = {
+  records: number;
+  missing: number;
+  type_errors: number;
+  undecodable: number;
+  problems: string[];
 };
 export const EndDone = "done";
 export const EndLimit = "limit";
@@ -636,6 +645,7 @@ export type Message = {
   compression: string;
   producer_id: string;
   transactional: boolean;
+  fields?: Content[];
 };
 
 export type MessageHeader = {
@@ -653,6 +663,7 @@ export type Content = {
   schema_guid?: string;
 };
 export const FormatNull = "null";
+export const FormatMissing = "missing";
 export const FormatText = "text";
 export const FormatJSON = "json";
 export const FormatHex = "hex";

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // The exit statuses of failed commands, by which scripts can distinguish the kinds of failure.
@@ -108,6 +109,11 @@ func PrintError(ctx context.Context, w io.Writer, err error) {
 		name = colourError + name + ColourEnd
 	}
 	fmt.Fprintf(w, "%s %s\n", name, line)
+	if syntax, found := errors.AsType[*where.SyntaxError](err); found {
+		for line := range strings.SplitSeq(syntax.Excerpt, "\n") {
+			fmt.Fprintf(w, "  %s\n", Printable(line))
+		}
+	}
 }
 
 // ErrorLine formats an error as a single printable line, with advice if there is any.

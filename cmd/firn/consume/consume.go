@@ -39,6 +39,7 @@ type Request struct {
 	membershipFlags
 	bucket bucketFlags
 	decode decodeFlags
+	query  queryFlags
 
 	Choice  topicChoice
 	Offsets records.OffsetRange
@@ -63,7 +64,7 @@ func Command() *cobra.Command {
 			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +
 			"again.\n\n" +
 			shareHelp +
-			newestHelp + windowHelp +
+			newestHelp + windowHelp + whereHelp +
 			"With --from-bucket, read remote segments directly from the object store, in parallel. A broker is\n" +
 			"contacted only to pin the objects, over --http, which keeps them until the command exits. With\n" +
 			"--no-broker, no broker is contacted.\n\n" +
@@ -81,6 +82,8 @@ func Command() *cobra.Command {
 			"  firn consume flights -o -10 --follow\n" +
 			"  firn consume flights --since 2013-01-13 --until 24h -f '%d{go#DateTime#} %k %v\\n'\n" +
 			"  firn consume flights -f json --filter-key ^N14\n" +
+			"  firn consume flights --where 'origin == \"JFK\" && dep_delay > 60' --count\n" +
+			"  firn consume flights --key N14228 --fields record.time,origin,dest -f csv\n" +
 			"  firn consume orders --decode | jq .total\n" +
 			"  firn consume flights weather --group billing --follow\n" +
 			"  firn consume jobs --share workers --follow\n" +
@@ -93,6 +96,7 @@ func Command() *cobra.Command {
 	request.membershipFlags.addFlags(cmd)
 	request.bucket.addFlags(cmd)
 	request.decode.addFlags(cmd)
+	request.query.addFlags(cmd.Flags())
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if request.format == cli.FormatHelp {
@@ -107,9 +111,11 @@ func Command() *cobra.Command {
 			brokers.UnreachableTimeout = 0 // --follow waits indefinitely for the cluster
 		}
 		if request.bucket.wanted() {
-			return cmp.Or(request.runFromBucket(cmd, output), request.decoder.result())
+			err = request.runFromBucket(cmd, output)
+		} else {
+			err = request.run(cmd, brokers, output)
 		}
-		return cmp.Or(request.run(cmd, brokers, output), request.decoder.result())
+		return cmp.Or(request.query.finish(cmd, err), request.decoder.result())
 	}
 	cli.CompleteFlag(cmd, "offset", "start", "end", "-10", "@-1h", "@-1d")
 	return cli.FinishStreaming(cmd, &request.format, FormatCSV)
@@ -179,6 +185,9 @@ func (c *Request) check(cmd *cobra.Command, args []string) (records.Output, erro
 	if c.filter, err = c.filters.Filter(time.Now(), cmd.ErrOrStderr()); err != nil {
 		return nil, err
 	}
+	if err = c.checkQuery(cmd); err != nil {
+		return nil, err
+	}
 	if c.decoder, err = c.newDecoder(cmd, cli.IsTerminal(cmd.OutOrStdout())); err != nil {
 		return nil, err
 	}
@@ -199,8 +208,10 @@ func (c *Request) output(colours, showNull bool) (records.Output, error) {
 		return nil, errors.New("--null applies only to text and layouts: JSON has its own null")
 	case c.format == FormatCSV && (showNull || c.bucket.resume != ""):
 		return nil, errors.New("--format csv cannot be combined with --null or --resume")
+	case c.query.replacesOutput():
+		return c.query.output(c.format), nil
 	case c.format == FormatCSV:
-		return newCSVOutput(), nil
+		return records.NewCSVOutput(c.query.raw), nil
 	case c.metaOnly:
 		return records.AppendMetaJSON, nil
 	}

@@ -30,8 +30,8 @@ const (
 
 const decodeHelp = "Keys and values with a schema id are decoded to JSON when text goes to a terminal, using the\n" +
 	"cluster's own schema registry unless another is named. Pipes, files and other formats get the stored\n" +
-	"bytes unless you add --decode or --registry. Filters see what is printed. With --decode, an\n" +
-	"unavailable registry stops the command, and data that cannot be decoded is printed as stored and\n" +
+	"bytes unless you add --decode, --registry or --where. Filters see what is printed. With --decode,\n" +
+	"an unavailable registry stops the command, and data that cannot be decoded is printed as stored and\n" +
 	"makes the exit status 1.\n\n"
 
 type decodeFlags struct {
@@ -53,6 +53,7 @@ type decoder struct {
 	notes        io.Writer
 	keys, values decodedField
 	required     bool // true if decoding was requested explicitly, which makes a failure an error
+	implied      bool // by --where or --fields, so only an unavailable registry is an error
 	suggestOnly  bool // if true, do not decode, but suggest --decode if records have a schema
 
 	client   *schema.Client
@@ -76,10 +77,16 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 		mode = decodeAll
 	}
 	noRegistry := c.bucket.noBroker && !registry.Named()
+	implied := mode == decodeAuto && c.query.evaluator != nil && !noRegistry && !c.metaOnly
+	if implied {
+		mode = decodeAll
+	}
 	switch modes := []string{decodeAll, decodeKey, decodeValue, decodeNone, decodeAuto}; {
 	case !slices.Contains(modes, mode):
 		return nil, fmt.Errorf("unknown --decode=%s: use one of %s", mode, strings.Join(modes, ", "))
 	case mode == decodeNone, mode == decodeAuto && (!isText || c.metaOnly || c.bucket.wanted()):
+		return nil, nil
+	case c.query.replacesOutput() && !c.filter.ReadsContent():
 		return nil, nil
 	case c.metaOnly:
 		return nil, errors.New("--meta-only cannot be combined with --decode or --registry")
@@ -92,7 +99,7 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 		open:     func() (*schema.Client, error) { return registry.Open(cmd.Context(), nil) },
 		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && usesKeys},
 		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: mode != decodeKey},
-		required: mode != decodeAuto, suggestOnly: mode == decodeAuto && !terminal,
+		required: mode != decodeAuto, implied: implied, suggestOnly: mode == decodeAuto && !terminal,
 	}, nil
 }
 
@@ -172,7 +179,7 @@ func (d *decoder) connect() error {
 	}
 	source, err := d.open()
 	switch d.open = nil; {
-	case err != nil && d.required:
+	case err != nil && d.required && (!d.implied || !errors.Is(err, cli.ErrNoRegistry)):
 		return err
 	case err == nil && !d.suggestOnly:
 		d.client, d.keys.registries, d.values.registries = source, map[string]*schema.Registry{},
@@ -202,7 +209,7 @@ func (d *decoder) failed(err error) error {
 
 // result returns an error if decoding was requested explicitly and failed for any key or value.
 func (d *decoder) result() error {
-	if d == nil || !d.required || d.failures == 0 {
+	if d == nil || !d.required || d.implied || d.failures == 0 {
 		return nil
 	}
 	return fmt.Errorf("failed to decode %d of the keys and values; if only one of the two has a schema, use "+

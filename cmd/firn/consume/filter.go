@@ -18,6 +18,8 @@ type FilterFlags struct {
 	key                      *pflag.Flag // the flag itself, to distinguish an empty --key from none
 	keyPattern, valuePattern string
 	headers, exactHeaders    []string
+	// Where is the expression of --where, which is not part of the Filter: it applies to the records that pass it.
+	Where string
 }
 
 // Add defines the flags.
@@ -27,6 +29,7 @@ func (f *FilterFlags) Add(flags *pflag.FlagSet) {
 	f.key = flags.Lookup("key")
 	flags.StringArrayVar(&f.exactHeaders, "header", nil,
 		"select only records with exactly this header, as `NAME=VALUE` (repeatable: all must match)")
+	flags.StringVar(&f.Where, "where", "", cli.WhereHelp)
 	flags.StringVar(&f.keyPattern, "filter-key", "", "select only records whose key matches a regular expression")
 	flags.StringVar(&f.valuePattern, "filter-value", "", "select only records whose value matches a regular expression")
 	flags.StringArrayVar(&f.headers, "filter-header", nil,

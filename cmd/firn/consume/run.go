@@ -81,7 +81,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 // configure applies the request's filter and output options to r.
 func (c *Request) configure(r *Reading, cmd *cobra.Command, output records.Output) {
 	r.Output, r.filter, r.control, r.Isolation, r.decoder = output, c.filter, c.control, c.Isolation, c.decoder
-	r.stderr = cmd.ErrOrStderr()
+	r.stderr, r.query, r.follows = cmd.ErrOrStderr(), c.query, c.Follow
 	if !cmd.Flags().Changed("isolation") {
 		r.aborts = &abortWatch{open: map[producerPartition]printedAt{}, warn: func() {
 			warn(r.stderr, "the output has records of transactions that are not committed, and may be aborted: "+
@@ -112,6 +112,10 @@ type Reading struct {
 	skips  map[kafka.TopicPartition]skip.List // offsets outside the time window
 	stderr io.Writer
 	aborts *abortWatch // nil if --isolation is given
+
+	query   queryFlags
+	follows bool
+	warned  int // the number of the expression's problems that have been printed
 }
 
 // NewReading returns a Reading for the offset ranges in spans, ignoring empty ranges. limit is the maximum number of
@@ -234,6 +238,7 @@ func (r *Reading) print(fetches kgo.Fetches, out *bufio.Writer) (idle bool, err 
 	if err := out.Flush(); err != nil {
 		return idle, fmt.Errorf("write: %w", err)
 	}
+	r.warnOfProblems()
 	return idle, nil
 }
 
@@ -266,12 +271,12 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 		if record.Attrs.IsControl() && !r.control || !r.filter.Window.Contains(record.Timestamp.UnixMilli()) {
 			continue
 		}
-		record, err := r.decoder.apply(record)
+		record, err := r.choose(record)
 		if err != nil {
 			r.advance(topic, fetched.Partition, next-1)
 			return err
 		}
-		if !r.filter.Matches(record) {
+		if record == nil {
 			continue
 		}
 		if err := r.write(out, fetched, record); err != nil {

@@ -44,7 +44,8 @@ func (c *Request) checkShare(given func(flag string) bool) error {
 		{"rack", "only leaders serve share groups"},
 		{"from-bucket", "only leaders serve share groups"},
 		{"filter-key", loses}, {"filter-value", loses}, {"filter-header", loses}, {"header", loses},
-		{"key", loses}, {"since", loses}, {"until", loses}, {"max-lateness", loses},
+		{"key", loses}, {"since", loses}, {"until", loses}, {"max-lateness", loses}, {"where", loses},
+		{"count", "the group would lose the records that are not printed"},
 	} {
 		if given(other.name) {
 			return fmt.Errorf("--share and --%s are mutually exclusive: %s", other.name, other.why)
@@ -154,6 +155,9 @@ func (m *shareMember) print(fetches kgo.Fetches) (printed []*kgo.Record, err err
 		}
 		for i := 0; i < len(fetched.Records) && m.left > 0 && err == nil; i++ {
 			var decoded *kgo.Record
+			if _, err = m.query.evaluator.Match(fetched.Records[i]); err != nil { // looks for the names in --fields
+				return
+			}
 			if decoded, err = m.decoder.apply(fetched.Records[i]); err != nil {
 				return
 			}

@@ -56,6 +56,8 @@ type flags struct {
 	limit    rateFlag
 	progress string
 	scratch  string
+
+	skipWhereErrors bool
 }
 
 func newFlags(cmd *cobra.Command) *flags {
@@ -103,6 +105,8 @@ func (f *flags) addPlanFlags() {
 	set.StringVarP(&f.offset, "offset", "o", "start", records.OffsetRangeHelp+". FROM applies only to the first run")
 	set.Int32SliceVarP(&f.partitions, "partitions", "p", nil, "export only these partitions")
 	f.window.Add(set)
+	set.StringVar(&f.layout.Where, "where", "", cli.WhereHelp+"; the table remembers it")
+	f.addSkipFlag()
 	f.addOptionFlags()
 	set.BoolVar(&f.text, "text", false, "the same as --bytes text")
 	set.BoolVar(&f.binary, "binary", false, "the same as --bytes binary")
@@ -123,6 +127,7 @@ func (f *flags) addWorkFlags() {
 	f.addChoice(&f.progress, "progress", "progress on stderr: a line on a terminal, or JSON every second (default auto)",
 		progressAuto, progressJSON, progressNone)
 	f.addScratchFlag()
+	f.addSkipFlag()
 }
 
 func (f *flags) addScratchFlag() {
@@ -177,7 +182,7 @@ func (f *flags) checkPlan() error {
 	case f.changed("split-size") && f.splitBytes < leastSplitBytes:
 		return errors.New("--split-size must be at least 1k: try 256MiB")
 	}
-	if err := cmp.Or(f.setBytes(), f.setLists()); err != nil {
+	if err := cmp.Or(f.setBytes(), f.setLists(), f.checkWhere()); err != nil {
 		return err
 	}
 	f.layout.NamedRegistry = f.changed("registry")

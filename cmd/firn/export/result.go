@@ -38,6 +38,8 @@ type result struct {
 	// Waiting lists offset ranges that were deleted before their export, but that an undo can still restore. The export
 	// does not advance past them while an undo is possible.
 	Waiting []export.Range `json:"waiting,omitempty"`
+	// Skipped counts the records that this process has left out because of --skip-where-errors.
+	Skipped int64 `json:"skipped,omitempty"`
 
 	split  bool // true for the result of `export run`, which is not committed yet
 	brief  bool // omit the example queries
@@ -100,6 +102,9 @@ func duckDBPath(location string) string {
 // tolerates, or has rows whose records the log has lost.
 func (r *result) problems() error {
 	var found []error
+	if err := r.skippedError(); err != nil {
+		found = append(found, err)
+	}
 	if r.Dead > 0 {
 		location := r.To
 		if r.Table != nil {

@@ -99,12 +99,13 @@ func (s *session) explain(err error) error {
 	if s.ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return context.Cause(s.ctx)
 	}
-	return err
+	return explainWhere(err)
 }
 
 func (s *session) openDestination() error {
 	s.FS, s.Scratch = vfs.OS(), cmp.Or(s.flags.scratch, s.destination.scratch())
 	s.Runner, s.IsDead, s.Note, s.Watch = thisRunner(), isDead, s.note, s.watchWriting
+	s.Filtering.Unlimited, s.Filtering.SkipErrors = true, s.flags.skipWhereErrors
 	s.Compaction, s.Schemas, s.Overlap = s.compaction, s.schemas, objectstore.MaxRequests
 	if s.destination.catalog != "" {
 		return s.openTable()

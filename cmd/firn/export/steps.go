@@ -101,6 +101,9 @@ func (s *session) runSplits(plan *export.Plan, committed bool) (*result, error) 
 	done.layout, done.split = plan.Layout, true
 	s.noteMisfits(done)
 	done.countReads(&s.source)
+	if s.countUnmatched(done); done.Skipped > 0 { // the commit does not learn of them
+		return done, cli.Partial(done.skippedError())
+	}
 	return done, nil
 }
 

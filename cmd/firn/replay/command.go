@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -28,6 +29,8 @@ type request struct {
 	from    *export.SourceFlags
 	filters consume.FilterFlags
 	decode  bool
+
+	skipWhereErrors bool
 
 	to       string
 	cluster  *cli.TargetFlags
@@ -63,10 +66,13 @@ func Command() *cobra.Command {
 			"its selection and --id, for offsets.retention.minutes (a week). Relative times keep their first meaning.\n\n" +
 			"For a job with windows, --pace-group merges the partitions by timestamp, and sends at most --lead of event\n" +
 			"time beyond what the job has committed. --in-order only merges, and --speed follows the clock.\n\n" +
+			"--where selects as in `firn consume`. The replay stops with status 3 at a type error or a record that it\n" +
+			"cannot decode, and before its first write if no record has a field.\n\n" +
 			"Before the first write, the command checks the target's partitions, retention and schema ids.",
 		Example: "  firn replay orders --to orders-fixed --since 2026-12-29T14:00Z --until 1h --rate 500\n" +
 			"  firn replay orders --to orders-rerun --since 2026-01-01 --pace-group revenue --lead 5m\n" +
 			"  firn replay orders --to orders --to-brokers staging:9092 --key 4711 --from-bucket\n" +
+			"  firn replay orders --to retries --where 'status == \"failed\" && amount > 100'\n" +
 			"  firn replay orders --to copy --create --filter-header type=refund --dry-run",
 		Args: cli.Takes(cobra.ExactArgs(1)),
 	}
@@ -80,13 +86,15 @@ func Command() *cobra.Command {
 		if cli.HasOwnProcess(cmd.Context()) && os.Getenv("GOMEMLIMIT") == "" {
 			debug.SetMemoryLimit(heapBytes)
 		}
-		return j.run(args[0])
+		result, err := j.run(args[0])
+		return result, j.reportWhere(err)
 	})
 }
 
 func (r *request) addFlags(flags *pflag.FlagSet) {
 	r.filters.Add(flags)
 	flags.BoolVar(&r.decode, "decode", false, "apply --key and the filters to the JSON form of data with a schema")
+	flags.BoolVar(&r.skipWhereErrors, "skip-where-errors", false, cli.SkipWhereErrorsHelp)
 	flags.StringVar(&r.to, "to", "", "target `TOPIC`")
 	flags.BoolVar(&r.create, "create", false,
 		"create the target if it is missing, with the source's number of partitions and unlimited retention")
@@ -127,7 +135,7 @@ func (j *job) settle() (err error) {
 	case given("no-broker") && given("brokers"):
 		return errors.New("--no-broker cannot be combined with --brokers: name the target with --to-brokers")
 	}
-	if err := j.checkPacing(); err != nil {
+	if err := cmp.Or(j.checkPacing(), j.checkWhere()); err != nil {
 		return err
 	}
 	if j.merges() {

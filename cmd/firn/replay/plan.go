@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/where"
 )
 
 const planVersion = 1
@@ -107,6 +108,9 @@ func nameOf(flags *pflag.FlagSet, source string, sourceID, targetID [16]byte) st
 	exact, _ := flags.GetStringArray("header")
 	for _, header := range slices.Sorted(slices.Values(exact)) {
 		fmt.Fprintf(digest, "header %x\n", header)
+	}
+	if text("where") != "" {
+		fmt.Fprintf(digest, "where %x\n", where.Canonical(text("where")))
 	}
 	return fmt.Sprintf("replay-%x", digest.Sum(nil)[:16])
 }

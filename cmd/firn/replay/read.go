@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
 	"github.com/firnlog/firn/table/export"
 )
 
@@ -20,6 +21,8 @@ type recordReader struct {
 	span
 	iterator record.Iterator
 	current  kgo.Record // the record being filtered; its bytes alias the source batch
+
+	evaluator *where.Evaluator // nil until --where is first needed
 }
 
 // read visits the batches up to an offset. If it meets offsets that the source has deleted, it skips and returns them.
@@ -32,6 +35,9 @@ func (r *recordReader) read(ctx context.Context, to int64, visit func(record.Bat
 		gap.To = min(gap.To, r.end)
 		r.next = gap.To
 		return gap, nil
+	}
+	if where.IsMismatch(err) { // it names the partition
+		return nil, err
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read partition %d of topic %s: %w", r.partition, r.source.Topic, err)
@@ -58,6 +64,11 @@ func (r *recordReader) each(ctx context.Context, batch record.Batch, visit func(
 		selected, err := r.selects(ctx, current)
 		if err != nil {
 			return fmt.Errorf("--decode: offset %d: %w", current.Offset, err)
+		}
+		if selected {
+			if selected, err = r.matches(current); err != nil {
+				return err
+			}
 		}
 		r.next = it.Offset() + 1
 		if err := visit(current, selected); err != nil {

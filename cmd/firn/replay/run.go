@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
 )
 
 // job holds the state of one run of `firn replay`.
@@ -37,6 +38,9 @@ type job struct {
 	began    time.Time
 	follower *follower // nil without --pace-group
 	sender   *sender   // nil until the first run or resume is ready to send
+
+	whereRegistry func() (*schema.Registry, error)
+	unmatched     where.Tally
 
 	expiryNotes []string // what delays the expiry of the records in the target
 }
@@ -78,8 +82,8 @@ func (j *job) run(topic string) (_ *replayed, err error) {
 		return nil, err
 	}
 	defer j.source.Close()
-	if j.decode {
-		if j.decoder, err = j.sourceRegistry(); err == nil && j.decoder == nil {
+	if j.decode || j.filters.Where != "" && j.filter.ReadsContent() {
+		if j.decoder, err = j.sourceRegistry(); err == nil && j.decoder == nil && j.decode {
 			err = errors.New("--decode finds no schema registry: use --registry URL")
 		}
 	}
@@ -166,6 +170,7 @@ func (j *job) start(writer *importer.Writer) (err error) {
 	scratch, err := j.findScratch()
 	if err == nil && writer.State == "" && j.needsPreview() {
 		_, _, err = j.preview()
+		j.unmatched.Take() // these records are read again
 	}
 	if err != nil {
 		return err
@@ -189,7 +194,10 @@ func (j *job) begin() error {
 	if err := j.checkPartitions(); err != nil {
 		return err
 	}
-	return j.source.Prepare(j.plan.Window, j.plan.pending())
+	if err := j.source.Prepare(j.plan.Window, j.plan.pending()); err != nil {
+		return err
+	}
+	return j.testWhere()
 }
 
 func (j *job) resume(writer *importer.Writer) (err error) {

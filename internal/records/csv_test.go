@@ -1,4 +1,4 @@
-package consume
+package records
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestCSVQuotesFieldsAndTellsNullFromEmpty(t *testing.T) {
-	output, got := newCSVOutput(), []byte{}
+	output, got := NewCSVOutput(false), []byte{}
 	for _, record := range []*kgo.Record{
 		{Topic: "t", Partition: 1, Offset: 7, Timestamp: time.UnixMilli(1500), Key: []byte(`"`), Value: []byte("{\"a\":1,\n\"é\"")},
 		{Topic: "t", Timestamp: time.UnixMilli(-1), Value: []byte{}},
@@ -22,5 +22,19 @@ t,0,0,,,""
 `
 	if string(got) != want {
 		t.Errorf("got\n%s", got)
+	}
+}
+
+func TestCSVKeepsFormulasAsText(t *testing.T) {
+	for text, want := range map[string]string{
+		"=1+1": `"'=1+1"`, "+49 30": `"'+49 30"`, "@a": `"'@a"`, "-1+1": `"'-1+1"`, "\t=1": "\"'\t=1\"", "-": `"'-"`,
+		"-12.5": `"-12.5"`, "a=1": `"a=1"`, "": `""`,
+	} {
+		if got := AppendCSVText(nil, []byte(text), false); string(got) != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+		if got := AppendCSVText(nil, []byte(text), true); string(got) != `"`+text+`"` {
+			t.Errorf("raw %q: got %s", text, got)
+		}
 	}
 }

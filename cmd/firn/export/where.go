@@ -1,0 +1,52 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/where"
+)
+
+func (f *flags) addSkipFlag() {
+	if f.cmd.Flags().Lookup("skip-where-errors") == nil { // both planning and writing read records
+		f.cmd.Flags().BoolVar(&f.skipWhereErrors, "skip-where-errors", false, cli.SkipWhereErrorsHelp)
+	}
+}
+
+func (f *flags) checkWhere() error {
+	if !f.changed("where") {
+		return nil
+	}
+	if err := where.New(where.Options{}).SetExpression(f.layout.Where); err != nil {
+		return fmt.Errorf("--where: %w", err)
+	}
+	return nil
+}
+
+// countUnmatched reports the records for which --where has had no result since the last call.
+func (s *session) countUnmatched(done *result) {
+	var missing int64
+	if missing, done.Skipped = s.Filtering.Take(); missing > 0 {
+		s.note("%s", where.MissingNote(missing))
+	}
+}
+
+func (r *result) skippedError() error {
+	if r.Skipped == 0 {
+		return nil
+	}
+	return fmt.Errorf("left out %s that --where could not evaluate", human.Count(r.Skipped, "record"))
+}
+
+// explainWhere gives the exit status ExitPartial to an expression that does not fit the records.
+func explainWhere(err error) error {
+	switch {
+	case errors.As(err, new(*where.RecordError)):
+		return cli.Partial(fmt.Errorf("--where: %w; --skip-where-errors leaves such records out", err))
+	case where.IsMismatch(err):
+		return cli.Partial(fmt.Errorf("--where: %w", err))
+	}
+	return err
+}

@@ -1,0 +1,135 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/where"
+)
+
+// whereVersion is the format version of a plan or table with an expression. Older releases must reject it, because
+// they would export the records that do not match.
+const whereVersion = 6
+
+// Filtering holds the options and counts of Layout.Where that belong to a process.
+type Filtering struct {
+	// SkipErrors leaves out the records that the expression cannot evaluate. Otherwise they fail the run.
+	SkipErrors bool
+	// Unlimited lifts the limits that an expression has in a node.
+	Unlimited bool
+	where.Tally
+}
+
+func (l Layout) usesRegistry() bool { return l.Schema == SchemaRegistry || l.Where != "" }
+
+// acceptsWhere returns an error if the expression of l differs from that of the plan's destination, or is combined with
+// upserts.
+func (p *Plan) acceptsWhere(l Layout) error {
+	switch had := p.Layout.Where; {
+	case l.Upserts() && l.Where != "":
+		return fmt.Errorf("--mode %s cannot be combined with --where: the table would keep rows that the other records "+
+			"replace or delete", l.Mode)
+	case l.Where == had || where.Canonical(l.Where) == where.Canonical(had):
+		return nil
+	case had == "":
+		return errors.New("the table was created without --where: omit it, or export to " + p.elsewhere())
+	default:
+		return fmt.Errorf("the table was created with --where '%s': omit the flag to continue it, or export to %s", had,
+			p.elsewhere())
+	}
+}
+
+// selector applies Layout.Where to stored records, so it also sees excluded fields. A nil selector selects all records.
+type selector struct {
+	*where.Evaluator
+	tally  *where.Tally
+	record kgo.Record
+}
+
+// selectors returns a constructor of selectors, one for each goroutine. They share a schema registry, which is opened at
+// the first record that needs it.
+func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) func() (*selector, error) {
+	open := sync.OnceValues(func() (*schema.Registry, error) {
+		if e.Schemas == nil {
+			return nil, errors.New("there is no schema registry")
+		}
+		source, err := e.Schemas(ctx, l)
+		return schema.New(source), err
+	})
+	options := where.Options{Decode: func(_ string, frame schema.Frame) (schema.Decoded, error) {
+		registry, err := open()
+		if err != nil { // never skip such records: the next run may find the registry
+			return schema.Decoded{}, fmt.Errorf("%w: %w", schema.ErrUnavailable, err)
+		}
+		return registry.Decode(ctx, frame)
+	}}
+	if !e.Filtering.Unlimited {
+		options.Limits = &where.Limits{Keep: func(int64) error { return nil }, Pause: ctx.Err}
+	}
+	return func() (*selector, error) {
+		if l.Where == "" {
+			return nil, nil
+		}
+		s := &selector{Evaluator: where.New(options), tally: tally}
+		s.SetStrict(!e.Filtering.SkipErrors)
+		return s, s.SetExpression(l.Where)
+	}
+}
+
+// selects reports whether the iterator's current record belongs in the table.
+func (s *selector) selects(topic string, partition int32, it *record.Iterator) (bool, error) {
+	if s == nil {
+		return true, nil
+	}
+	r, read := &s.record, it.Record()
+	r.Topic, r.Partition, r.Offset, r.Timestamp = topic, partition, it.Offset(), time.UnixMilli(it.Timestamp())
+	r.Key, r.Value, r.Headers = read.Key, read.Value, r.Headers[:0]
+	for key, value := range read.Headers() {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
+	}
+	return s.MatchInto(s.tally, r)
+}
+
+// testWhere reads the first records of a destination's first plan with records, so that a misspelled field fails before
+// the expression is stored. The records of later plans need not have all the fields.
+func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) error {
+	if plan.Layout.Where == "" || len(plan.Columns) > 0 {
+		return nil
+	}
+	s, err := e.selectors(ctx, plan.Layout, new(where.Tally))()
+	var it record.Iterator
+	visit := func(batch record.Batch, wanted Range) error {
+		if err := it.Reset(batch); err != nil {
+			return err
+		}
+		for it.Next() {
+			if it.Offset() < wanted.From || it.Offset() >= wanted.To || !plan.Layout.Window.Contains(it.Timestamp()) {
+				continue
+			}
+			if _, err := s.selects(plan.Topic, wanted.Partition, &it); err != nil {
+				return err
+			}
+		}
+		if s.Tested() {
+			return errEnough
+		}
+		return it.Err()
+	}
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		_, err = readPastGaps(ctx, e.Source, Reading{ranges[i], true}, visit)
+	}
+	switch {
+	case errors.Is(err, errEnough):
+		return nil
+	case err != nil:
+		return err
+	}
+	return s.CheckFields()
+}

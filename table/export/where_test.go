@@ -1,0 +1,44 @@
+package export
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/firnlog/firn/table/iceberg"
+	"github.com/firnlog/firn/table/typed/typedtest"
+)
+
+func TestAnExpressionRaisesTheVersionOfPlanAndTable(t *testing.T) {
+	const golden = "testdata/plan-v6.golden"
+	prepare := func(expression string) *keyedWorld {
+		w := newExcludingWorld(t, "", "")
+		encode := w.useRegistry().Avro("events-value", typedtest.Record(`{"name":"note","type":"string"}`))
+		w.add(0, encode(fields{"note": shown}))
+		w.add(0, encode(fields{"note": ""}))
+		w.request.Layout.Where = expression
+		return w
+	}
+	w := prepare(`note != ""`)
+	_, plan := w.begin()
+	plan.ID = "01"
+	got, err := json.MarshalIndent(plan, "", " ")
+	if must(t, err); *rewriteGolden {
+		must(t, os.WriteFile(golden, got, 0o644))
+	}
+	want, err := os.ReadFile(golden)
+	must(t, err)
+	same(t, string(got), string(want))
+
+	w = prepare("")
+	w.plain = true
+	must(t, Ledger{Bucket: w.bucket}.write(t.Context(), planKey(1), json.RawMessage(want)))
+	w.exportHiding(1, 0)
+
+	w = prepare(`note != ""`)
+	w.exportHiding(1, 0)
+	same(t, w.table().Properties[keyVersion], "6")
+	_, err = iceberg.WithProperties(t.Context(), catalogOf(w.bucket), w.table(), Layout{Schema: SchemaRegistry}.stored())
+	must(t, err)
+	w.checkRejected("it lacks the expression")
+}
