@@ -39,6 +39,8 @@ type (
 	RestoreOptions = restore.RestoreOptions
 	// RestoreReport describes what was restored, or what a dry run would restore.
 	RestoreReport = restore.RestoreReport
+	// RestoreTime is a time that a restore can go back to.
+	RestoreTime = restore.RestoreTime
 	// RestoredTopic is a restored topic. A topic that is not tiered is restored empty, with its settings.
 	RestoredTopic = restore.RestoredTopic
 	// RestoredPartition is a restored partition, with the offsets from Start (inclusive) to End (exclusive).

@@ -57,6 +57,7 @@ long-replay: build versitygw python java ## replay 64 cold partitions with the J
 
 long-scale: ## count the bytes and requests of replays over a grid of partitions, consumers, paces and batch sizes
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v ./integration/scale -args -full-grid
+	CGO_ENABLED=0 $(GO) test -tags long -count=1 -timeout 10m -v -run TestCheckOfAMillionSegments ./tiering/restore
 
 YEARS_PARTITIONS ?= 5000
 long-years: ## compare an hour on three brokers and 5,000 partitions with a day and with seven years of history

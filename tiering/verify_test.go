@@ -132,6 +132,50 @@ func TestVerification(t *testing.T) {
 	}
 }
 
+// coldBucket lists the objects whose keys contain part in an archive class, and fails their reads unless they are thawed.
+type coldBucket struct {
+	objectstore.Bucket
+	part   string
+	thawed bool
+}
+
+func (c coldBucket) List(ctx context.Context, prefix, after string, visit func(objectstore.ObjectInfo) error) error {
+	return c.Bucket.List(ctx, prefix, after, func(info objectstore.ObjectInfo) error {
+		if strings.Contains(info.Key, c.part) {
+			info.Class = "DEEP_ARCHIVE"
+		}
+		return visit(info)
+	})
+}
+
+func (c coldBucket) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	if strings.Contains(key, c.part) && !c.thawed {
+		return 0, objectstore.ErrArchived
+	}
+	return c.Bucket.Get(ctx, key, offset, dst)
+}
+
+func TestVerificationOfListingsNoticesAnArchivedSegment(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := start(t, newDisks(t), usual())
+		b.produce(5, 1000)
+		b.seal()
+		b.settle()
+		for thawed, want := range map[bool]int64{false: 1, true: 0} {
+			v := verify.New(verify.Options{
+				Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, ClusterID: testCluster,
+				Bucket: coldBucket{b.bucket, "/seg/", thawed}, Metadata: b.meta, Manifests: b.tier.Manifests(),
+				Store: b.db.Space(state.SpaceVerify),
+			})
+			must(t, v.Start(verify.Request{Depth: verify.Listing}))
+			if progress := b.runVerifier(v); progress.Running || progress.Found[verify.Missing] != want {
+				t.Errorf("thawed: %t: %+v", thawed, progress)
+			}
+		}
+		b.close()
+	})
+}
+
 // A verification that was interrupted goes on where it was: what was found before stays found.
 func TestAVerificationGoesOnAfterARestart(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -83,7 +83,7 @@ func repairFromCompacted(t *testing.T, uploaded int) {
 		c.Within(time.Minute, "the repair", func() bool { return metric(c, "firn_tier_repaired_objects_total") == 1 })
 		c.Sleep(2 * time.Minute) // for a checkpoint
 		loseAllDisks(c)
-		names := inexact(c, restore(c, firn.RestoreOptions{}))
+		names := inexact(c, restore(c, firn.RestoreOptions{At: time.Now()})) // the point is stale
 		testbed.ExpectEqual(c.T, "the key is restored", strings.Contains(committed(c, "t", 0), "key="), false)
 		testbed.ExpectEqual(c.T, "inexact", names, []string{"t-0: it was compacted after the restore point"})
 	})

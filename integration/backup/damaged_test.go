@@ -4,11 +4,19 @@ package backup
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
 )
+
+// keepNewest deletes the checkpoints or restore points that a restore could go back to.
+func keepNewest(c *testbed.Cluster, part string) {
+	keys := slices.DeleteFunc(c.Objects(""), func(key string) bool { return !strings.Contains(key, part) })
+	c.Must(c.Bucket.Delete(c.Ctx(), keys[:len(keys)-1]...))
+}
 
 // The converted segments come after the missing one, which was the newest.
 func TestRestoreNamesAMissingSegmentBeforeTheConvertedOnes(t *testing.T) {
@@ -19,6 +27,10 @@ func TestRestoreNamesAMissingSegmentBeforeTheConvertedOnes(t *testing.T) {
 		loseAllDisks(c)
 		missing := c.Segments()
 		c.Must(c.Bucket.Delete(c.Ctx(), missing...))
+		earlier := c.Restore(1, firn.RestoreOptions{DryRun: true}) // an earlier checkpoint does not need the segment
+		expectExact(c, earlier)
+		testbed.ExpectEqual(c.T, "end", earlier.Topics[0].Partitions[0].End, 250)
+		keepNewest(c, ".ckpt")
 		c.RejectsRestore(1, firn.RestoreOptions{}, "--allow-damaged")
 		report := c.Restore(1, firn.RestoreOptions{AllowDamaged: true})
 		testbed.ExpectWords(c.T, fmt.Sprint(inexact(c, report)), "t-0: some of its remote segments are missing")
@@ -36,8 +48,9 @@ func TestRestoreOfOneTopicRejectsAMissingSegmentOfAnother(t *testing.T) {
 		c.ProduceBatches("t", 0, 250, 250)
 		c.Sleep(3 * aPoint)
 		loseAllDisks(c)
+		keepNewest(c, "/backup/points/")
 		c.Must(c.Bucket.Delete(c.Ctx(), c.Segments()...))
-		c.RejectsRestore(1, firn.RestoreOptions{Topics: []string{"first"}}, "the backup of t-0")
+		c.RejectsRestore(1, firn.RestoreOptions{Topics: []string{"first"}}, "t-0 lacks the offsets")
 		c.Restore(1, firn.RestoreOptions{Topics: []string{"first"}, AllowDamaged: true})
 	})
 }

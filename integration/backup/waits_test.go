@@ -103,7 +103,7 @@ func TestCompactionBeyondThePointIsReported(t *testing.T) {
 		})
 		c.Sleep(2 * time.Minute)
 		loseAllDisks(c)
-		report := restore(c, firn.RestoreOptions{})
+		report := restore(c, firn.RestoreOptions{At: time.Now()}) // the point is stale
 		testbed.ExpectEqual(c.T, "records", strings.ReplaceAll(committed(c, "t", 0), ".", ""), "b c")
 		testbed.ExpectWords(c.T, fmt.Sprint(inexact(c, report)), "t-0: it was compacted after")
 	})

@@ -86,7 +86,7 @@ func TestRestoreOrNewURLTriggersVerification(t *testing.T) {
 	for name, change := range map[string]func(*testbed.Cluster){
 		"restore": func(c *testbed.Cluster) {
 			c.Wipe(4)
-			c.Restore(4, firn.RestoreOptions{})
+			c.Restore(4, firn.RestoreOptions{AllowDamaged: true})
 		},
 		"new URL": func(c *testbed.Cluster) {
 			c.Members[4].Settings = append(c.Members[4].Settings, "firn.object.store=file:///copy")

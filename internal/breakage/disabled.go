@@ -51,6 +51,8 @@ const (
 	RestoreAbortsCommitted = false
 	// RestoreReusesOffsets gives new records the offsets of records that were lost in a restore.
 	RestoreReusesOffsets = false
+	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.
+	RestoreTakesNewest = false
 	// ImportTrustsPosition makes an import continue at its stored position without checking it against the log.
 	ImportTrustsPosition = false
 	// RecoveryKeepsOutdated makes a quorum recovery keep the surviving controller's outdated ACLs and topics, and reuse

@@ -34,6 +34,7 @@ var (
 	LinkDropsAborts             = chosen == "link-drops-aborts"
 	RestoreAbortsCommitted      = chosen == "restore-aborts-committed"
 	RestoreReusesOffsets        = chosen == "restore-reuses-offsets"
+	RestoreTakesNewest          = chosen == "restore-takes-newest"
 	ImportTrustsPosition        = chosen == "import-trusts-position"
 	RecoveryKeepsOutdated       = chosen == "recovery-keeps-outdated"
 	ServeUnchecked              = chosen == "serve-unchecked"

@@ -86,6 +86,7 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 	if len(r.options.Topics) > 0 && (due || r.options.SkipBackup) {
 		if whole, err = plan.MakePlan(ctx, plan.Options{
 			Bucket: r.bucket, Cluster: whole.Cluster, Salvage: r.options.AllowDamaged, Backup: node.NewReplay,
+			At: r.options.At, Keep: r.keep,
 		}); err != nil {
 			return err
 		}
@@ -96,9 +97,6 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 			return fmt.Errorf("the backup of cluster %s has changed: run the restore again", whole.Cluster.Hex())
 		}
 		return nil
-	}
-	if err := r.checkOtherTopics(b); err != nil {
-		return err
 	}
 	b.Conversions = slices.DeleteFunc(b.Conversions, func(c plan.Conversion) bool {
 		_, has := target.TopicInfoByID(c.Topic.ID)
@@ -127,22 +125,6 @@ func (r *restoration) convertBackup(ctx context.Context, target *image.Image) (e
 	}
 	r.converted = b
 	return r.makePlan(ctx)
-}
-
-// checkOtherTopics rejects a restore of named topics if another topic's backup cannot be converted. The successor would
-// delete that backup, and the report would not mention it.
-func (r *restoration) checkOtherTopics(b *plan.Backup) error {
-	if len(r.options.Topics) == 0 || r.options.AllowDamaged || r.options.SkipBackup {
-		return nil
-	}
-	for _, c := range b.Blocked {
-		if !slices.Contains(r.options.Topics, c.Topic.Name) {
-			return fmt.Errorf("this restore must also convert the backup of %s-%d, but a remote segment in its offsets "+
-				"[%d, %d) is missing or corrupt: repair it and run the restore again, or add --allow-damaged to give up that "+
-				"partition's records from offset %[3]d", c.Topic.Name, c.Entry.Partition.Partition, c.RemoteEnd, c.From)
-		}
-	}
-	return nil
 }
 
 func isUnconverted(b *plan.Backup) bool { return b != nil && b.Point != nil && !b.Converted }

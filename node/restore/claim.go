@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -28,7 +29,9 @@ func (r *restoration) actsAsSuccessor() bool {
 }
 
 func (r *restoration) succession() plan.Succession {
-	return plan.Succession{Into: r.cluster, TakeOver: r.options.TakeOver, Interrupted: r.interrupted}
+	return plan.Succession{
+		Into: r.cluster, TakeOver: r.options.TakeOver, Interrupted: r.interrupted, AllowDamaged: r.options.AllowDamaged,
+	}
 }
 
 // checkSuccession checks that this restore may take over the old cluster's objects. It runs before anything is written
@@ -77,20 +80,32 @@ func (r *restoration) claim(ctx context.Context) error {
 	}
 	r.options.Cluster = r.plan.Cluster // name the cluster for replanning: automatic selection skips claimed clusters
 	if r.options.Force && !owns {
-		if err := r.makePlan(ctx); err != nil {
+		if err := r.replan(ctx); err != nil {
 			return err
 		}
 	}
 	for range maxPlans {
 		newest, err := checkpoint.NewestKey(ctx, r.bucket, r.plan.Cluster)
 		if err != nil || newest == r.plan.NewestKey {
+			r.keep = new(r.plan.Choice)
 			return err
 		}
-		if err := r.makePlan(ctx); err != nil {
+		if err := r.replan(ctx); err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf("cluster %s is still writing checkpoints: stop it", r.plan.Cluster.Hex())
+}
+
+// replan plans again after the claim. It keeps the earlier choice if what has arrived since would need consent.
+func (r *restoration) replan(ctx context.Context) error {
+	before := r.plan.Choice
+	err := r.makePlan(ctx)
+	if errors.Is(err, ErrNeedsConsent) && r.keep == nil {
+		r.keep = &before
+		return r.makePlan(ctx)
+	}
+	return err
 }
 
 // recordsStart reports whether the restored node records its first start in the bucket, until which the restore can be

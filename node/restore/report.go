@@ -49,7 +49,7 @@ type RestoreReport struct {
 	ACLsLeftOut int `json:"acls_left_out,omitempty"`
 
 	// CompleteUntil is the time up to which every partition with remote storage is complete. It is "" if no such time is
-	// known, for example because objects or checkpoint shards are missing. Only a dry run checks all objects.
+	// known, for example because objects or checkpoint shards are missing.
 	CompleteUntil string `json:"complete_until"`
 	GroupsRewound bool   `json:"groups_rewound"`
 	// RewoundTo is the time of the checkpoint that the rewound offsets come from. It is "" if groups were not rewound, or
@@ -90,6 +90,10 @@ type RestoreReport struct {
 	Drill bool `json:"drill"`
 	// Paused is nil if the restored cluster continues everything that the old one did.
 	Paused *RestorePaused `json:"paused,omitempty"`
+	// CheckpointKey is the bucket key of the checkpoint that the records and committed offsets come from.
+	CheckpointKey string `json:"checkpoint_key"`
+	// Times lists times that RestoreOptions.At can go back to, newest first. Only a dry run sets it.
+	Times []RestoreTime `json:"times,omitempty"`
 }
 
 // RestoreReason is one cause of a RestoreReport.State other than "whole".
@@ -210,7 +214,7 @@ func (r *restoration) reportVerdict(report *RestoreReport) {
 	}
 	report.CheckpointAgeMs = ageMs(r.plan.Checkpoint.WrittenAt)
 	report.PassedCheckpoints = append([]string{}, r.plan.Passed...)
-	report.ObjectsChecked = (r.plan.Checked || r.options.DryRun) && !v.Has(verdict.PartitionsUnchecked)
+	report.ObjectsChecked = r.plan.Checked && !v.Has(verdict.PartitionsUnchecked)
 	report.GroupsConsistent = r.plan.Consistent()
 }
 

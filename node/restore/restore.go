@@ -22,10 +22,9 @@ type RestoreOptions struct {
 	Cluster kafka.UUID
 	// Topics names the topics to restore. If it is empty, the whole cluster is restored.
 	Topics []string
-	// DryRun reports what would be restored, without changing anything. It also checks all manifests against listings of
-	// the bucket.
+	// DryRun reports what would be restored, without changing anything.
 	DryRun bool
-	// Progress, which may be nil, is called with the number of partitions that a dry run has checked.
+	// Progress, which may be nil, is called with the number of partitions whose objects have been checked.
 	Progress func(done, total int)
 	// Converted, if not nil, is called with the progress, in bytes, of converting the continuous backup to remote
 	// segments.
@@ -33,6 +32,9 @@ type RestoreOptions struct {
 	// SkipBackup ignores the continuous backup, and restores only the remote segments and the committed offsets of the
 	// last checkpoint. This is faster, but loses the records that are only in the backup.
 	SkipBackup bool
+	// At ignores the checkpoints and restore points that were written later, and accepts the age of the result. Only
+	// records and committed offsets go back, and later segments are still adopted. Zero selects the newest whole state.
+	At time.Time
 	// TakeOver is the id of a cluster that an earlier restore of Cluster created, and that has uploaded no segment.
 	// This restore replaces it.
 	TakeOver kafka.UUID
@@ -40,8 +42,8 @@ type RestoreOptions struct {
 	// which every partition is complete. Groups then process again the records whose results may be lost.
 	RewindGroups bool
 	RewindTo     time.Time
-	// AllowDamaged lets the restore proceed even if segments, backup objects or checkpoint shards are missing or corrupt.
-	// The report lists them.
+	// AllowDamaged lets the restore proceed even if segments, backup objects or checkpoint shards are missing, corrupt or
+	// archived, if their check fails, or if the newest whole state is stale. The report has the details.
 	AllowDamaged bool
 	// ReuseOffsets gives new records the offsets of lost ones, instead of leaving a gap. A reader that has stored such
 	// an offset skips new records.
@@ -72,6 +74,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	begun := time.Now()
 	r := &restoration{options: options, files: node.BaseOptions(cfg, deps), deps: deps}
+	r.checker = plan.NewChecker(options.Progress)
 	r.newIDs = map[kafka.TopicID]kafka.TopicID{}
 	parts := lifecycle.New(r.files.Logger)
 	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
@@ -99,7 +102,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	}
 	if options.DryRun {
 		r.fitPlan(nil)
-		err = r.plan.CheckObjects(ctx, r.bucket, options.Progress)
+		err = r.findTimes(ctx)
 	} else {
 		err = r.carryOut(ctx)
 	}
@@ -107,6 +110,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 		return nil, err
 	}
 	report = r.report()
+	report.CheckpointKey, report.Times = r.plan.Choice.Checkpoint, r.times
 	report.Seconds = time.Since(begun).Seconds()
 	return report, nil
 }
@@ -118,6 +122,9 @@ type restoration struct {
 	deps    node.Dependencies
 	bucket  objectstore.Bucket
 	plan    *plan.Plan
+	checker *plan.Checker // shared by all plans, so that no object is checked twice
+	keep    *plan.Choice  // the checkpoint and restore point that further plans use; nil until the claim
+	times   []RestoreTime // set only in a dry run
 	// converted is the backup plan that this restore has converted to remote segments, kept for the report. It is nil if
 	// nothing was converted.
 	converted *plan.Backup
@@ -143,27 +150,56 @@ type restoration struct {
 	newIDs       map[kafka.TopicID]kafka.TopicID // maps old to new ids for the topics that are restored without records
 }
 
-func (r *restoration) makePlan(ctx context.Context) (err error) {
+func (r *restoration) makePlan(ctx context.Context) error {
 	options := plan.Options{
 		Bucket: r.bucket, Cluster: r.options.Cluster, Topics: r.options.Topics,
 		RewindGroups: r.options.RewindGroups, RewindTo: r.options.RewindTo, Salvage: r.options.AllowDamaged,
+		Check: r.checker, At: r.options.At, Keep: r.keep,
 	}
 	if !r.options.SkipBackup {
 		options.Backup = node.NewReplay
 	}
-	r.plan, err = plan.MakePlan(ctx, options)
-	// Retry with damaged checkpoints, to report what AllowDamaged would restore.
-	if errors.Is(err, checkpoint.ErrNone) && !options.Salvage {
-		options.Salvage = true
-		r.plan, err = plan.MakePlan(ctx, options)
-	}
-	if err == nil && r.actsAsSuccessor() && !r.firstClaim {
-		err = r.succession().PassReplaced(ctx, r.bucket, r.plan)
-	}
-	if err != nil || r.options.DryRun || r.options.AllowDamaged {
+	planned, err := makePlan(ctx, options)
+	if err != nil {
 		return err
 	}
-	return checkDamage(r.plan)
+	if r.plan != nil && r.keep != nil && r.plan.Choice == planned.Choice {
+		planned.Passed = r.plan.Passed // only the search knows the reasons
+	}
+	if r.plan = planned; r.actsAsSuccessor() && !r.firstClaim {
+		if err := r.succession().PassReplaced(ctx, r.bucket, r.plan); err != nil {
+			return err
+		}
+	}
+	return r.checkConsent(ctx, options)
+}
+
+// makePlan falls back to a damaged checkpoint if no other is readable, to report what AllowDamaged would restore.
+func makePlan(ctx context.Context, options plan.Options) (*plan.Plan, error) {
+	planned, err := plan.MakePlan(ctx, options)
+	if !options.Salvage && (errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived)) {
+		options.Salvage = true
+		return plan.MakePlan(ctx, options)
+	}
+	return planned, err
+}
+
+// RestoreTime is a value for RestoreOptions.At.
+type RestoreTime struct {
+	At   string `json:"at"`   // RFC 3339, with milliseconds
+	Kind string `json:"kind"` // "checkpoint" or "restore_point"
+}
+
+func (r *restoration) findTimes(ctx context.Context) error {
+	times, err := r.plan.Times(ctx, r.bucket)
+	for _, t := range times {
+		kind := "checkpoint"
+		if t.Point {
+			kind = "restore_point"
+		}
+		r.times = append(r.times, RestoreTime{At: plan.FormatTime(t.At), Kind: kind})
+	}
+	return err
 }
 
 // carryOut performs the restore. It fences the old cluster with a claim in the bucket, builds the metadata and logs,

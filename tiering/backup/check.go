@@ -157,25 +157,29 @@ func (c *check) checkSizes(ctx context.Context, p *Point) (intact []keyed, err e
 	if err != nil {
 		return nil, err
 	}
-	sizes := make(map[string]int64, len(listing))
+	infos := make(map[string]objectstore.ObjectInfo, len(listing))
 	for _, l := range listing {
-		sizes[l.Key] = l.Size
+		infos[l.Key] = l.ObjectInfo
 	}
 	for _, o := range c.objectsOf(p) {
-		size, found := sizes[o.key]
+		info, found := infos[o.key]
 		var err error
 		if !found { // the listing may be stale
-			var info objectstore.ObjectInfo
 			info, err = c.Bucket.Stat(ctx, o.key)
-			size = info.Size
+		}
+		archived := false
+		if err == nil {
+			archived, err = objectstore.Archived(ctx, c.Bucket, info)
 		}
 		switch {
 		case err != nil:
 			if err := c.note(o.key, err); err != nil {
 				return nil, err
 			}
-		case size != o.Bytes:
-			c.damage[o.key] = fmt.Errorf("it has %d bytes instead of %d", size, o.Bytes)
+		case archived:
+			c.damage[o.key] = objectstore.ErrArchived
+		case info.Size != o.Bytes:
+			c.damage[o.key] = fmt.Errorf("it has %d bytes instead of %d", info.Size, o.Bytes)
 		default:
 			intact = append(intact, o)
 		}

@@ -142,7 +142,8 @@ func (f Location) put(ctx context.Context, key string, object []byte) error {
 func (f Location) get(ctx context.Context, key string, position, size int64) ([]byte, error) {
 	data := make([]byte, size)
 	_, err := f.Bucket.Get(ctx, key, position, data)
-	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, objectstore.ErrArchived) {
 		return nil, &DamageError{Key: key, Err: err}
 	}
 	return data, err
@@ -159,65 +160,15 @@ func (f Location) readPoint(ctx context.Context, info objectstore.ObjectInfo) (p
 	return p, groups, nil
 }
 
-// Choice is the restore point that a restore uses.
-type Choice struct {
-	Point *Point // nil if no restore point is readable
-	// Passed is the number of newer restore points that were skipped because objects are missing, as happens in a lagging
-	// copy of the bucket.
-	Passed int
-	// Damaged describes the corrupt restore points that are newer than Point. If every readable restore point has missing
-	// objects, it also lists Point's missing objects.
-	Damaged []string
-}
-
-// Choose returns the newest restore point whose objects all exist, or else the newest readable restore point.
-func (f Location) Choose(ctx context.Context) (choice Choice, err error) {
-	// List the restore points first, so that the second listing includes their objects.
-	points, err := f.list(ctx, pointsPrefix)
-	if err != nil || len(points) == 0 {
-		return choice, err
-	}
-	objects, err := f.list(ctx, "")
-	if err != nil {
-		return choice, err
-	}
-	var newest Choice
-	for _, l := range slices.Backward(points) {
-		p, _, err := f.readPoint(ctx, l.ObjectInfo)
-		damage, isDamaged := errors.AsType[*DamageError](err)
-		switch {
-		case isDamaged && errors.Is(damage.Err, objectstore.ErrNotFound): // a running cluster has deleted it
-		case isDamaged:
-			choice.Damaged = append(choice.Damaged, err.Error())
-		case err != nil:
-			return choice, err
-		default:
-			missing := missingKeys(f.Keys(p), objects)
-			if len(missing) == 0 {
-				choice.Point = p
-				return choice, nil
-			}
-			if choice.Passed++; newest.Point == nil {
-				newest = Choice{Point: p, Damaged: slices.Clone(choice.Damaged)}
-				for _, key := range missing {
-					newest.Damaged = append(newest.Damaged, key+" is missing")
-				}
-			}
-		}
-	}
-	if newest.Point == nil {
-		return choice, nil
-	}
-	return newest, nil
-}
-
 func missingKeys(keys []string, objects []listed) []string {
 	return slices.DeleteFunc(keys, func(key string) bool {
-		_, found := slices.BinarySearchFunc(objects, key, func(l listed, key string) int {
-			return strings.Compare(l.Key, key)
-		})
+		_, found := findKey(objects, key)
 		return found
 	})
+}
+
+func findKey(objects []listed, key string) (int, bool) {
+	return slices.BinarySearchFunc(objects, key, func(l listed, key string) int { return strings.Compare(l.Key, key) })
 }
 
 // HasRecords reports whether the newest restore point has records that were not in remote segments when it was taken.

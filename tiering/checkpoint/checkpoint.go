@@ -138,6 +138,8 @@ type Partition struct {
 	Ceiling     int64          // the lowest offset for a new record after a data loss; see image.TierState
 	Watermark   Watermark
 	Rebuilt     string // a note for the operator, set if Salvage rebuilt the manifest
+	// LaterStart is the log start offset in a newer checkpoint, at which the manifest must be cut. See WithRecordsOf.
+	LaterStart int64
 }
 
 // Watermark is the last reported high watermark of a tiered partition. Checkpoints record it from feature level 9 on,

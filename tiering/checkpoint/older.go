@@ -54,7 +54,7 @@ func ReadBefore(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 				return read, nil
 			}
 		}
-		if _, corrupt := errors.AsType[*CorruptError](err); err != nil && !corrupt && !errors.Is(err, errRemoved) {
+		if err != nil && !isUnreadable(err) {
 			return nil, fmt.Errorf("read an older checkpoint of cluster %s: %w", cluster.Hex(), err)
 		}
 	}

@@ -21,6 +21,7 @@ type Edge struct {
 	End       int64 // the remote end
 	// RollForward ignores segments with a lower leader epoch. It is usually that of the last known segment.
 	LeaderEpoch kafka.LeaderEpoch
+	Until       int64 // segments that end beyond this offset are ignored; 0 sets no limit
 }
 
 // Forward holds the segments found beyond an Edge.
@@ -32,8 +33,14 @@ type Forward struct {
 	Last  *segment.Tail // the tail of the last entry; nil if there are no entries
 	// CompactedEnd is the highest segment.Tail.CompactedEnd of the entries.
 	CompactedEnd int64
-	// Damaged describes the objects whose tails are unreadable. Other objects may cover the same offsets.
-	Damaged []string
+	// Damaged lists the objects whose tails are unreadable. Other objects may cover the same offsets.
+	Damaged []Unreadable
+}
+
+// Unreadable is a segment that is missing, corrupt or archived.
+type Unreadable struct {
+	Key segment.Key
+	Err error
 }
 
 // RollForward finds the segments that were uploaded after a checkpoint: self-describing objects that continue from an
@@ -194,6 +201,7 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 	if err != nil {
 		return nil, fmt.Errorf("list the segments after offset %d of %s: %w", edge.End, edge.Partition, err)
 	}
+	objects = slices.DeleteFunc(objects, func(o found) bool { return edge.Until > 0 && o.key.EndOffset > edge.Until })
 	slices.SortFunc(objects, func(a, b found) int {
 		return cmp.Or(cmp.Compare(a.key.BaseOffset, b.key.BaseOffset),
 			cmp.Compare(b.key.LeaderEpoch, a.key.LeaderEpoch), cmp.Compare(b.key.EndOffset, a.key.EndOffset),
@@ -212,8 +220,8 @@ func (f *Forward) accept(ctx context.Context, bucket objectstore.Bucket, edge Ed
 		}
 		tail, err := object.readTail(ctx, bucket)
 		switch {
-		case segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound):
-			f.Damaged = append(f.Damaged, err.Error())
+		case segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, objectstore.ErrArchived):
+			f.Damaged = append(f.Damaged, Unreadable{object.key, err})
 			continue
 		case err != nil:
 			return err

@@ -18,12 +18,13 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// Salvage is like Read, but uses the newest checkpoint whose root is intact, even if shards are corrupt or missing. It
+// Salvage is like Read, but uses the newest checkpoint whose root is intact, even if shards are unreadable. It
 // recovers as much of their contents as it can from older checkpoints and from the remote segments, and lists the
 // consequences in LostShards. It does not salvage a checkpoint in a newer format.
 func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID) (*Checkpoint, error) {
 	whole, failure := Read(ctx, bucket, cluster)
-	if failure == nil && len(whole.Damaged) == 0 || failure != nil && !errors.Is(failure, ErrNone) {
+	archived := errors.Is(failure, objectstore.ErrArchived)
+	if failure == nil && len(whole.Damaged) == 0 || failure != nil && !errors.Is(failure, ErrNone) && !archived {
 		return whole, failure
 	}
 	s := &salvage{bucket: bucket, cluster: cluster}
@@ -31,7 +32,7 @@ func Salvage(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID)
 	if err == nil && len(s.roots) > 0 {
 		err = s.readShards(ctx)
 	}
-	if errors.Is(err, ErrNewerFormat) || err == nil && len(s.lost) == 0 {
+	if errors.Is(err, ErrNewerFormat) || err == nil && len(s.lost) == 0 && (!archived || len(s.roots) == 0) {
 		return whole, failure
 	}
 	if err == nil && s.hasLost(shardOfTopics) {

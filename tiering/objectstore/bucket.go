@@ -43,6 +43,8 @@ type ObjectInfo struct {
 	// ETag changes when the object gets other content. It is never empty, and is the same from List and Stat. It is the
 	// generation in Google Cloud Storage, and the size and modification time of a file. See WithETag.
 	ETag string
+	// Class is the storage class or access tier. It is empty for S3's STANDARD, and if the store has none. See Archived.
+	Class string
 }
 
 // PutOptions describes the object that Put writes.

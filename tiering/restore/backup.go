@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,9 +25,10 @@ type Backup struct {
 	// lists the remaining work, and the plan shows those partitions as if it were done.
 	Converted   bool
 	Conversions []Conversion
-	Passed      int      // number of newer restore points skipped because objects are missing
+	Passed      int      // number of newer restore points skipped because objects or segments are missing
 	Damaged     []string // missing or corrupt objects
-	// Blocked lists the conversions that are impossible because the segments between RemoteEnd and From are damaged.
+	// Blocked lists the partitions, also of topics that are not selected, whose segments do not reach the restore point:
+	// those between RemoteEnd and From are missing or damaged.
 	Blocked []Conversion
 	// Inexact lists the backed-up partitions that cannot be restored exactly as they were at the restore point.
 	Inexact []Inexact
@@ -77,13 +77,19 @@ type atPoint struct {
 	at        int64 // Unix ms up to which the restore point holds every record; 0 if unknown
 }
 
-// addBackup applies the newest usable restore point to the plan's topics. It replaces the checkpoint's committed
+// addBackup applies the chosen restore point to the plan's topics. It replaces the checkpoint's committed
 // offsets with the restore point's, unless the backup was disabled after that restore point.
 func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, replay NewReplay) error {
-	b, err := readBackup(ctx, backup.Location{Bucket: p.bucket, Cluster: p.cluster}, read, replay)
-	if p.plan.Backup = b; err != nil || b == nil || b.Point == nil {
-		return err
+	b := p.plan.Backup
+	if b == nil || b.Point == nil {
+		return nil
 	}
+	if !b.Converted {
+		if err := b.replayOffsets(ctx, backup.Location{Bucket: p.bucket, Cluster: p.cluster}, read.Groups, replay); err != nil {
+			return fmt.Errorf("replay the committed offsets of the backup: %w", err)
+		}
+	}
+	p.ignoresPoint = isDisabled(&read.Root) && read.Root.Index > b.Point.Index // a stale restore point, not yet deleted
 	if err := p.findCompacted(ctx, b.Point); err != nil {
 		return err
 	}
@@ -103,7 +109,7 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 		}
 	}
 	p.plan.noteCommitted(read)
-	if isDisabled(&read.Root) && read.Root.Index > b.Point.Index { // a stale restore point, not yet deleted
+	if p.ignoresPoint {
 		b.Inexact = append(b.Inexact, Inexact{kafka.GroupMetadataTopic, 0,
 			"the backup was disabled after the restore point, so all committed offsets are those of the checkpoint"})
 		return nil
@@ -133,33 +139,6 @@ func (b *Backup) noteAbsent(e *backup.Entry, topic plannedTopic, index uint64) {
 	case e.End > e.Start:
 		b.Inexact = append(b.Inexact, Inexact{name, partition, "its topic was deleted after the restore point"})
 	}
-}
-
-// readBackup reads the restore point to use, with its committed offsets. It returns nil if the cluster has no backup.
-func readBackup(ctx context.Context, location backup.Location, read *checkpoint.Checkpoint, replay NewReplay) (
-	*Backup, error,
-) {
-	restored, err := location.ReadRestored(ctx)
-	if _, damaged := errors.AsType[*backup.DamageError](err); damaged {
-		return &Backup{Converted: true, Damaged: []string{err.Error()}}, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the record of an earlier restore: %w", err)
-	}
-	if restored != nil {
-		return &Backup{Point: restored.Point, Groups: restored.Groups, Converted: true}, nil
-	}
-	choice, err := location.Choose(ctx)
-	if err != nil || choice.Point == nil && len(choice.Damaged) == 0 {
-		return nil, err
-	}
-	b := &Backup{Point: choice.Point, Passed: choice.Passed, Damaged: choice.Damaged}
-	if b.Point != nil {
-		if err := b.replayOffsets(ctx, location, read.Groups, replay); err != nil {
-			return nil, fmt.Errorf("replay the committed offsets of the backup: %w", err)
-		}
-	}
-	return b, nil
 }
 
 // NoteDamage records a missing or corrupt object.
@@ -194,7 +173,7 @@ func (p *Plan) Layers() settings.BrokerLayers {
 }
 
 func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image.TopicLink) {
-	b, layers, root := p.plan.Backup, p.plan.Layers(), &p.plan.Checkpoint
+	b, layers, root := p.plan.Backup, p.plan.Layers(), &p.read.Root
 	cfg, err := settings.ResolveTopic(topic.Configs, layers.Lookup)
 	if err != nil {
 		return
@@ -220,9 +199,11 @@ func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image
 			reason = "the backup did not cover its topic yet at the restore point"
 		case e == nil: // the partition was created after the restore point
 			partition.point.at = b.Point.At
+			p.noteWatermark(partition, partition.Start)
 		default:
 			reason = b.applyEntry(topic, e, listed.Partitions[i].LeaderEpoch)
 			if e.Problem == "" {
+				p.noteWatermark(partition, e.End)
 				partition.showFrom(e.Start, b.Point.Index > root.Index, undo.MaxMs)
 			}
 		}
@@ -288,8 +269,6 @@ func (b *Backup) addConversion(topic *Topic, p *Partition, e *backup.Entry) bool
 	case c.From == p.End || c.From <= e.Start:
 		b.Conversions = append(b.Conversions, c)
 		return true
-	case e.Problem == "" || len(p.Damaged) > 0: // otherwise the segments may never have been uploaded
-		b.Blocked = append(b.Blocked, c)
 	}
 	return false
 }

@@ -32,9 +32,8 @@ func withSegments(t *testing.T, count int64) (c *cluster, topic *image.Topic, ke
 
 func expectDamaged(t *testing.T, bucket objectstore.Bucket, progress func(int, int), keys ...string) {
 	t.Helper()
-	plan, err := restore.MakePlan(t.Context(), restore.Options{Bucket: bucket})
+	plan, err := restore.MakePlan(t.Context(), restore.Options{Bucket: bucket, Check: restore.NewChecker(progress)})
 	must(t, err)
-	must(t, plan.CheckObjects(t.Context(), bucket, progress))
 	p := plan.Topics[0].Partitions[0]
 	if !slices.EqualFunc(p.Damaged, keys, strings.Contains) || p.Incomplete != (len(keys) > 0) {
 		t.Errorf("incomplete: %t, damaged: %q, want %q", p.Incomplete, p.Damaged, keys)

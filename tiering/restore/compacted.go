@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 
@@ -97,9 +96,4 @@ func (p *planner) scan(ctx context.Context, tp kafka.TopicIDPartition, partition
 		}
 	}
 	return true
-}
-
-// isUnreadable reports whether err means that a segment or manifest object is missing, corrupt or archived.
-func isUnreadable(err error) bool {
-	return isDamage(err) || manifest.IsCorrupt(err) || errors.Is(err, objectstore.ErrArchived)
 }

@@ -75,6 +75,11 @@ func Continue(ctx context.Context, bucket objectstore.Bucket, survivor manifest.
 	if err := p.addTopics(ctx, topics); err != nil {
 		return nil, fmt.Errorf("list the remote segments in the bucket: %w", err)
 	}
+	for tp, partition := range c.partitions() {
+		if partition.archived != nil { // a thaw helps, and a recovery has no way to ask for consent
+			return nil, fmt.Errorf("read the newest segments of %s: %w", tp, partition.archived)
+		}
+	}
 	for i := range c.Topics {
 		c.review(&c.Topics[i], &topics[i])
 	}

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -82,18 +81,14 @@ func uploadedSince(known *image.DeletedTopic, newer *checkpoint.DeletedTopic) bo
 
 // neededTail is like lastTail, but usually returns nil for a deleted topic, which gets no local log and whose objects
 // may be archived or moved until an undo. For a deleted topic it reads the segment tail only if the upload of the
-// remaining records will resume, in order to compare leader epochs, and then tolerates an unreadable object.
+// remaining records will resume, in order to compare leader epochs.
 func (p *planner) neededTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {
 	if p.isDeleted() && (!p.resumes || isDone(p.uploads, tp.Partition)) {
 		return nil, nil
 	}
-	tail, err := p.lastTail(ctx, topic, tp, to)
-	if p.isDeleted() && (errors.Is(err, objectstore.ErrArchived) || isDamage(err)) {
-		return nil, nil
-	}
-	return tail, err
+	return p.lastTail(ctx, topic, tp, to)
 }
 
 // isDeleted reports whether this planner is planning a deleted topic.

@@ -2,9 +2,7 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 
@@ -27,6 +25,9 @@ type planner struct {
 	cluster   kafka.UUID
 	manifests *manifest.Manifests // as of the checkpoint
 	plan      *Plan
+	read      *checkpoint.Checkpoint // the checkpoint that MakePlan uses; otherwise nil
+	// ignoresPoint is true if the backup was disabled after the restore point, whose age then says nothing.
+	ignoresPoint bool
 	// State of each partition's final upload if a deleted topic is being planned; otherwise nil.
 	uploads []image.LastUpload
 	resumes bool // true if surviving brokers may finish uploading deleted topics
@@ -47,23 +48,13 @@ func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) erro
 	p.plan.Topics = make([]Topic, len(topics))
 	for i := range topics {
 		from, to := &topics[i], &p.plan.Topics[i]
-		*to = Topic{
-			ID: from.ID, Name: from.Name, Configs: from.Configs, Tiered: from.Tiered(),
-			Partitions: make([]Partition, len(from.Partitions)), ReplicationFactor: from.ReplicationFactor,
-		}
-		if to.Tiered {
-			if to.Origins = from.Origins; len(to.Origins) == 0 {
-				to.Origins = []kafka.UUID{p.cluster}
-			}
-		}
+		*to = p.newTopic(from)
 		for j := range from.Partitions {
-			to.Partitions[j].LeaderEpoch = from.Partitions[j].LeaderEpoch
-			to.Partitions[j].Watermark = from.Partitions[j].Watermark
 			if !from.Partitions[j].Tiered {
 				continue
 			}
 			group.Go(func() error {
-				err := p.addPartition(ctx, to, int32(j), &from.Partitions[j])
+				err := p.addPartition(ctx, to, int32(j), &from.Partitions[j], 0)
 				if err != nil {
 					return fmt.Errorf("partition %d of topic %s: %w", j, to.Name, err)
 				}
@@ -74,16 +65,40 @@ func (p *planner) addTopics(ctx context.Context, topics []checkpoint.Topic) erro
 	return group.Wait()
 }
 
+// newTopic returns a topic whose partitions are not planned yet.
+func (p *planner) newTopic(from *checkpoint.Topic) Topic {
+	to := Topic{
+		ID: from.ID, Name: from.Name, Configs: from.Configs, Tiered: from.Tiered(),
+		Partitions: make([]Partition, len(from.Partitions)), ReplicationFactor: from.ReplicationFactor,
+	}
+	if to.Tiered {
+		if to.Origins = from.Origins; len(to.Origins) == 0 {
+			to.Origins = []kafka.UUID{p.cluster}
+		}
+	}
+	for i := range from.Partitions {
+		to.Partitions[i] = Partition{LeaderEpoch: from.Partitions[i].LeaderEpoch, Watermark: from.Partitions[i].Watermark}
+	}
+	return to
+}
+
 // addPartition plans a tiered partition, starting from its state in the checkpoint and adding the segments uploaded
-// since.
-func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, from *checkpoint.Partition) error {
+// since, up to offset until if that is not 0.
+func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, from *checkpoint.Partition, until int64,
+) error {
 	to := &topic.Partitions[index]
+	*to = Partition{LeaderEpoch: from.LeaderEpoch}
 	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
 	to.Tiered, to.Version, to.Items = true, from.Version, from.Items
 	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
 	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, from.End
 	to.Watermark, to.PendingCeiling = from.Watermark, from.Ceiling
-	edge := checkpoint.Edge{ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch}
+	if err := p.cut(ctx, tp, to, from.LaterStart); err != nil {
+		return err
+	}
+	edge := checkpoint.Edge{
+		ClusterID: p.cluster, Partition: tp, End: from.End, LeaderEpoch: kafka.NoLeaderEpoch, Until: until,
+	}
 	if len(from.Items) > 0 {
 		edge.LeaderEpoch = from.Items[len(from.Items)-1].Summary().LeaderEpoch
 	}
@@ -94,7 +109,10 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	if err != nil {
 		return err
 	}
-	if to.Damaged = forward.Damaged; from.Rebuilt != "" {
+	for _, damaged := range forward.Damaged {
+		to.noteUnreadable(damaged.Key, damaged.Err)
+	}
+	if from.Rebuilt != "" {
 		to.Damaged, to.Incomplete = append(to.Damaged, from.Rebuilt), true
 	}
 	last := forward.Last
@@ -143,12 +161,7 @@ func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint
 	if emptied || isDone(p.uploads, edge.Partition.Partition) {
 		return &checkpoint.Forward{Start: -1}, nil
 	}
-	forward, err := checkpoint.RollForward(ctx, p.bucket, edge)
-	// Tolerate an archived object in a deleted topic. The partition's final upload will be marked Unsure.
-	if p.isDeleted() && errors.Is(err, objectstore.ErrArchived) {
-		return &checkpoint.Forward{Start: -1, Damaged: []string{err.Error()}}, nil
-	}
-	return forward, err
+	return checkpoint.RollForward(ctx, p.bucket, edge)
 }
 
 // take adds the segments that are newer than the checkpoint.
@@ -189,7 +202,7 @@ func (p *planner) cut(ctx context.Context, tp kafka.TopicIDPartition, to *Partit
 		var err error
 		items, err = p.manifests.Open(ctx, tp, reference)
 		// For example, the manifest object has expired too, and was deleted with no later checkpoint to record that.
-		if manifest.IsDamaged(err) {
+		if isUnreadable(err) {
 			to.Damaged = append(to.Damaged, fmt.Sprintf("offsets %d–%d are not restored: %v", start, s.EndOffset, err))
 			to.Incomplete = true
 			return p.cut(ctx, tp, to, s.EndOffset)
@@ -223,31 +236,40 @@ func (p *planner) entries(ctx context.Context, tp kafka.TopicIDPartition, item c
 func (p *planner) lastTail(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition) (
 	*segment.Tail, error,
 ) {
-	for _, item := range slices.Backward(to.Items) {
-		entries, err := p.entries(ctx, tp, item)
-		if manifest.IsDamaged(err) {
-			to.Damaged = append(to.Damaged, err.Error())
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, entry := range slices.Backward(entries) {
-			key := segment.KeyOf(topic.Origins[entry.Origin()], tp, entry).String()
-			tail, err := segment.ReadTail(ctx, p.bucket, key, entry.ObjectBytes, entry.TailBytes)
-			switch {
-			case err == nil:
-				return tail, nil
-			case !isDamage(err):
-				return nil, err
+	return p.lastTailIn(ctx, topic, tp, to, to.Items)
+}
+
+func (p *planner) lastTailIn(ctx context.Context, topic *Topic, tp kafka.TopicIDPartition, to *Partition,
+	items []command.Item,
+) (tail *segment.Tail, err error) {
+	for _, item := range slices.Backward(items) {
+		s := item.Summary()
+		key := segment.KeyOfItem(topic.Origins[s.Origin()], tp, item)
+		switch item := item.(type) {
+		case command.SegmentEntry:
+			tail, err = segment.ReadTail(ctx, p.bucket, key.String(), item.ObjectBytes, item.TailBytes)
+		case command.Reference:
+			var below []command.Item
+			if below, err = p.manifests.Open(ctx, tp, item); err == nil {
+				tail, err = p.lastTailIn(ctx, topic, tp, to, below)
 			}
-			to.Damaged = append(to.Damaged, err.Error())
+		}
+		switch {
+		case err == nil && tail == nil:
+		case !isUnreadable(err):
+			return tail, err
+		case s.EndOffset <= to.Start: // it has expired, as have all earlier ones
+			return nil, nil
+		default:
+			to.noteUnreadable(key, err)
+		}
+		if to.archived != nil && len(to.defects) >= maxSkipped {
+			break
 		}
 	}
 	return nil, nil
 }
 
-// isDamage reports whether err means that an object is missing, truncated or corrupt, so that retrying does not help.
-func isDamage(err error) bool {
-	return segment.IsCorrupt(err) || errors.Is(err, objectstore.ErrNotFound) || errors.Is(err, io.ErrUnexpectedEOF)
-}
+// maxSkipped limits the archived objects that lastTail tries, one after the other. A lifecycle rule may have archived
+// the partition's whole history.
+const maxSkipped = 64

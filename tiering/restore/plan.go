@@ -3,8 +3,11 @@ package restore
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
@@ -30,6 +33,12 @@ type Options struct {
 	// Backup, if not nil, extends the plan to the newest restore point, and creates the Replay that rebuilds the committed
 	// offsets. If it is nil, only remote segments are restored.
 	Backup NewReplay
+	// Check, if not nil, checks every object that the plan needs, and lets it go back to an older checkpoint that is
+	// whole. Otherwise only the newest segment of each partition is read.
+	Check *Checker
+	At    time.Time // checkpoints and restore points written later are ignored; zero sets no limit
+	// Keep, if not nil, is an earlier choice to plan again. What has been deleted since is chosen anew.
+	Keep *Choice
 
 	successors []kafka.UUID // prevents endless recursion; see planner.successors
 }
@@ -62,6 +71,9 @@ type Plan struct {
 	Lacks   []string // the topics that the chosen checkpoint lacks; they get only the segments that a listing finds
 	// BehindMs is how far the restored state is behind later writes that the bucket shows, or 0 if it shows none.
 	BehindMs int64
+	// WholeAt is the Options.At that selects an older, whole state, or 0. That state was not chosen because it would give
+	// up more than a minute of readable records.
+	WholeAt int64
 
 	// CompleteUntil is the time, in Unix milliseconds, before which no partition with remote storage has lost a record:
 	// the earliest of their Partition.CompleteUntil values. It is 0 if there is no such time or no such partition.
@@ -71,7 +83,8 @@ type Plan struct {
 	// offset.
 	RewoundAt int64
 
-	selected bool // true if only the topics in Options.Topics are restored
+	newest   *checkpoint.Checkpoint // the newest readable checkpoint
+	selected bool                   // true if only the topics in Options.Topics are restored
 	// unreadableSuccessor is true if a cluster from an earlier restore, which this one replaces, may have assigned offsets
 	// that no readable checkpoint shows.
 	unreadableSuccessor bool
@@ -141,6 +154,8 @@ type Partition struct {
 	// compactionUnknown is true if an object that may have a higher CompactedEnd is unreadable.
 	compactionUnknown bool
 
+	defects  []defect
+	archived error                 // from reading an archived object while planning, or nil
 	ancestor *checkpoint.Partition // state in an earlier cluster's checkpoint, or nil; see LastReport
 	// safeCeiling is the ceiling chosen by SetCeilings. It lies a safety margin above highestKnown, the highest offset
 	// known to have been used.
@@ -169,59 +184,121 @@ type Clamp struct {
 // cacheBytes is the cache size for manifest objects. Planning reads few of them.
 const cacheBytes = 16 << 20
 
-// MakePlan reads the bucket and plans a restore.
-func MakePlan(ctx context.Context, options Options) (*Plan, error) {
-	cluster := options.Cluster
-	if cluster.IsZero() {
-		var err error
-		if cluster, err = chooseCluster(ctx, options.Bucket); err != nil {
+// MakePlan reads the bucket and plans a restore. It only reads, and the cluster may be running.
+func MakePlan(ctx context.Context, options Options) (_ *Plan, err error) {
+	if options.Cluster.IsZero() {
+		if options.Cluster, err = chooseCluster(ctx, options.Bucket); err != nil {
 			return nil, err
 		}
 	}
-	newest, err := checkpoint.NewestKey(ctx, options.Bucket, cluster)
+	if breakage.RestoreTakesNewest {
+		options.Check = nil
+	}
+	key, err := checkpoint.NewestKey(ctx, options.Bucket, options.Cluster)
+	for attempt := 1; err == nil; attempt++ {
+		s := &search{Options: options, notAfter: math.MaxInt64, newestKey: key}
+		if !options.At.IsZero() {
+			s.notAfter = options.At.UnixMilli()
+		}
+		plan, failure := s.makePlan(ctx)
+		if failure != nil || !plan.foundDefects() || attempt == maxChecks {
+			return plan, failure
+		}
+		if key, err = checkpoint.NewestKey(ctx, options.Bucket, options.Cluster); key == s.newestKey {
+			return plan, nil
+		}
+	}
+	return nil, err
+}
+
+// foundDefects reports whether the check found unreadable objects in the chosen checkpoint or in a newer one.
+func (p *Plan) foundDefects() bool {
+	found := len(p.Passed) > 0
+	for topic := range p.allTopics() {
+		for i := range topic.Partitions {
+			found = found || len(topic.Partitions[i].defects) > 0
+		}
+	}
+	return p.Checked && found
+}
+
+func (s *search) makePlan(ctx context.Context) (_ *Plan, err error) {
+	if s.newest, err = readCheckpoint(ctx, s.Bucket, s.Cluster, s.Salvage); err != nil {
+		return nil, err
+	}
+	p, err := s.choose(ctx)
 	if err != nil {
 		return nil, err
 	}
-	read, err := readCheckpoint(ctx, options.Bucket, cluster, options.Salvage)
-	if err != nil {
-		return nil, err
+	if root := &s.newest.Root; len(p.plan.Passed) == 0 && s.At.IsZero() && p.plan.Choice.Checkpoint != root.Key() {
+		p.plan.Passed = []string{"the checkpoint of " + FormatTime(root.WrittenAt) + " is newer than the restore's choice"}
 	}
-	topics, err := selectTopics(read, options.Topics)
-	if missing, ok := errors.AsType[*missingTopicError](err); ok {
-		missing.predecessor = findInPredecessor(ctx, options.Bucket, cluster, missing.topic)
-	}
-	if err != nil {
-		return nil, err
-	}
-	p := &planner{
-		bucket: options.Bucket, cluster: cluster, successors: options.successors,
-		manifests: manifest.New(manifest.Options{
-			Source: read, Bucket: options.Bucket, ClusterID: cluster, CacheBytes: cacheBytes,
-		}),
-		plan: &Plan{
-			Cluster: cluster, Checkpoint: read.Root, NewestKey: newest, Damaged: read.Damaged,
-			NextProducerID: read.Root.NextProducerID, Access: read.Access, Erasures: erasuresOf(read, topics),
-			selected: len(options.Topics) > 0,
-		},
-	}
-	if len(read.LostShards) > 0 {
-		p.plan.LostShards, p.plan.salvaged = read.LostShards, read
-	}
-	if err := p.addTopics(ctx, topics); err != nil {
-		return nil, err
-	}
-	for i := range p.plan.Topics {
-		p.plan.Topics[i].cancelDisabling()
-	}
-	if err := p.complete(ctx, read, options); err != nil {
+	if err := p.complete(ctx, p.read, s); err != nil {
 		return nil, err
 	}
 	return p.plan, nil
 }
 
+// plan plans the topics with the records and committed offsets of a checkpoint, chooses the restore point, and checks
+// the objects.
+func (s *search) plan(ctx context.Context, chosen *checkpoint.Checkpoint) (*planner, error) {
+	read := new(*s.newest) // a copy, because addBackup replaces its groups
+	var lacks []string
+	if chosen != s.newest {
+		read, lacks = s.newest.WithRecordsOf(chosen)
+		read.Groups = withConfigs(read.Groups, s.newest.Groups)
+	}
+	topics, err := selectTopics(read, s.Topics)
+	if missing, ok := errors.AsType[*missingTopicError](err); ok {
+		missing.predecessor = findInPredecessor(ctx, s.Bucket, s.Cluster, missing.topic)
+	}
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan{
+		Cluster: s.Cluster, Checkpoint: read.Root, NewestKey: s.newestKey, Damaged: read.Damaged,
+		NextProducerID: read.Root.NextProducerID, Access: read.Access, Erasures: erasuresOf(read, topics),
+		Choice: Choice{Checkpoint: chosen.Root.Key()}, Checked: s.Check != nil, selected: len(s.Topics) > 0,
+		newest: s.newest,
+	}
+	root := &plan.Checkpoint
+	root.Index, root.ID, root.WrittenAt = chosen.Root.Index, chosen.Root.ID, chosen.Root.WrittenAt
+	plan.Lacks = slices.DeleteFunc(lacks, func(name string) bool { return plan.selected && !slices.Contains(s.Topics, name) })
+	if len(read.LostShards) > 0 {
+		plan.LostShards, plan.salvaged = read.LostShards, read
+	}
+	p := &planner{bucket: s.Bucket, cluster: s.Cluster, successors: s.successors, read: read, plan: plan}
+	p.manifests = p.manifestsOf(read)
+	if err := p.addTopics(ctx, topics); err != nil {
+		return nil, err
+	}
+	live := make([]*Topic, len(plan.Topics))
+	for i := range plan.Topics {
+		live[i] = &plan.Topics[i]
+		live[i].cancelDisabling()
+	}
+	if s.Backup != nil && read.Root.FeatureLevel >= feature.Backup {
+		if plan.Backup, err = s.choosePoint(ctx, p); err != nil {
+			return nil, err
+		}
+		if plan.Backup != nil && plan.Backup.Point != nil {
+			plan.Choice.Point = plan.Backup.Point.ID
+		}
+	}
+	if plan.Checked {
+		err = s.Check.checkTopics(ctx, p, live)
+	}
+	return p, err
+}
+
+func (p *planner) manifestsOf(source manifest.Source) *manifest.Manifests {
+	return manifest.New(manifest.Options{Source: source, Bucket: p.bucket, ClusterID: p.cluster, CacheBytes: cacheBytes})
+}
+
 // complete adds the rest of the plan once the topics are planned: deleted topics, the backup, groups and safety
 // margins.
-func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, options Options) error {
+func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, s *search) error {
+	options := s.Options
 	p.plan.Inheritance = read.Inheritance
 	if len(options.Topics) == 0 {
 		p.plan.Erasures = read.Erasures
@@ -230,12 +307,16 @@ func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, opt
 		if err := p.addDeleted(ctx, read); err != nil {
 			return err
 		}
-	}
-	if options.Backup != nil && read.Root.FeatureLevel >= feature.Backup {
-		if err := p.addBackup(ctx, read, options.Backup); err != nil {
-			return err
+		if all := slices.Collect(p.plan.allTopics()); p.plan.Checked {
+			if err := options.Check.checkTopics(ctx, p, all[len(p.plan.Topics):]); err != nil {
+				return err
+			}
 		}
 	}
+	if err := p.addBackup(ctx, read, options.Backup); err != nil {
+		return err
+	}
+	s.noteLaterWrites(p, read.Groups)
 	if err := p.repeatLosses(ctx); err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -22,8 +21,7 @@ func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 	theirs, err := MakePlan(ctx, Options{
 		Bucket: p.bucket, Cluster: predecessor, RewindGroups: true, successors: append(p.successors, p.cluster),
 	})
-	if errors.Is(err, checkpoint.ErrNone) || errors.Is(err, objectstore.ErrArchived) || manifest.IsDamaged(err) ||
-		isDamage(err) {
+	if errors.Is(err, checkpoint.ErrNone) || isUnreadable(err) {
 		theirs, err = &Plan{}, nil // this cluster owns the predecessor's objects, and may have deleted them
 	}
 	if err != nil {

@@ -37,6 +37,10 @@ func (s Succession) PassReplaced(ctx context.Context, bucket objectstore.Bucket,
 		if errors.Is(err, objectstore.ErrArchived) && plan.descendsFrom(cluster) {
 			continue
 		}
+		if errors.Is(err, objectstore.ErrArchived) && s.AllowDamaged {
+			plan.unreadableSuccessor = true
+			continue
+		}
 		if !errors.Is(err, checkpoint.ErrNone) {
 			return err
 		}

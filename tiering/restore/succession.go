@@ -22,6 +22,8 @@ type Succession struct {
 	TakeOver kafka.UUID
 	// Interrupted is like TakeOver, but applies only if that cluster's restore never finished; zero for none.
 	Interrupted kafka.UUID
+	// AllowDamaged accepts that another cluster's checkpoint is archived. It then counts as an unreadable successor.
+	AllowDamaged bool
 }
 
 // UnfinishedClaim returns the takeover record of a cluster if the restore that wrote it has not finished, or else nil.

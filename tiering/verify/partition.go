@@ -109,7 +109,7 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	// Start no lower than the log start offset. A manifest object may still list earlier segments, which garbage
 	// collection deletes.
 	for item, err := range tree.Scan(ctx, max(from, tree.Start), tree.End) {
-		if err != nil && !manifest.IsDamaged(err) {
+		if err != nil && !manifest.IsDamaged(err) && !errors.Is(err, objectstore.ErrArchived) {
 			return 0, false, err
 		}
 		if err != nil {
@@ -193,6 +193,7 @@ func (p *partition) compare(ctx context.Context, wanted map[string]command.Item,
 	}
 	unseen := maps.Clone(wanted)
 	var unknown []segment.Key
+	var suspects []objectstore.ObjectInfo
 	window := limit.Window[string]{Items: prefixesAtOnce}
 	for objects, err := range limit.Ordered(ctx, window, limit.Each(prefixes), list) {
 		if err != nil {
@@ -201,6 +202,10 @@ func (p *partition) compare(ctx context.Context, wanted map[string]command.Item,
 		for _, object := range objects {
 			if item, known := wanted[object.Key]; known {
 				delete(unseen, object.Key)
+				// A manifest object has been read already, and a deeper verification reads each segment.
+				if _, isSegment := item.(command.SegmentEntry); isSegment && p.depth == Listing && object.MayBeArchived() {
+					suspects = append(suspects, object)
+				}
 				p.checkSize(item, object)
 			} else if key, err := segment.ParseKey(object.Key); err == nil {
 				unknown = append(unknown, key)
@@ -210,6 +215,15 @@ func (p *partition) compare(ctx context.Context, wanted map[string]command.Item,
 	p.count(int64(len(wanted)))
 	err := check(ctx, p, slices.Sorted(maps.Keys(unseen)), func(ctx context.Context, name string) ([]Finding, error) {
 		return p.confirmMissing(ctx, name, unseen[name])
+	})
+	if err != nil {
+		return err
+	}
+	err = check(ctx, p, suspects, func(ctx context.Context, object objectstore.ObjectInfo) ([]Finding, error) {
+		if archived, err := objectstore.Archived(ctx, p.options.Bucket, object); !archived {
+			return nil, err
+		}
+		return p.finding(Missing, wanted[object.Key], object.Key, "it is archived, in the storage class "+object.Class), nil
 	})
 	if err != nil {
 		return err
@@ -339,6 +353,9 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 			continue
 		}
 		known, err := p.options.Manifests.Has(ctx, key)
+		if errors.Is(err, objectstore.ErrArchived) { // the manifest object that may list it has its own finding
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -30,6 +30,7 @@ type restoreFlags struct {
 	dryRun   bool
 	takeOver string
 	rewind   string
+	at       string
 	damaged  bool
 	reuse    bool
 	gap      int64
@@ -50,6 +51,10 @@ func RestoreCommand() *cobra.Command {
 			"that differ. Only records that no remote segment has are downloaded.\n\n" +
 			"The report states whether the restore is whole, behind, unknown or damaged. Unless it is whole,\n" +
 			"the exit status is 3, also in a dry run, or 0 with --allow-damaged.\n\n" +
+			"The restore first checks every object that it needs. It takes the newest checkpoint and restore\n" +
+			"point that are whole together, which in a replicated bucket may not be the newest. If objects are\n" +
+			"still missing, or that state is more than a minute behind later writes, it changes nothing, exits\n" +
+			"with 1, and shows what --at, --allow-damaged and --skip-backup would each lose.\n\n" +
 			"`firn serve` with the same settings then runs a new cluster, which takes ownership of the old\n" +
 			"cluster's objects. Make sure that the old cluster is permanently stopped. From feature level 10,\n" +
 			"the restore refuses if one of its brokers responds.\n\n" +
@@ -73,11 +78,13 @@ func RestoreCommand() *cobra.Command {
 		"`ID` of the lost cluster, in either spelling (default the only one that no other cluster has taken over)")
 	cmd.Flags().StringArrayVar(&flags.topics, "topic", nil, "restore only the topic `NAME` (repeatable)")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false,
-		"show what would be restored and check that all its objects exist, without changing anything")
+		"show what would be restored, and the times for --at, without changing anything")
 	cmd.Flags().StringVar(&flags.takeOver, "take-over", "",
 		"replace an earlier restore, with cluster `ID`, that has uploaded no records")
+	cmd.Flags().StringVar(&flags.at, "at", "",
+		"ignore checkpoints and restore points written after `TIME`, and accept their age; --dry-run lists the times")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
-		"restore although objects are missing or corrupt, and exit with 0 even if the restore is not exact")
+		"restore although objects are missing, corrupt or archived, and exit with 0 even if the restore is not exact")
 	cmd.Flags().BoolVar(&flags.skip, "skip-backup", false,
 		"restore only remote segments and the last checkpoint, which is quicker and loses up to an hour")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
@@ -112,6 +119,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) (*restoreResult, error) {
 	}
 	report, err := firn.Restore(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
 	progress.End()
+	err = explainRefusal(cmd.ErrOrStderr(), err)
 	result := (*restoreResult)(report)
 	if err == nil && !f.damaged {
 		err = result.status()
@@ -163,6 +171,15 @@ func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOption
 		}
 		if note := records.DigitsNote(options.RewindTo.UnixMilli()); note != "" {
 			return firn.Config{}, options, cli.UsageError(cmd, fmt.Errorf("--rewind-groups: %s", note))
+		}
+	}
+	if cmd.Flags().Changed("at") {
+		var err error
+		if options.At, err = records.ParseTime(f.at, time.Now()); err != nil {
+			return firn.Config{}, options, cli.UsageError(cmd, fmt.Errorf("--at: %w", err))
+		}
+		if note := records.DigitsNote(options.At.UnixMilli()); note != "" {
+			return firn.Config{}, options, cli.UsageError(cmd, fmt.Errorf("--at: %s", note))
 		}
 	}
 	if f.store != "" {

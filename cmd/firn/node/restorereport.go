@@ -70,6 +70,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	r.writeChangelogsAhead(w)
 	r.writeLimits(w)
 	r.writePaused(w)
+	r.writeTimes(w)
 	r.writeNextSteps(w)
 	r.writeLastWarning(w)
 	return nil

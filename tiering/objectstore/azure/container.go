@@ -94,7 +94,7 @@ func (c *container) Stat(ctx context.Context, key string) (info objectstore.Obje
 		if response.ContentLength < 0 {
 			return fmt.Errorf("the response has no Content-Length: %w", objectstore.ErrMisbehaves)
 		}
-		info = objectstore.ObjectInfo{Key: key, Size: response.ContentLength,
+		info = objectstore.ObjectInfo{Key: key, Size: response.ContentLength, Class: response.Header.Get(tierHeader),
 			ETag: objectstore.ETag(response.Header.Get("ETag"), remote.Modified(response))}
 		return nil
 	}))

@@ -146,6 +146,14 @@ func TestArchivedBlobIsReported(t *testing.T) {
 	if _, err := m.Open(t).Get(t.Context(), "key", 0, make([]byte, 1)); !errors.Is(err, objectstore.ErrArchived) {
 		t.Error(err)
 	}
+	store, archived := m.Open(t), false
+	err := store.List(t.Context(), "key", "", func(info objectstore.ObjectInfo) (err error) {
+		archived, err = objectstore.Archived(t.Context(), store, info)
+		return err
+	})
+	if !archived || err != nil {
+		t.Errorf("the listed blob counts as archived: %t, %v", archived, err)
+	}
 }
 
 func TestAuthenticationErrorHasItsDetail(t *testing.T) {

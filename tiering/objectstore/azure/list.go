@@ -37,11 +37,14 @@ type blob struct {
 	Size             int64  `xml:"Properties>Content-Length"`
 	ResourceType     string `xml:"Properties>ResourceType"` // only in a hierarchical namespace
 	ETag             string `xml:"Properties>Etag"`
+	AccessTier       string `xml:"Properties>AccessTier"`
 	IsFolder         string `xml:"Metadata>hdi_isfolder"` // "true" for the directories of Hadoop and of Data Lake Storage
 }
 
 func (b blob) info() objectstore.ObjectInfo {
-	return objectstore.ObjectInfo{Key: b.Name.Text, Size: b.Size, ETag: objectstore.ETag(b.ETag, time.Time{})}
+	return objectstore.ObjectInfo{
+		Key: b.Name.Text, Size: b.Size, ETag: objectstore.ETag(b.ETag, time.Time{}), Class: b.AccessTier,
+	}
 }
 
 // pager returns a Pager that lists the blobs under prefix. If start begins with prefix, the listing begins at that key

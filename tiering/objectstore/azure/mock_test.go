@@ -147,14 +147,14 @@ func (m *mock) put(r *http.Request, key string, body []byte) (int, string) {
 
 func (m *mock) list(w io.Writer, query url.Values) {
 	page, next := m.Page(query.Get("prefix"), query.Get("startFrom"), query.Get("marker"), strings.Contains(query.Get("include"), "versions"))
-	entry := func(name, fields string, size int, id, kind string) {
+	entry := func(name, fields string, size int, id, kind, class string) {
 		fmt.Fprint(w, "<Blob><Name>")
 		xml.EscapeText(w, []byte(name))
 		fmt.Fprintf(w, "</Name>%s<Properties><Content-Length>%d</Content-Length><Etag>0x%s</Etag>", fields, size, id)
 		if m.hierarchical {
 			fmt.Fprintf(w, "<ResourceType>%s</ResourceType>", kind)
 		}
-		fmt.Fprint(w, "</Properties></Blob>")
+		fmt.Fprintf(w, "<AccessTier>%s</AccessTier></Properties></Blob>", class)
 	}
 	if m.hierarchical {
 		slices.SortFunc(page, func(a, b *objectstoretest.Generation) int {
@@ -165,17 +165,17 @@ func (m *mock) list(w io.Writer, query url.Values) {
 	for _, g := range page {
 		fields := ""
 		if m.hierarchical {
-			entry(path.Dir(g.Key), "", 0, "0", "directory")
+			entry(path.Dir(g.Key), "", 0, "0", "directory", "")
 		}
 		if m.snapshots[g.Key] && strings.Contains(query.Get("include"), "snapshots") {
-			entry(g.Key, "<Snapshot>"+snapshotTime+"</Snapshot>", 1, g.ID, "file")
+			entry(g.Key, "<Snapshot>"+snapshotTime+"</Snapshot>", 1, g.ID, "file", g.Class)
 		}
 		if m.Versioned {
 			if fields = "<VersionId>" + g.ID + "</VersionId>"; g.Current {
 				fields += "<IsCurrentVersion>true</IsCurrentVersion>"
 			}
 		}
-		entry(g.Key, fields, len(g.Data), g.ID, "file")
+		entry(g.Key, fields, len(g.Data), g.ID, "file", g.Class)
 	}
 	fmt.Fprintf(w, "</Blobs><NextMarker>%s</NextMarker></EnumerationResults>", next)
 }

@@ -36,7 +36,9 @@ type object struct {
 }
 
 func (o object) info() objectstore.ObjectInfo {
-	return objectstore.ObjectInfo{Key: o.Name, Size: o.Size, ETag: objectstore.ETag(o.Generation, time.Time{})}
+	return objectstore.ObjectInfo{
+		Key: o.Name, Size: o.Size, ETag: objectstore.ETag(o.Generation, time.Time{}), Class: o.StorageClass,
+	}
 }
 
 // Connect implements objectstore.Connect for gs:// URLs.

@@ -27,7 +27,7 @@ func (b *bucket) pager(prefix, start string, versions bool) remote.Pager[object]
 			URL: b.url() + "/o?" + remote.Query(map[string]string{
 				"prefix": prefix, "startOffset": start, "pageToken": cursor, "maxResults": remote.PageSize(ctx),
 				"versions": strconv.FormatBool(versions), "prettyPrint": "false",
-				"fields": "kind,nextPageToken,items(name,size,generation,timeDeleted)",
+				"fields": "kind,nextPageToken,items(name,size,generation,storageClass,timeDeleted)",
 			}),
 		})
 		if err == nil && page.Kind != "storage#objects" {

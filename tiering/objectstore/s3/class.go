@@ -25,6 +25,14 @@ func mayArchive(class string) bool {
 	return true
 }
 
+// classOf returns the value of ObjectInfo.Class. Listings name the standard class, but responses to HEAD do not.
+func classOf(reported string) string {
+	if strings.EqualFold(reported, "STANDARD") {
+		return ""
+	}
+	return reported
+}
+
 // parseClass returns the storage class named in a URL's parameters. It rejects archive classes but accepts unknown
 // ones, because self-hosted stores define their own. The probe checks that the class works.
 func parseClass(parameters url.Values) (string, error) {

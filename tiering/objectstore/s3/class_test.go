@@ -3,6 +3,7 @@ package s3
 import (
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -114,6 +115,37 @@ func TestAnArchivedObjectIsNamedAndNotRetried(t *testing.T) {
 		if !errors.Is(err, objectstore.ErrArchived) || requests != 1 || !strings.Contains(err.Error(), "bucket/folder/old.seg") ||
 			!strings.Contains(err.Error(), "restore it") {
 			t.Errorf("%s, %d requests: %v", scheme, requests, err)
+		}
+	}
+}
+
+func TestListAndStatReportTheStorageClass(t *testing.T) {
+	setCredentials(t)
+	for _, scheme := range []string{storeurl.S3, storeurl.Minio} {
+		for reported, want := range map[string]string{"STANDARD": "", "GLACIER": "GLACIER"} {
+			network := newStandIn(t)
+			store, _, err := openWith(t, scheme+"://bucket?endpoint=http://store:9000", network)
+			if err != nil {
+				t.Fatal(err)
+			}
+			network.intercept = func(r *http.Request, _ []byte) *http.Response {
+				w := httptest.NewRecorder()
+				if r.Method == http.MethodHead {
+					w.Header().Set("X-Amz-Storage-Class", reported)
+					w.Header().Set("Content-Length", "1")
+					w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+				} else {
+					_, _ = w.WriteString("<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>old.seg</Key>" +
+						"<Size>1</Size><StorageClass>" + reported + "</StorageClass></Contents></ListBucketResult>")
+				}
+				return w.Result()
+			}
+			listed := objectstore.ObjectInfo{Class: "not listed"}
+			err = store.List(t.Context(), "", "", func(info objectstore.ObjectInfo) error { listed = info; return nil })
+			stat, statErr := store.Stat(t.Context(), "old.seg")
+			if err != nil || statErr != nil || listed.Class != want || stat.Class != want {
+				t.Errorf("%s, %s: listed %+v (%v), stat %+v (%v)", scheme, reported, listed, err, stat, statErr)
+			}
 		}
 	}
 }

@@ -192,7 +192,7 @@ func (s *S3) Stat(ctx context.Context, key string) (objectstore.ObjectInfo, erro
 			return objectstore.ObjectInfo{}, err
 		}
 	}
-	return objectstore.ObjectInfo{Key: key, Size: head.size, ETag: head.etag}, nil
+	return objectstore.ObjectInfo{Key: key, Size: head.size, ETag: head.etag, Class: head.class}, nil
 }
 
 // maxKeysPerDelete is S3's limit on the keys in one multi-object delete.

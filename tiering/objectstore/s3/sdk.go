@@ -80,6 +80,7 @@ type objectBody struct {
 type objectHead struct {
 	size      int64
 	etag      string // see objectstore.ObjectInfo
+	class     string // see objectstore.ObjectInfo
 	upload    string // name of the multipart upload that created the object, or ""; see uploadName
 	encrypted string // the server-side encryption mode: sseS3, sseKMS, sseC or empty
 }

@@ -204,7 +204,7 @@ func (a *awsSDK) headObject(ctx context.Context, key string, sse sseHeaders) (ob
 	if err != nil {
 		return objectHead{}, err
 	}
-	head := objectHead{size: aws.ToInt64(output.ContentLength),
+	head := objectHead{size: aws.ToInt64(output.ContentLength), class: classOf(string(output.StorageClass)),
 		etag:      objectstore.ETag(aws.ToString(output.ETag), aws.ToTime(output.LastModified)),
 		encrypted: modeOf(string(output.ServerSideEncryption), aws.ToString(output.SSECustomerAlgorithm))}
 	for name, value := range output.Metadata {
@@ -241,7 +241,8 @@ func (a *awsSDK) listObjects(ctx context.Context, prefix, after, cursor string) 
 			return objectPage{}, err
 		}
 		page.objects = append(page.objects, objectstore.ObjectInfo{Key: key, Size: aws.ToInt64(object.Size),
-			ETag: objectstore.ETag(aws.ToString(object.ETag), aws.ToTime(object.LastModified))})
+			ETag:  objectstore.ETag(aws.ToString(object.ETag), aws.ToTime(object.LastModified)),
+			Class: classOf(string(object.StorageClass))})
 	}
 	return page, nil
 }

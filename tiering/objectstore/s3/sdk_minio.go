@@ -239,6 +239,7 @@ func (m *minioSDK) getObject(ctx context.Context, key string, first, last int64,
 func (m *minioSDK) headObject(ctx context.Context, key string, sse sseHeaders) (objectHead, error) {
 	info, err := m.client.StatObject(ctx, m.bucket, key, minio.StatObjectOptions{ServerSideEncryption: minioSSE(sse)})
 	return objectHead{size: info.Size, upload: info.UserMetadata[uploadName],
+		class:     classOf(info.Metadata.Get("X-Amz-Storage-Class")),
 		etag:      objectstore.ETag(info.ETag, info.LastModified),
 		encrypted: modeOf(info.Metadata.Get(sseHeader), info.Metadata.Get(customerAlgorithmHeader))}, err
 }
@@ -263,7 +264,7 @@ func (m *minioSDK) listObjects(ctx context.Context, prefix, after, cursor string
 			return objectPage{}, object.Err
 		}
 		page.objects = append(page.objects, objectstore.ObjectInfo{Key: object.Key, Size: object.Size,
-			ETag: objectstore.ETag(object.ETag, object.LastModified)})
+			ETag: objectstore.ETag(object.ETag, object.LastModified), Class: classOf(object.StorageClass)})
 		if len(page.objects) == size {
 			page.more, page.cursor = true, object.Key
 			break

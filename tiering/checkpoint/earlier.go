@@ -1,0 +1,122 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sort"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/objectstore"
+)
+
+// Earlier yields the readable checkpoints that precede c and were written at or before notAfter, in Unix milliseconds,
+// newest first. The objects that their manifests list may have been deleted.
+func (c *Checkpoint) Earlier(ctx context.Context, bucket objectstore.Bucket, notAfter int64,
+) iter.Seq2[*Checkpoint, error] {
+	return func(yield func(*Checkpoint, error) bool) {
+		cluster, own := c.Root.ClusterID, c.Root.Key()
+		roots, err := listRoots(ctx, bucket, cluster)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		roots = slices.DeleteFunc(roots, func(o objectstore.ObjectInfo) bool { return o.Key >= own })
+		if c.Root.WrittenAt > notAfter { // a copy of the bucket that ignores deletions has every checkpoint ever written
+			roots = roots[:sort.Search(len(roots), func(i int) bool {
+				root, err := readRoot(ctx, bucket, cluster, roots[i])
+				return err == nil && root.WrittenAt > notAfter
+			})]
+		}
+		cache := shardCache{}
+		for _, object := range slices.Backward(roots) {
+			switch read, err := cache.readAt(ctx, bucket, cluster, object); {
+			case isUnreadable(err):
+			case err != nil:
+				yield(nil, fmt.Errorf("read an older checkpoint of cluster %s: %w", cluster.Hex(), err))
+				return
+			case read.Root.WrittenAt <= notAfter:
+				refs := read.Root.refs()
+				maps.DeleteFunc(cache, func(ref shardRef, _ *shard) bool { return refs[ref.shardID] != ref })
+				if !yield(read, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ReadKey reads the checkpoint whose root has the given key. It returns ErrNone if that is missing or unreadable.
+func ReadKey(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, key string) (
+	read *Checkpoint, err error,
+) {
+	object, err := bucket.Stat(ctx, key)
+	if object.Key = key; err == nil {
+		read, err = shardCache{}.readAt(ctx, bucket, cluster, object)
+	}
+	if isUnreadable(err) || errors.Is(err, objectstore.ErrNotFound) {
+		return nil, fmt.Errorf("%w: %w", ErrNone, err)
+	}
+	return read, err
+}
+
+// WithRecordsOf returns a copy of c with the manifests and committed offsets of an older checkpoint. Everything else,
+// including the root, remains that of c, so that no deletion, hold or revoked access is undone. The groups have no
+// settings. A partition that the older checkpoint lacks gets an empty manifest, and lacks names the live topics that it
+// lacks.
+func (c *Checkpoint) WithRecordsOf(older *Checkpoint) (merged *Checkpoint, lacks []string) {
+	merged, then := new(*c), older.WithDeleted().byID
+	merged.Topics, merged.Deleted, merged.Groups = slices.Clone(c.Topics), slices.Clone(c.Deleted), nil
+	for i := range merged.Topics {
+		topic := &merged.Topics[i]
+		if topic.takeRecords(then[topic.ID]); then[topic.ID] == nil {
+			lacks = append(lacks, topic.Name)
+		}
+	}
+	for i := range merged.Deleted {
+		deleted := &merged.Deleted[i]
+		deleted.Topic.takeRecords(then[deleted.Topic.ID])
+		deleted.Uploads = slices.Clone(deleted.Uploads)
+		for j := range deleted.Uploads {
+			if deleted.Topic.Partitions[j].End < c.Deleted[i].Topic.Partitions[j].End {
+				deleted.Uploads[j] = image.LastUpload{} // the later segments must be found by a listing
+			}
+		}
+	}
+	for _, group := range older.Groups {
+		merged.Groups = append(merged.Groups, Group{Name: group.Name, Offsets: group.Offsets, Shares: group.Shares})
+	}
+	merged.index()
+	for i := range older.Deleted {
+		if topic := merged.byID[older.Deleted[i].Topic.ID]; topic != nil { // the deletion has been undone since
+			for _, saved := range older.Deleted[i].Groups {
+				merged.addSaved(topic, saved)
+			}
+		}
+	}
+	return merged, lacks
+}
+
+// takeRecords replaces the topic's manifests with those of older, which may be nil. A partition keeps its manifest if
+// its log start offset has passed the end of the older one, because nothing is left to go back to.
+func (t *Topic) takeRecords(older *Topic) {
+	t.Partitions = slices.Clone(t.Partitions)
+	for i := range t.Partitions {
+		p, then := &t.Partitions[i], &Partition{}
+		if older != nil && i < len(older.Partitions) {
+			then = &older.Partitions[i]
+		}
+		if !p.Tiered || p.Start > then.End {
+			continue
+		}
+		if p.Watermark.Known {
+			p.Watermark.Offset = max(p.Watermark.Offset, p.End)
+		}
+		p.LaterStart, p.Rebuilt = p.Start, ""
+		p.Start, p.End, p.Segments, p.Bytes, p.Items = then.Start, then.End, then.Segments, then.Bytes, then.Items
+	}
+}
