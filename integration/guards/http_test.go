@@ -99,6 +99,7 @@ func httpRows(o objects) []routeRow {
 		{pattern: "POST /api/v1/messages/{topic}", bodies: one(`{"key":"k","headers":[`+many(`{"key":"h@"}`)+`]}`, `{"key":"k","value":`+long+`}`)},
 		{pattern: "GET /api/v1/messages/{topic}", query: filter, repeat: "partition=0", allocates: 24},
 		{pattern: "GET /api/v1/messages/{topic}", query: loops, repeat: "where=a", allocates: 32},
+		{pattern: "GET /api/v1/messages/{topic}", query: "where=size(m)>0&fields=m,m[0]", allocates: 24},
 		{pattern: "GET /api/v1/messages/{topic}", query: doubling, repeat: "fields=a", allocates: 64},
 		{pattern: "GET /api/v1/messages/{topic}/download", query: filter, repeat: "partition=0", allocates: 32, returns: 6},
 		{pattern: "GET /api/v1/messages/{topic}/histogram", query: filter, repeat: "partition=0", allocates: 24},

@@ -79,5 +79,5 @@ func (s *show) thirdLife(ctx context.Context, node Node) error {
 	if err := s.exportTable(ctx, node); err != nil {
 		return fmt.Errorf("export an Iceberg table: %w", err)
 	}
-	return nil
+	return s.find(ctx, node)
 }
