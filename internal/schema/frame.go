@@ -64,7 +64,8 @@ type Frame struct {
 	ID      ID
 	Payload []byte // the data without the id; for Protobuf it may start with message indexes, which Message removes
 	// Typed makes Registry.Decode return JSON for computing, which cannot be encoded again: all integers are numbers,
-	// floats have a fraction or an exponent, dates and timestamps are text, unions have no tags, and unset fields are null.
+	// floats have a fraction or an exponent, dates and timestamps are text, unions have no tags, and unset fields are
+	// null.
 	Typed bool
 
 	inHeader bool

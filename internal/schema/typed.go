@@ -39,7 +39,8 @@ func appendTypedFloat(dst []byte, number float64, bits int) []byte {
 // appendTypedAvro appends an Avro primitive whose form depends on Frame.Typed. It returns nil for other values.
 func appendTypedAvro(dst []byte, logical string, leaf any) []byte {
 	const secondsPerDay = 24 * 60 * 60
-	moment, layout := time.Time{}, time.RFC3339Nano
+	var moment time.Time
+	layout := time.RFC3339Nano
 	switch leaf := leaf.(type) {
 	case float32:
 		return appendTypedFloat(dst, float64(leaf), 32)

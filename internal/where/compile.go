@@ -151,7 +151,8 @@ func (c *compiler) pathOf(expr ast.Expr) (steps []step, isPath bool) {
 }
 
 func (c *compiler) rewritePath(expr ast.Expr, steps []step) {
-	if word := steps[0].name; len(steps) == 1 && slices.Contains([]string{"True", "TRUE", "False", "FALSE", "NULL"}, word) {
+	word := steps[0].name
+	if len(steps) == 1 && slices.Contains([]string{"True", "TRUE", "False", "FALSE", "NULL"}, word) {
 		c.reject(expr, "write %s in lower case", strings.ToLower(word))
 	}
 	read, err := c.reader(c.textOf(expr), steps)

@@ -269,8 +269,8 @@ type container interface {
 	traits.Sizer
 }
 
-// in looks for a value among the items of a list or the names of an object. It rejects a value that can be compared with
-// none of them.
+// in looks for a value among the items of a list or the names of an object. It rejects a value that can be compared
+// with none of them.
 func (e *Evaluator) in(value, among ref.Val) ref.Val {
 	all, isContainer := among.(container)
 	if !isContainer {

@@ -82,7 +82,7 @@ func commonMistake(text string) (at int, cause string) {
 	code := regexp.MustCompile(quoted).ReplaceAllStringFunc(text, func(literal string) string {
 		blank := []byte(strings.Repeat("0", len(literal)))
 		for _, found := range escape.FindAllStringIndex(literal, -1) {
-			if !strings.Contains("rR", literal[:1]) && !strings.Contains(`abfnrtv"'\?xXuU0123`, literal[found[0]+1:found[1]]) {
+			if literal[0] != 'r' && literal[0] != 'R' && strings.IndexByte(`abfnrtv"'\?xXuU0123`, literal[found[0]+1]) < 0 {
 				blank[found[0]] = 0
 			}
 		}

@@ -185,7 +185,7 @@ func TestMistakesShowTheirPlaceAndCause(t *testing.T) {
 		"a > 1 &&\r\n\tb = 2":       "line 2, column 4: use ==",
 		`a > 1 &&`:                  "column 9: ",
 		`(a > 1`:                    "column 7: ",
-		`a.contians("x")`:           "unknown function contians",
+		`a.includes("x")`:           "unknown function includes",
 		`a.contains()`:              "wrong number of arguments",
 		`a.matches("(")`:            "missing closing )",
 		`a.matches(b)`:              "with the pattern in quotes",

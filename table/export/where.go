@@ -53,8 +53,8 @@ type selector struct {
 	record kgo.Record
 }
 
-// selectors returns a constructor of selectors, one for each goroutine. They share a schema registry, which is opened at
-// the first record that needs it.
+// selectors returns a constructor of selectors, one for each goroutine. They share a schema registry, which is opened
+// at the first record that needs it.
 func (e *Export) selectors(ctx context.Context, l Layout, tally *where.Tally) func() (*selector, error) {
 	open := sync.OnceValues(func() (*schema.Registry, error) {
 		if e.Schemas == nil {

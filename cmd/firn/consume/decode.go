@@ -93,14 +93,18 @@ func (c *Request) newDecoder(cmd *cobra.Command, terminal bool) (*decoder, error
 	case noRegistry:
 		return nil, errors.New("--decode with --no-broker requires --registry URL")
 	}
-	usesKeys := !isText || c.keys || c.separator != "" || c.filter.Key != nil || c.filter.ExactKey != nil
 	return &decoder{
 		ctx: cmd.Context(), notes: cmd.ErrOrStderr(),
 		open:     func() (*schema.Client, error) { return registry.Open(cmd.Context(), nil) },
-		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && usesKeys},
+		keys:     decodedField{name: "key", header: schema.KeyHeader, wanted: mode != decodeValue && c.usesKeys()},
 		values:   decodedField{name: "value", header: schema.ValueHeader, wanted: mode != decodeKey},
 		required: mode != decodeAuto, implied: implied, suggestOnly: mode == decodeAuto && !terminal,
 	}, nil
+}
+
+// usesKeys reports whether keys are printed or filtered.
+func (c *Request) usesKeys() bool {
+	return c.format != records.FormatText || c.keys || c.separator != "" || c.filter.Key != nil || c.filter.ExactKey != nil
 }
 
 // apply returns the record with its key and value decoded to JSON, where applicable. It does not modify its argument.
