@@ -132,8 +132,8 @@ func mayLead(cfg config.Config) error {
 		return nil
 	}
 	if !cfg.Quorum.Roles.Broker {
-		return errors.New("a node with process.roles=controller stores no records: restore the cluster on a node with both " +
-			"roles, and let the others join it")
+		return errors.New("a node with process.roles=controller stores no records: restore the cluster on a node with " +
+			"both roles, and let the others join it; a broker needs the controller role only until then")
 	}
 	_, err := controllerAddress(cfg)
 	return err
