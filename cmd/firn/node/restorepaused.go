@@ -16,7 +16,7 @@ func (r *restoreResult) writePaused(w io.Writer) {
 	}
 	fmt.Fprintln(w)
 	if r.Drill {
-		fmt.Fprintln(w, "This is a drill: the restored cluster writes to nothing outside its object store.")
+		fmt.Fprintln(w, "This is a drill: the restored cluster takes over this object store, and writes to nothing else.")
 	}
 	if len(paused.Links) > 0 {
 		fmt.Fprintf(w, "Paused links: %s. `firn link resume NAME` resumes one.\n", strings.Join(paused.Links, ", "))

@@ -15,7 +15,7 @@ func TestARestoreReportsWhatIsPaused(t *testing.T) {
 		Exports: true, Tables: []string{"web.a", "web.b"}, OlderReleasesExport: true,
 	}}).writePaused(&out)
 	want := "\nPaused links: east. `firn link resume NAME` resumes one.\n" + `
-This is a drill: the restored cluster writes to nothing outside its object store.
+This is a drill: the restored cluster takes over this object store, and writes to nothing else.
 Paused tables, with their erasures: web.a, web.b.
 Resume them only if this cluster replaces the old one, or has its own warehouse and catalog:
   firn broker config --delete firn.export.paused

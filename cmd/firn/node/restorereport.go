@@ -145,8 +145,12 @@ func topicRow(topic *firn.RestoredTopic) []string {
 }
 
 func (r *restoreResult) writeNextSteps(w io.Writer) {
-	fmt.Fprintln(w, "\nA restore, even of one topic, takes over the whole old cluster: if that still runs, it stops "+
-		"uploading.")
+	if r.Drill {
+		fmt.Fprintln(w, "\nIf the old cluster still runs and uses this same store, it stops uploading.")
+	} else {
+		fmt.Fprintln(w, "\nA restore, even of one topic, takes over the whole old cluster: if that still runs, it stops "+
+			"uploading.")
+	}
 	if r.RestoredBefore {
 		fmt.Fprintf(w, "Cluster %s was itself created by a restore, and has uploaded nothing since. If that\n"+
 			"restore ran on another node, this one replaces it, and that node's directories must be emptied.\n", r.From)
