@@ -97,7 +97,7 @@ services:
       # The port is published on loopback only, so unauthenticated callers may start compaction and verification.
       FIRN_HTTP_WRITE: "true"
       # With an object store, new topics are tiered by default (firn.remote.storage.default). firn creates the bucket.
-      # To enable the continuous backup, add FIRN_BACKUP_INTERVAL_MS: "5000".
+      # A new cluster also enables the continuous backup (firn.backup.interval.ms).
       FIRN_OBJECT_STORE: s3://history/firn?endpoint=http://store:9000&region=us-east-1&path_style=true
       # If its volume is lost, the node asks for `firn restore` instead of starting an empty cluster.
       FIRN_TIER_REFUSE_OCCUPIED_PREFIX: "true"

@@ -66,7 +66,7 @@ func ExampleRestore() {
 	data := filepath.Join(dir, "data")
 	cfg, err := firn.LoadConfig(firn.Sources{DataDir: data, Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.log.dirs.reserve.bytes=0",
-		"firn.object.store=file://" + filepath.Join(dir, "bucket"), "firn.backup.interval.ms=5000",
+		"firn.object.store=file://" + filepath.Join(dir, "bucket"),
 	}})
 	check(err)
 

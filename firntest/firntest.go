@@ -22,6 +22,7 @@ var settings = []string{
 	"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "firn.log.dirs.reserve.bytes=0",
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 	"group.streams.initial.rebalance.delay.ms=0",
+	"firn.backup.interval.ms=0", // uploads would wait for the next restore point
 }
 
 // Start starts a broker, and stops it and deletes its data when the test ends. Each setting is NAME=VALUE with Kafka's

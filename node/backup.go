@@ -21,6 +21,10 @@ import (
 	planning "github.com/firnlog/firn/tiering/restore"
 )
 
+// backupMemoryShare divides firn.tier.fetch.memory.bytes, which scales with the node's memory, to give the backup's
+// memory limit. That is 8 MiB on a node of 128 MiB.
+const backupMemoryShare = 2
+
 func newBackup(b *base.Base, h *history, p *partitions) *backup.Service {
 	return backup.New(backup.Options{
 		Logger: b.Logger, Registerer: b.Registerer, NodeID: b.Config.NodeID, Bucket: h.bucket, Metadata: b.Meta,
@@ -38,6 +42,7 @@ func newBackup(b *base.Base, h *history, p *partitions) *backup.Service {
 			h.tier.SegmentRolled(tp, 0)
 			p.retention.Wake(tp)
 		},
+		Throttle: h.tier.Throttle(), MemoryBytes: b.Config.Tier.FetchMemoryBytes / backupMemoryShare,
 		Grace: b.Config.Tier.Grace, NewID: kafka.NewUUID, Now: b.Now,
 	})
 }
@@ -49,6 +54,9 @@ func backupInterval(b *base.Base, img *image.Image) (interval time.Duration, exp
 	// A program that embeds firn may have changed the field instead of the setting.
 	if own := b.Live().Tier.BackupInterval; layers.Agreed[settings.BackupIntervalMs] == "" && (explicit || own > 0) {
 		return own, true
+	}
+	if !explicit && !b.Config.Tier.Enabled { // the default does not apply
+		return 0, false
 	}
 	intervalMs, _ := settings.ParseLong(value) // the setting has already been validated
 	return time.Duration(intervalMs) * time.Millisecond, explicit
@@ -102,7 +110,10 @@ func backupSetup(b *base.Base) func(*image.Image) health.BackupSetup {
 	return func(img *image.Image) health.BackupSetup {
 		interval, isSet := backupInterval(b, img)
 		return health.BackupSetup{
-			HasStore: hasStore, Wanted: interval > 0, Undecided: hasStore && !isSet && mindsOccupants(&b.Config),
+			HasStore: hasStore, Wanted: interval > 0,
+			Undecided: hasStore && !isSet && interval == 0 && mindsOccupants(&b.Config),
+			Locked:    img.BrokerConfig(image.DefaultsName)[lockedBucketKey] != "",
+			Dollars:   backup.DollarsPerMonth(len(img.Brokers), defaultBackupInterval),
 		}
 	}
 }

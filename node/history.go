@@ -63,6 +63,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	if err != nil {
 		return nil, err
 	}
+	startBackupDefault(ctx, parts, b, unguarded)
 	bucket, cluster, tier := h.bucket, b.Meta.Image().ClusterID, &b.Config.Tier
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,

@@ -40,6 +40,7 @@ func startCrowded(tb testing.TB, shape crowd.Shape) *crowded {
 	cfg, err := config.Load(config.Sources{Set: []string{
 		"listeners=PLAINTEXT://broker:9092", "firn.http.listener=broker:9644", "firn.data.dir=data",
 		"firn.log.dirs.reserve.bytes=0", "firn.object.store=s3://shared", "broker.session.timeout.ms=3600000",
+		"firn.backup.interval.ms=0",
 		"firn.tier.checkpoint.interval.ms=3600000", "firn.initial.version=0",
 	}})
 	c.must(err)

@@ -134,6 +134,9 @@ func (m *Manager) SetConcurrency(reads int) { m.reader.SetConcurrency(reads) }
 // SetUploadLimits changes the upload limits at run time.
 func (m *Manager) SetUploadLimits(limits upload.Limits) { m.uploader.SetLimits(limits) }
 
+// Throttle returns the upload rate limit, for the continuous backup.
+func (m *Manager) Throttle() upload.Throttle { return m.uploader.Throttle() }
+
 // OnCommit sets the function that is called when an uploaded segment has been committed to a partition's manifest. Call
 // it before Run.
 func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command.SegmentEntry)) {

@@ -42,6 +42,8 @@ type BackupSetup struct {
 	// Undecided is true if the health check should suggest enabling the backup: firn.backup.interval.ms is not set,
 	// although tiered storage is enabled and the cluster has an object store of its own.
 	Undecided bool
+	Locked    bool    // the backup is off by default because the bucket locks new objects
+	Dollars   float64 // the monthly price of the backup's requests at the recommended interval
 }
 
 // Rounds is the state of the controller's periodic backup rounds. It is sent with Gob, so do not rename its fields.
@@ -125,11 +127,7 @@ func (j *judge) backup() {
 			"When you no longer need to downgrade to an older release, raise it: `"+
 				command.RaiseCommand(feature.Backup)+"`.")
 	case level >= feature.Backup && r.Interval == 0 && r.Setup.Undecided:
-		j.find("backup_off", view.Notice, one,
-			"The continuous backup is off, so a restore would lack all records that are not in remote segments yet: by "+
-				"default, up to an hour.",
-			"Set `"+settings.BackupIntervalMs+"=5000` for all brokers to lose at most about 10 seconds. That adds requests "+
-				"to the object store, and uploads records twice. Set it to 0 to dismiss this notice.")
+		j.backupOff(r.Setup)
 	}
 	if j.hasReason(verdict.BackupNotTaken) {
 		j.find("backup_not_taken", view.Warning, one,
@@ -154,6 +152,19 @@ func (j *judge) backup() {
 			"Allow the nodes to list and delete object versions. With Object Lock, the versions stay until their retention "+
 				"ends.")
 	}
+}
+
+func (j *judge) backupOff(setup BackupSetup) {
+	text := "The continuous backup is off, so a restore would lack all records that are not in remote segments yet: by " +
+		"default, up to an hour."
+	if setup.Locked {
+		text += " It was not enabled by default, because the bucket locks new objects (Object Lock): a second copy of " +
+			"all records would be billed until its retention ends."
+	}
+	j.find("backup_off", view.Notice, &subject{count: 1}, text,
+		fmt.Sprintf("To lose at most about 10 seconds, run `firn broker config -c %s=5s`. With constant writes, its "+
+			"requests cost about $%.0f a month at Amazon S3's prices, plus $1.50 for each MB/s. Set it to 0 to dismiss "+
+			"this notice.", settings.BackupIntervalMs, setup.Dollars))
 }
 
 // unlessHidden returns text, or "" if text names a partition of a topic that the caller may not see.

@@ -33,6 +33,7 @@ func newPackingNode(t *testing.T, bucket string, level int) *packingNode {
 	n.cfg, err = node.LoadConfig(node.Sources{DataDir: n.dir, Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.check.interval.ms=100",
 		"firn.object.store=" + n.store(), fmt.Sprint("firn.initial.version=", level), "firn.tier.merge.bytes=0",
+		"firn.backup.interval.ms=0", // uploads do not wait
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ func startNode(t *testing.T, settings ...string) (broker, http string) {
 	t.Helper()
 	cfg, err := node.LoadConfig(node.Sources{DataDir: t.TempDir(), Set: append([]string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0",
-		"log.retention.check.interval.ms=100",
+		"log.retention.check.interval.ms=100", "firn.backup.interval.ms=0",
 	}, settings...)})
 	if err != nil {
 		t.Fatal(err)

@@ -4,14 +4,19 @@ package backup
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 const intervalSetting = "firn.backup.interval.ms"
@@ -25,16 +30,14 @@ func withDefault(t *testing.T, nodes int, body func(c *testbed.Cluster)) {
 	})
 }
 
-// expectBackup checks whether a write leads to a restore point, and that only the backup stores its setting.
+// expectBackup checks whether a write leads to a restore point, and that the brokers describe the setting accordingly.
 func expectBackup(c *testbed.Cluster, want bool) {
 	c.Helper()
-	stored, wantStored := "", map[bool]string{true: "5000"}[want]
-	for _, config := range testbed.Try(c.Admin().DescribeBrokerConfigs(c.Ctx())).OrFail(c.T)[0].Configs {
+	for _, config := range testbed.Try(c.Admin().DescribeBrokerConfigs(c.Ctx(), 1)).OrFail(c.T)[0].Configs {
 		if config.Key == intervalSetting {
-			stored = config.MaybeValue()
+			testbed.ExpectEqual(c.T, "the interval", config.MaybeValue(), map[bool]string{true: "5000", false: "0"}[want])
 		}
 	}
-	testbed.ExpectEqual(c.T, "the dynamic default", stored, wantStored)
 	before, topic := metric(c, "firn_backup_points_total"), fmt.Sprint("at-", time.Now().UnixMilli())
 	create(c, topic, 1)
 	write(c, c.Client(), topic, 0, "a")
@@ -42,12 +45,15 @@ func expectBackup(c *testbed.Cluster, want bool) {
 	testbed.ExpectEqual(c.T, "a restore point is written", metric(c, "firn_backup_points_total") > before, want)
 }
 
-func TestBackupIsOffUntilItIsEnabledAndThenOutlastsARestore(t *testing.T) {
+func TestBackupOfAnUpgradedClusterIsOffUntilItIsEnabledAndThenOutlastsARestore(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			withDefault(t, nodes, func(c *testbed.Cluster) {
-				c.Begin(c.Voters...)
+				c.BeginAt(command.Level10, c.Voters...)
+				c.RaiseLevel(feature.BackupByDefault)
+				c.Restart(1)
 				expectBackup(c, false)
+				expectNotice(c, "`firn broker config -c firn.backup.interval.ms=5s`", map[int]string{1: "$5 a month", 3: "$10 a month"}[nodes])
 				c.SetForAll(intervalSetting, "5000")
 				expectBackup(c, true)
 				loseAllDisks(c)
@@ -63,7 +69,7 @@ func TestBackupIsOffUntilItIsEnabledAndThenOutlastsARestore(t *testing.T) {
 func TestBackupFromALostSettingsFileIsReportedAsDiscontinued(t *testing.T) {
 	withDefault(t, 1, func(c *testbed.Cluster) {
 		c.Settings = append(c.Settings, intervalSetting+"=5000")
-		c.Begin(1)
+		c.BeginAt(command.Level10, 1) // its checkpoints do not record the interval
 		create(c, "t", 1)
 		write(c, c.Client(), "t", 0, "a")
 		c.Sleep(aPoint)
@@ -113,22 +119,40 @@ func TestBackupStaysOffInOtherClusters(t *testing.T) {
 		"upgraded": func(c *testbed.Cluster) {
 			besideAnotherCluster(c)
 			c.BeginAt(command.Level9, 1)
-			c.RaiseLevel(command.Level10)
+			c.RaiseLevel(feature.BackupByDefault)
 			c.Restart(1)
 		},
 		"upgraded and restored": func(c *testbed.Cluster) {
 			c.BeginAt(command.Level9, 1)
-			c.RaiseLevel(command.Level10)
+			c.RaiseLevel(feature.BackupByDefault)
 			expectBackup(c, false)
 			loseAllDisks(c)
 			restore(c, firn.RestoreOptions{})
 		},
-		"the default is deleted": func(c *testbed.Cluster) {
-			besideAnotherCluster(c)
+		"set to 0 later": func(c *testbed.Cluster) {
 			c.Begin(1)
-			c.SetForAll(intervalSetting, "5000")
-			deletion := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: intervalSetting}}
-			c.Must(testbed.Try(c.Admin().AlterBrokerConfigs(c.Ctx(), deletion)).OrFail(c.T)[0].Err)
+			c.Settings = append(c.Settings, intervalSetting+"=0")
+			c.Restart(1)
+		},
+		"set to 0 dynamically": func(c *testbed.Cluster) {
+			c.Begin(1)
+			c.SetForAll(intervalSetting, "0")
+		},
+		"set to 0 in a lost file, and restored twice": func(c *testbed.Cluster) {
+			c.Member(1).Settings = []string{intervalSetting + "=0"}
+			c.Begin(1)
+			c.Member(1).Settings = nil
+			for range 2 {
+				expectBackup(c, false)
+				c.Sleep(2 * time.Minute)
+				loseAllDisks(c)
+				restore(c, firn.RestoreOptions{})
+			}
+		},
+		"given a store later": func(c *testbed.Cluster) {
+			c.SetStore("", 1)
+			c.Begin(1)
+			c.SetStore(testbed.SharedStore, 1)
 			c.Restart(1)
 		},
 	} {
@@ -139,4 +163,134 @@ func TestBackupStaysOffInOtherClusters(t *testing.T) {
 			})
 		})
 	}
+}
+
+// expectNotice checks that health has the notice backup_off, with these words.
+func expectNotice(c *testbed.Cluster, words ...string) {
+	c.Helper()
+	found := c.Findings(1)
+	for _, want := range append(words, "notice backup_off") {
+		if !strings.Contains(found, want) {
+			c.Errorf("health lacks %q: %s", want, found)
+		}
+	}
+}
+
+func TestBackupIsOnInANewCluster(t *testing.T) {
+	for name, begin := range map[string]func(c *testbed.Cluster){
+		"after its dynamic settings are replaced": func(c *testbed.Cluster) {
+			c.Begin(1)
+			c.SetForAll(intervalSetting, "0")
+			c.Must(testbed.Try(c.Admin().AlterBrokerConfigsState(c.Ctx(), nil)).OrFail(c.T)[0].Err)
+		},
+		"after a 0 is removed from its file": func(c *testbed.Cluster) {
+			c.Member(1).Settings = []string{intervalSetting + "=0"}
+			c.Begin(1)
+			c.Member(1).Settings = nil
+			c.Restart(1)
+		},
+		"whose store is away at first": func(c *testbed.Cluster) {
+			c.Member(1).Bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Refuse()})
+			c.Begin(1)
+			c.Restart(1)
+			onAllNodes(c)
+			c.Sleep(time.Minute)
+		},
+		"whose store locks objects, if a lost file enabled it": func(c *testbed.Cluster) {
+			lockBucket(c)
+			c.Member(1).Settings = []string{intervalSetting + "=5000"}
+			c.Begin(1)
+			expectBackup(c, true)
+			loseAllDisks(c)
+			c.Member(1).Settings = nil
+			testbed.ExpectEqual(c.T, "discontinued", restore(c, firn.RestoreOptions{}).Backup.Discontinued, false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDefault(t, 1, func(c *testbed.Cluster) {
+				begin(c)
+				expectBackup(c, true)
+			})
+		})
+	}
+}
+
+// lockBucket gives a cluster that has no members yet a bucket with a default retention.
+func lockBucket(c *testbed.Cluster) {
+	c.Bucket = objectstore.NewVersionedMemory()
+	c.Bucket.SetLocked(true)
+}
+
+func TestBackupStartsOffInABucketThatLocksObjects(t *testing.T) {
+	withDefault(t, 3, func(c *testbed.Cluster) {
+		lockBucket(c)
+		c.Begin(c.Voters...)
+		expectBackup(c, false)
+		expectNotice(c, "Object Lock")
+		c.SetForAll(intervalSetting, "5000")
+		expectBackup(c, true)
+	})
+}
+
+func TestOneNodeWith0DisablesTheDefaultEverywhere(t *testing.T) {
+	withDefault(t, 3, func(c *testbed.Cluster) {
+		c.Member(3).Settings = []string{intervalSetting + "=0"}
+		c.Begin(c.Voters...)
+		expectBackup(c, false)
+	})
+}
+
+func TestDefaultsLoseAtMostTenSecondsAndNoPartOfATransaction(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for _, load := range []time.Duration{14900 * time.Millisecond, 17 * time.Second} { // different phases of a round
+			t.Run(fmt.Sprint(nodes, " nodes for ", load), func(t *testing.T) {
+				withDefault(t, nodes, func(c *testbed.Cluster) { testDefaultLoss(c, load) })
+			})
+		}
+	}
+}
+
+func testDefaultLoss(c *testbed.Cluster, load time.Duration) {
+	const partitions = 3
+	c.Begin(c.Voters...)
+	onAllNodes(c, objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Delay(30 * time.Millisecond)})
+	testbed.Try(c.Admin().CreateTopic(c.Ctx(), partitions, -1, nil, "t")).OrFail(c.T)
+	producers := []*kgo.Client{c.Client(kgo.TransactionalID("even")), c.Client(kgo.TransactionalID("odd"))}
+	committedAt := map[string]time.Time{}
+	// Each transaction begins before the previous one ends, so that one is open at every instant. Some are aborted.
+	for i, until := 0, time.Now().Add(load); time.Now().Before(until); i++ {
+		c.Must(producers[i%2].BeginTransaction())
+		for partition := range int32(partitions) {
+			write(c, producers[i%2], "t", partition, strconv.Itoa(i))
+			c.Sleep(70 * time.Millisecond)
+		}
+		if commits := i%5 != 0; i > 0 {
+			c.Must(producers[(i-1)%2].EndTransaction(c.Ctx(), kgo.TransactionEndTry(commits)))
+			if commits {
+				committedAt[strconv.Itoa(i-1)] = time.Now()
+			}
+		}
+	}
+	lostAt := time.Now()
+	loseAllDisks(c)
+	report := restore(c, firn.RestoreOptions{})
+	expectExact(c, report)
+	testbed.ExpectEqual(c.T, "discontinued", report.Backup.Discontinued, false)
+
+	restored := committed(c, "t", 0)
+	for partition := int32(1); partition < partitions; partition++ {
+		testbed.ExpectEqual(c.T, fmt.Sprint("transactions in partition ", partition), committed(c, "t", partition), restored)
+	}
+	for id := range strings.FieldsSeq(restored) {
+		if _, found := committedAt[id]; !found {
+			c.Errorf("transaction %s is restored, but was not committed", id)
+		}
+		delete(committedAt, id)
+	}
+	for id, at := range committedAt {
+		if age := lostAt.Sub(at); age > 10*time.Second || restored == "" {
+			c.Errorf("transaction %s is lost, %v after its commit", id, age)
+		}
+	}
+	expectBackup(c, true)
 }

@@ -181,7 +181,7 @@ func TestHealthSuggestsTheBackupUntilItIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testbed.NewWorld(t)
 		w.DefaultBackup = true
-		h := w.NewHost("n1", objectstore.NewMemory(), "firn.object.store="+testbed.SharedStore)
+		h := w.NewHost("n1", objectstore.NewMemory(), "firn.object.store="+testbed.SharedStore, "firn.initial.version=10")
 		h.Start()
 		for _, step := range []struct {
 			change kadm.AlterConfig

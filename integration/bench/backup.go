@@ -8,22 +8,21 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/firnlog/firn/integration/bench/distant"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
-	"github.com/firnlog/firn/integration/launch"
 )
 
 const (
-	// backupInterval is the recommended value of firn.backup.interval.ms.
+	// backupInterval is the default of firn.backup.interval.ms.
 	backupInterval = 5 * time.Second
 	// openPoints and fullPoints are the lengths of a run in intervals, at a fixed rate and at full speed. Whole
 	// intervals give every run the same number of pauses and copies.
-	openPoints, fullPoints = 4, 2
+	openPoints, fullPoints = 2, 2
 	// fullSpeedStep is the bytes between two looks at the clock.
 	fullSpeedStep = 32 << 20
 )
@@ -31,82 +30,88 @@ const (
 func backupRows() []entry {
 	return []entry{{
 		Row: report.Row{
-			Name: "hot-beside-backup", Section: "Three replicas", Class: "A", Subject: "with", Base: "without",
-			What: "16 KiB requests at 10 MB/s with acks=all to six partitions, with and without the continuous backup to an " +
-				"S3 server. The same requests then go at full speed. The pauses are those of the broker with the longest",
-			Metrics: append(latencyMetrics(), report.Paused, report.Unthrottled),
-			Goals: []report.Goal{
-				{Metric: report.P50, AtMost: true, Value: 1.05}, {Metric: report.Paused, Absolute: true, AtMost: true, Value: 1},
+			Name: "hot-beside-backup", Section: "During background work", Class: "A", Subject: "with", Base: "without",
+			What: "16 KiB requests at 20 MB/s to six partitions of one node, with and without the continuous backup to the " +
+				"model of Amazon S3. The same requests then go at full speed, which gives the last three figures",
+			Metrics: []report.Metric{
+				report.P50, report.P99, report.Busy, report.Paused, report.Unthrottled, report.CaughtUp, report.MoreResident,
 			},
-			ByName: true, Seconds: 780,
+			Goals: []report.Goal{
+				{Metric: report.P50, AtMost: true, Value: 1.1},
+				{Metric: report.P99, AtMost: true, Value: 1.5},
+				{Metric: report.Busy, AtMost: true, Value: 1.5},
+				{Metric: report.Paused, Absolute: true, AtMost: true, Value: 1},
+				{Metric: report.Unthrottled, Value: 0.8},
+				{Metric: report.CaughtUp, Absolute: true, AtMost: true, Value: 10},
+				{Metric: report.MoreResident, Absolute: true, AtMost: true, Value: 64},
+			},
+			ByName: true, Seconds: 700,
 		},
 		run: func(ctx context.Context, b *bench) (report.Result, error) { return b.backupRow(ctx) },
 	}}
 }
 
-// backupRun is one run on a new cluster with an empty store, so that no run pays for the uploads of another.
+// backupRun is one run on a new node with an empty store, so that no run pays for the uploads of another.
 type backupRun struct {
 	*bench
 	interval time.Duration
-	server   *launch.Broker
-	bucket   string
-	cluster  *running
+	node     *running
 	produce  replay.Produce
 }
 
 func (b *bench) backupRow(ctx context.Context) (report.Result, error) {
-	b.stopAll()
-	load := openLoad{megabytesPerSecond: 10, produceLoad: produceLoad{
-		smallShape(), replicatedPartitions, replay.AcksAll, "A", replicatedPartitions, 5,
-	}}
+	defer b.dropDistant()
+	load := openLoad{megabytesPerSecond: 20, produceLoad: produceLoad{smallShape(), 6, replay.AcksAll, "A", 1, 5}}
 	batch, err := b.events.Encode(load.shape, time.Now().UnixMilli(), 1)
 	if err != nil {
 		return report.Result{}, err
 	}
-	with, without := &backupRun{bench: b, interval: backupInterval}, &backupRun{bench: b}
-	sideOf := func(r *backupRun) side {
+	sideOf := func(interval time.Duration) side {
+		r := &backupRun{bench: b, interval: interval}
 		return side{
 			open: true, before: func(ctx context.Context) error { return r.start(ctx, load, batch) },
 			run:   func(ctx context.Context, _ int64) (int64, report.Values, error) { return r.run(ctx, load) },
-			after: func(context.Context) error { return r.stop() },
+			after: func(context.Context) error { b.stopAll(); b.dropDistant(); return nil },
 		}
 	}
-	base := sideOf(without)
-	result, err := b.compare(ctx, comparison{subject: sideOf(with), base: &base})
-	return result, errors.Join(err, with.stop(), without.stop())
+	base := sideOf(0)
+	return b.compare(ctx, comparison{subject: sideOf(backupInterval), base: &base, complete: addMoreResident})
 }
 
-func (r *backupRun) start(ctx context.Context, load openLoad, batch replay.Batch) (err error) {
-	if r.bucket, err = r.folder("s3"); err != nil {
+// addMoreResident gives each run with the backup the memory that it took beyond the mean of those without.
+func addMoreResident(_ context.Context, block report.Block) error {
+	var without float64
+	for _, run := range block.Base {
+		without += run[report.Loaded] / float64(len(block.Base))
+	}
+	for _, run := range block.Subject {
+		run[report.MoreResident] = run[report.Loaded] - without
+	}
+	return nil
+}
+
+func (r *backupRun) start(ctx context.Context, load openLoad, batch replay.Batch) error {
+	store, err := r.distantStore(ctx)
+	if err != nil {
 		return err
 	}
-	store := launch.S3{Binary: r.options.versitygw, Dir: r.bucket, CPU: launch.AnyCPU, Idle: true}
-	if r.server, err = store.Start(ctx); err != nil {
+	dir, err := r.folder("backup")
+	if err != nil {
 		return err
 	}
-	r.beside, r.env = []int{r.server.PID}, launch.S3Environment()
-	if r.cluster, err = r.bench.cluster(ctx, firnAuto, []string{
-		"firn.object.store=" + launch.S3URL(r.server, "firn"),
-		fmt.Sprint("firn.backup.interval.ms=", r.interval.Milliseconds()),
-	}); err != nil {
+	if r.node, err = r.startOn(ctx, "history", dir, "firn.log.flush.policy=os",
+		fmt.Sprint("firn.backup.interval.ms=", r.interval.Milliseconds())); err != nil {
 		return err
 	}
-	r.produce = load.to(r.cluster, batch)
-	if r.produce.Topic, err = r.topic(ctx, r.cluster, load.partitions, nil); err != nil {
+	r.produce = load.to(r.node, batch)
+	if r.produce.Topic, err = r.topic(ctx, r.node, load.partitions, nil); err != nil {
+		return err
+	}
+	if _, err := store.control(ctx, distant.Control{}); err != nil { // turns the delays on
 		return err
 	}
 	_, err = r.steadily(ctx, load, 1) // opens files and makes buffers, also those of the first copy
 	return err
-}
-
-func (r *backupRun) stop() error {
-	if r.server == nil {
-		return nil
-	}
-	r.stopAll()
-	r.server.Kill()
-	r.server, r.beside, r.env = nil, nil, nil
-	return os.RemoveAll(r.bucket)
 }
 
 // steadily produces at the load's rate for some intervals.
@@ -124,68 +129,79 @@ func (r *backupRun) intervals(wanted int) int {
 }
 
 func (r *backupRun) run(ctx context.Context, load openLoad) (done int64, values report.Values, err error) {
-	before, err := r.paused(ctx)
+	const pauses = "firn_backup_paused_seconds_total"
+	before, err := r.metric(ctx, pauses)
 	if err != nil {
 		return 0, nil, err
 	}
 	var open sample
 	began := time.Now()
-	if err := r.cluster.watch(ctx, time.Hour, &open, func() (err error) {
+	if err := r.node.watch(ctx, time.Hour, &open, func() (err error) {
 		open.values, err = r.steadily(ctx, load, r.intervals(openPoints))
 		open.elapsed = time.Since(began)
 		return err
 	}); err != nil {
 		return 0, nil, err
 	}
-	after, err := r.paused(ctx)
+	after, err := r.metric(ctx, pauses)
 	if err != nil {
 		return 0, nil, err
 	}
-	values = open.values
-	var longest float64
-	for i := range after {
-		longest = max(longest, after[i]-before[i])
+	if (after > before) != (r.interval > 0) {
+		return 0, nil, fmt.Errorf("the broker paused for %g s with an interval of %v", after-before, r.interval)
 	}
-	if (longest > 0) != (r.interval > 0) {
-		return 0, nil, fmt.Errorf("the brokers paused for %g s with an interval of %v", longest, r.interval)
+	if values = open.values; after > before { // the base has no value
+		values[report.Paused] = 100 * (after - before) / open.elapsed.Seconds()
 	}
-	if longest > 0 { // the base has no value
-		values[report.Paused] = 100 * longest / open.elapsed.Seconds()
-	}
-	for began = time.Now(); time.Since(began) < time.Duration(r.intervals(fullPoints))*backupInterval; {
-		sent, _, err := send(ctx, r.produce, fullSpeedStep)
-		if err != nil {
-			return 0, nil, err
-		}
-		done += sent
-	}
-	values[report.Unthrottled] = float64(done) / 1e6 / time.Since(began).Seconds()
-	return done, values, nil
+	full := sample{values: report.Values{}}
+	err = r.node.watch(ctx, 100*time.Millisecond, &full, func() error { return r.flatOut(ctx, &full, values) })
+	values[report.Loaded] = full.values[report.Resident]
+	return full.bytes, values, err
 }
 
-// paused returns the seconds for which each broker has paused its high watermarks.
-func (r *backupRun) paused(ctx context.Context) (all []float64, err error) {
-	const name = "firn_backup_paused_seconds_total"
-	for _, node := range r.cluster.nodes {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node.HTTP+"/metrics", nil)
+// flatOut produces at full speed, and then waits until the backup has all records.
+func (r *backupRun) flatOut(ctx context.Context, full *sample, values report.Values) error {
+	began := time.Now()
+	for ; full.elapsed < time.Duration(r.intervals(fullPoints))*backupInterval; full.elapsed = time.Since(began) {
+		sent, _, err := send(ctx, r.produce, fullSpeedStep)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-		if err != nil {
-			return nil, err
-		}
-		page, err := io.ReadAll(response.Body)
-		if err = errors.Join(err, response.Body.Close()); err != nil {
-			return nil, err
-		}
-		_, rest, _ := strings.Cut(string(page), "\n"+name+" ")
-		text, _, _ := strings.Cut(rest, "\n")
-		seconds, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
-		all = append(all, seconds)
+		full.bytes += sent
 	}
-	return all, nil
+	if values[report.Unthrottled] = float64(full.bytes) / 1e6 / full.elapsed.Seconds(); r.interval == 0 {
+		return nil
+	}
+	err := every(ctx, 200*time.Millisecond, 2*time.Minute, func(ctx context.Context) error {
+		age, err := r.metric(ctx, `firn_tier_at_risk_age_seconds{backup="true"}`)
+		if err == nil && age != 0 {
+			err = fmt.Errorf("the backup lacks records that are %g s old", age)
+		}
+		return err
+	})
+	values[report.CaughtUp] = (time.Since(began) - full.elapsed).Seconds()
+	return err
+}
+
+// metric returns the value of one of the node's series.
+func (r *backupRun) metric(ctx context.Context, series string) (float64, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.node.HTTP+"/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return 0, err
+	}
+	page, err := io.ReadAll(response.Body)
+	if err = errors.Join(err, response.Body.Close()); err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(page), "\n"+series+" ")
+	text, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return 0, fmt.Errorf("read %s: %w", series, err)
+	}
+	return value, nil
 }

@@ -221,6 +221,9 @@ func (b *bench) launch(
 // deleteSoon makes the files of a topic go soon after the topic. Kafka asks itself that often what is to be deleted.
 const deleteSoon = "log.segment.delete.delay.ms=500"
 
+// noBackup is in the environment, because earlier releases reject an unknown setting on the command line.
+const noBackup = "FIRN_BACKUP_INTERVAL_MS=0"
+
 func (b *bench) firn(kind brokerKind, dir string, settings []string) launch.Firn {
 	binary := b.options.firn
 	if kind == earlierOS || kind == earlierAuto {
@@ -228,7 +231,7 @@ func (b *bench) firn(kind brokerKind, dir string, settings []string) launch.Firn
 	}
 	return launch.Firn{
 		Binary: binary, Dir: dir, CPU: b.options.brokerCPU, Settings: append([]string{deleteSoon}, settings...),
-		Env: b.env,
+		Env: append([]string{noBackup}, b.env...),
 	}
 }
 

@@ -53,7 +53,7 @@ func TestTheBrokersOfTheComposeFileServeBothKindsOfClients(t *testing.T) {
 
 	job := packaging.Job{Firn: []string{process.Firn(t)}, Kafka: host[0], HTTP: web, Replicas: 3}
 	job.Write(t)
-	packaging.ExpectNoBackup(t, kadm.NewClient(process.Other(t, host[0]).Client()))
+	packaging.AwaitBackup(t, kadm.NewClient(process.Other(t, host[0]).Client()))
 	nodes[0].Interrupt()
 	job.Kafka = inside[1]
 	job.Read(t)

@@ -47,7 +47,7 @@ func TestTheNodeOfTheComposeFileServesBothKindsOfClients(t *testing.T) {
 	host.wants(t, "127.0.0.1:9092")
 
 	admin := kadm.NewClient(host.client(t, "127.0.0.1:9092"))
-	packaging.ExpectNoBackup(t, admin)
+	packaging.AwaitBackup(t, admin)
 	described, err := admin.DescribeTopicConfigs(t.Context(), "events")
 	if err != nil {
 		t.Fatal(err)

@@ -51,7 +51,7 @@ func TestLongThePodsOfTheChartFormACluster(t *testing.T) {
 	AwaitBrokers(t, kafka[:3], zones)
 	job := Job{Firn: []string{process.Firn(t)}, Kafka: kafka[0], HTTP: web[:3], Replicas: 3}
 	job.Write(t)
-	ExpectNoBackup(t, kadm.NewClient(process.Other(t, kafka[0]).Client()))
+	AwaitBackup(t, kadm.NewClient(process.Other(t, kafka[0]).Client()))
 
 	k.start(3)
 	AwaitReady(t, web[3])

@@ -78,19 +78,18 @@ func (j Job) Read(t testing.TB) {
 	}
 }
 
-// ExpectNoBackup checks that a deployment leaves the continuous backup to the operator.
-func ExpectNoBackup(t testing.TB, admin *kadm.Client) {
+// AwaitBackup waits until a broker has the continuous backup that a new cluster enables for itself.
+func AwaitBackup(t testing.TB, admin *kadm.Client) {
 	t.Helper()
-	process.Eventually(t, "the backup is off by default", func(ctx context.Context) bool {
+	process.Eventually(t, "the backup is enabled by default", func(ctx context.Context) bool {
 		brokers, err := admin.ListBrokers(ctx)
 		if err != nil || len(brokers) == 0 {
 			return false
 		}
 		described, err := admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
-		return err == nil && len(described) == 1 && described[0].Err == nil &&
-			!slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
-				return c.Key == "firn.backup.interval.ms" && c.MaybeValue() != "0"
-			})
+		return err == nil && len(described) == 1 && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+			return c.Key == "firn.backup.interval.ms" && c.MaybeValue() == "5000"
+		})
 	})
 }
 

@@ -130,6 +130,11 @@ func ServeCommand(t testing.TB, dir string, options Options) *exec.Cmd {
 	if options.Fixed {
 		ports = nil
 	}
+	// Uploads would wait for the next restore point. Tests of the backup set an interval, and those of the deployments
+	// pass the store in the environment.
+	if slices.ContainsFunc(options.Set, func(s string) bool { return strings.HasPrefix(s, "firn.object.store=") }) {
+		args = append(args, "--set", "firn.backup.interval.ms=0")
+	}
 	for _, setting := range append(ports, options.Set...) {
 		args = append(args, "--set", setting)
 	}

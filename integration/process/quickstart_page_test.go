@@ -10,7 +10,7 @@ import (
 )
 
 // TestTheCommandsOfTheQuickstart runs the numbered steps of docs/quickstart.md, on free ports and with the tests' S3
-// server in place of MinIO. To save time, it waits for a restore point instead of sleeping.
+// server in place of MinIO. To save time, restore points are more frequent, and it waits for one instead of sleeping.
 func TestTheCommandsOfTheQuickstart(t *testing.T) {
 	s3 := ServeS3(t, testBucket)
 	kafka, web := FreeAddress(t), FreeAddress(t)
@@ -30,6 +30,7 @@ func TestTheCommandsOfTheQuickstart(t *testing.T) {
 	run := runPage(t, commands, []string{
 		"FIRN_LISTENERS=PLAINTEXT://" + kafka, "FIRN_BROKERS=" + kafka,
 		"FIRN_HTTP_LISTENER=" + web, "FIRN_CLIENT_HTTP_URL=http://" + web, "AWS_EC2_METADATA_DISABLED=true",
+		"FIRN_BACKUP_INTERVAL_MS=1000",
 	}, "seq", "cmp")
 	t.Log(run.printed)
 

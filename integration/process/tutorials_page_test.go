@@ -50,7 +50,8 @@ func TestTutorialsPrintWhatTheyShow(t *testing.T) {
 		"test-with-compose": func(t *testing.T, page *tutorial) {
 			s3 := ServeS3(t, testBucket)
 			page.standIn = composeStandIn
-			page.env = append(s3.OwnerEnvironment(), "STORE=s3://history/firn?endpoint="+s3.Endpoint)
+			page.env = append(s3.OwnerEnvironment(), "STORE=s3://history/firn?endpoint="+s3.Endpoint,
+				"FIRN_BACKUP_INTERVAL_MS=1000") // uploads wait for the next restore point
 			page.replace(t, "http://127.0.0.1:9000", s3.Endpoint)
 			page.replace(t, "AWS_ACCESS_KEY_ID=firn", "AWS_ACCESS_KEY_ID="+s3AccessKey)
 			page.replace(t, "AWS_SECRET_ACCESS_KEY=firn-store-key", "AWS_SECRET_ACCESS_KEY="+s3SecretKey)

@@ -28,7 +28,8 @@ func runEngines(t *testing.T, home string, engines ...string) {
 	}} {
 		broker := must(launch.Firn{
 			Binary: process.Firn(t), Dir: t.TempDir(), CPU: launch.AnyCPU, Env: launch.S3Environment(),
-			Settings: append(settings, "firn.log.dirs.reserve.bytes=0", "firn.object.store="+launch.S3URL(store, scheme)),
+			Settings: append(settings, "firn.backup.interval.ms=0", "firn.log.dirs.reserve.bytes=0",
+				"firn.object.store="+launch.S3URL(store, scheme)),
 		}.Start(t.Context()))
 		broker.Address, _, _ = strings.Cut(broker.Address, ",") // the first listener
 		s := newSite(t, broker)

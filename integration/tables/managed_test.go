@@ -81,7 +81,7 @@ func killExporters(t *testing.T, kills int) {
 	for i, member := range must(launch.Members(t.Context(), 3)) {
 		specs[i] = launch.Firn{Binary: process.Firn(t), Dir: t.TempDir(), CPU: launch.AnyCPU, Member: member, Settings: []string{
 			"firn.log.dirs.reserve.bytes=0", "firn.object.store=file://" + bucket, "firn.tier.roll.ms=2000",
-			"default.replication.factor=3", "min.insync.replicas=2",
+			"default.replication.factor=3", "min.insync.replicas=2", "firn.backup.interval.ms=0",
 		}}
 		starting.Go(func() { start(i) })
 	}

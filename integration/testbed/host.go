@@ -54,7 +54,11 @@ func (h *Host) defaultSettings() []string {
 	has := func(name string) bool {
 		return slices.ContainsFunc(h.Settings, func(s string) bool { return strings.HasPrefix(s, name+"=") })
 	}
-	if has("firn.object.store") && !has("firn.attach") && !h.DefaultBackup {
+	switch {
+	case !has("firn.object.store") || h.DefaultBackup:
+	case has("firn.attach"):
+		settings = append(settings, "firn.backup.interval.ms=0")
+	default:
 		settings = append(settings, "firn.backup.interval.ms=5000")
 	}
 	if h.DefaultTimers {

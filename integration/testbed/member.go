@@ -67,7 +67,7 @@ func (c *Cluster) settingsOf(m *Member) []string {
 		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
 	}
-	if !c.DefaultBackup { // dismisses the notice backup_off; the scenarios of the backup enable it
+	if !c.DefaultBackup { // the scenarios of the backup enable it
 		settings = append(settings, "firn.backup.interval.ms=0")
 	}
 	if slices.Contains(c.Voters, m.NodeID) {

@@ -94,7 +94,7 @@ func (s *Scenario) Config() firn.Config {
 	settings := append([]string{
 		"listeners=PLAINTEXT://" + BrokerAddress, "firn.http.listener=" + HTTPAddress, "firn.data.dir=" + machine.DataDir,
 		"log.retention.check.interval.ms=1000", "remote.log.manager.task.interval.ms=1000",
-		"firn.log.dirs.reserve.bytes=65536", "firn.http.write=true",
+		"firn.log.dirs.reserve.bytes=65536", "firn.http.write=true", "firn.backup.interval.ms=0",
 	}, s.Settings...)
 	return Try(firn.LoadConfig(firn.Sources{Set: settings})).OrFail(s.T)
 }

@@ -73,6 +73,48 @@ func testUpgradeAndBackup(t *testing.T, r *rolling) {
 	r.awaitBackup() // the setting is restored too
 }
 
+func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing.T) {
+	for name, on := range map[string]bool{"on": true, "off": false} {
+		t.Run(name, func(t *testing.T) {
+			r := startRolling(t, *latestBinary, command.Level10)
+			if on {
+				r.alter("firn.backup.interval.ms", "1000")
+			}
+			defer r.watchHealth()()
+			for _, binary := range []string{r.fleet.today, r.older, r.fleet.today} {
+				for id := 1; id <= len(r.http); id++ {
+					r.replace(id, binary)
+					r.expectBackup(on)
+				}
+			}
+			r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
+			r.awaitLevel(newestLevel)
+			r.replace(r.controller(), r.fleet.today)
+			r.expectBackup(on)
+			if !on {
+				r.fleet.expectHealth(r.user, 1, "firn broker config -c firn.backup.interval.ms=5s")
+			}
+			r.end()
+		})
+	}
+}
+
+// expectBackup checks that all nodes are healthy, and that they report either recent restore points or no backup.
+func (r *rolling) expectBackup(on bool) {
+	r.t.Helper()
+	r.expectHealthy()
+	for _, address := range r.http {
+		r.await("the backup is as before", func(ctx context.Context) bool {
+			var status view.TierStatus
+			if httpapi.Get(ctx, address, view.PathTier, &status) != nil || status.Risk == nil {
+				return false
+			}
+			backup := status.Risk.Backup
+			return backup.Enabled == on && (!on || backup.Objects > 0 && backup.CompleteAgeMs < 10_000)
+		})
+	}
+}
+
 // awaitBackup waits until the backup has all records of tiered topics, and all committed offsets.
 func (r *rolling) awaitBackup() {
 	r.t.Helper()

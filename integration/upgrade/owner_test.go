@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -99,7 +100,7 @@ func startRolling(t *testing.T, older string, level int16) *rolling {
 	return r
 }
 
-// watchHealth polls every node until stop is called. None may ever doubt the bucket.
+// watchHealth polls every node until stop is called. None may ever doubt the bucket or the backup.
 func (r *rolling) watchHealth() (stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var watchers sync.WaitGroup
@@ -112,7 +113,9 @@ func (r *rolling) watchHealth() (stop func()) {
 				if httpapi.Get(ctx, address, view.PathHealth, &health) == nil { // it fails while the node restarts
 					responses++
 				}
-				if at := slices.IndexFunc(health.Findings, doubtsBucket); at >= 0 {
+				if at := slices.IndexFunc(health.Findings, func(f view.HealthFinding) bool {
+					return doubtsBucket(f) || strings.HasPrefix(f.Check, "backup_") && f.Severity != view.Notice
+				}); at >= 0 {
 					r.t.Errorf("node %d reports %+v", i+1, health.Findings[at])
 					return
 				}

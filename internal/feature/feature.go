@@ -94,4 +94,6 @@ const (
 	PausedExports = 11
 	// The metadata and its checkpoints store the predecessors, and checkpoints the topics whose deletion is final.
 	Inheritance = 11
+	// A new cluster enables the continuous backup, and checkpoints record its interval from the configuration files.
+	BackupByDefault = 11
 )

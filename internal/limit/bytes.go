@@ -78,6 +78,16 @@ func (b *Bytes) Spend(ctx context.Context, bytes int64) (waited time.Duration, e
 	}
 }
 
+// Charge counts bytes against the rate without waiting, so that the callers of Spend wait for them.
+func (b *Bytes) Charge(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.rate > 0 {
+		b.pay(time.Now())
+		b.debt += float64(bytes)
+	}
+}
+
 // Owed reports whether callers have spent bytes ahead of the rate, so that Spend would wait.
 func (b *Bytes) Owed() bool {
 	b.mu.Lock()

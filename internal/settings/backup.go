@@ -35,3 +35,22 @@ func (c Cluster) backupCandidates() (values []string) {
 	}
 	return values
 }
+
+// StaticBackupInterval returns the BackupIntervalMs that the nodes' configuration files result in, if any sets it. own
+// looks up the settings of a node that may not have published them, and may be nil.
+func (c Cluster) StaticBackupInterval(own BrokerLookup) (value string, explicit bool) {
+	var values []string
+	add := func(static BrokerLookup) {
+		if value, explicit := canonicalValue(BrokerLayers{Static: static}, BackupIntervalMs); explicit {
+			values = append(values, value)
+		}
+	}
+	add(own)
+	for _, n := range c.Nodes {
+		add(n.static)
+	}
+	if len(values) == 0 {
+		return "", false
+	}
+	return safest(values, backsUpSooner), true
+}

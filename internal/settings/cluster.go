@@ -11,6 +11,7 @@ import (
 type Cluster struct {
 	Nodes          []Node // sorted by id
 	DynamicDefault map[string]string
+	Defaults       map[string]string // see BrokerLayers.Defaults
 }
 
 // Node holds one node's values for the settings that should be the same across the cluster.
@@ -113,7 +114,7 @@ func (n Node) static(name string) (value string, explicit bool) {
 }
 
 func (c Cluster) layersOf(n Node) BrokerLayers {
-	return BrokerLayers{Dynamic: n.Dynamic, DynamicDefault: c.DynamicDefault, Static: n.static}
+	return BrokerLayers{Dynamic: n.Dynamic, DynamicDefault: c.DynamicDefault, Static: n.static, Defaults: c.Defaults}
 }
 
 // canonicalValue returns the value of a setting in a form that can be compared.

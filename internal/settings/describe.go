@@ -47,6 +47,8 @@ type BrokerLayers struct {
 	// Static looks up the startup configuration, and may be nil. If it returns a non-empty value with explicit set to
 	// false, that value is a default derived from other settings, and replaces the built-in default.
 	Static BrokerLookup
+	// Defaults holds the defaults that the cluster recorded when it was created. They replace the built-in ones.
+	Defaults map[string]string
 	// Hidden reports whether a setting must be redacted, because its startup value came from a config provider or contains
 	// credentials, for example in a URL. It may be nil.
 	Hidden func(name string) bool
@@ -77,6 +79,9 @@ func (l BrokerLayers) static(name string) (value string, ok bool) {
 func (l BrokerLayers) hides(name string) bool { return l.Hidden != nil && l.Hidden(name) }
 
 func (l BrokerLayers) builtIn(name string) (value string, ok bool) {
+	if value, ok := l.Defaults[name]; ok {
+		return value, true
+	}
 	if l.Static != nil {
 		if value, explicit := l.Static(name); !explicit && value != "" {
 			return value, true

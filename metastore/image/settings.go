@@ -17,6 +17,10 @@ import (
 // preserve these settings but never read them.
 func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
 
+// DefaultsName is the name of the broker config resource with the defaults that a cluster recorded when it was created
+// (settings.BrokerLayers.Defaults). No request can name it, and checkpoints preserve it.
+const DefaultsName = "+1"
+
 // CordonedDirectoriesKey is the setting, under StaticConfigName, that lists the ids of a broker's log directories that
 // get no new replicas.
 const CordonedDirectoriesKey = "cordoned.directories"
@@ -71,7 +75,7 @@ func (i *Image) SameSettings(other *Image) bool {
 
 // Settings returns the cluster-wide settings of all brokers and voters.
 func (i *Image) Settings() settings.Cluster {
-	cluster := settings.Cluster{DynamicDefault: i.BrokerConfig("")}
+	cluster := settings.Cluster{DynamicDefault: i.BrokerConfig(""), Defaults: i.BrokerConfig(DefaultsName)}
 	add := func(id kafka.BrokerID) {
 		node := settings.Node{ID: int32(id), Dynamic: i.BrokerConfig(strconv.Itoa(int(id)))}
 		if i.PublishesSettings(id) {

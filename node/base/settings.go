@@ -40,7 +40,7 @@ func (m *Metadata) ownLayers(img *image.Image) settings.BrokerLayers {
 	own := strconv.Itoa(int(m.Config.NodeID))
 	return settings.BrokerLayers{
 		Dynamic: img.BrokerConfig(own), DynamicDefault: img.BrokerConfig(""), Static: m.Config.Settings.Lookup,
-		Hidden: m.Config.Settings.Hides,
+		Defaults: img.BrokerConfig(image.DefaultsName), Hidden: m.Config.Settings.Hides,
 	}
 }
 

@@ -40,7 +40,7 @@ type RestoredBackup struct {
 	// the bucket.
 	PassedPoints int      `json:"passed_points"`
 	Damaged      []string `json:"damaged_objects"`
-	// Discontinued is true if the new cluster will have no backup, because neither the restored dynamic settings nor this
+	// Discontinued is true if the new cluster will have no backup, because neither the restored settings nor this
 	// node's static settings have firn.backup.interval.ms. It is false if topics are added to an existing node.
 	Discontinued bool `json:"discontinued"`
 }
@@ -68,7 +68,8 @@ func (r *restoration) reportBackup() *RestoredBackup {
 		DynamicDefault: r.plan.Checkpoint.BrokerConfigs, Static: r.files.Config.Settings.Lookup,
 	}
 	_, isSet := layers.Lookup(settings.BackupIntervalMs)
-	report.Discontinued = !isSet && !r.addsTopics()
+	inherited, _ := r.plan.Layers().Lookup(settings.BackupIntervalMs)
+	report.Discontinued = !isSet && inherited == "0" && !r.addsTopics()
 	if b.Point != nil {
 		report.PointAt, report.PointAgeMs = timeText(b.Point.At), ageMs(b.Point.At)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
@@ -49,6 +50,10 @@ func takeBrokerSettings(t *target) error {
 		if !strings.HasPrefix(name, "-") { // skip the nodes' static settings, which are published under negative ids
 			wanted[name] = configs
 		}
+	}
+	// The configuration files may be lost too, so their choice about the backup becomes the new cluster's default.
+	if value, set := t.from.Checkpoint.StaticConfigs[settings.BackupIntervalMs]; set && !t.replaces {
+		wanted[image.DefaultsName] = map[string]string{settings.BackupIntervalMs: value}
 	}
 	var commands []command.Command
 	for _, name := range namesOf(wanted, outdated.BrokerConfigNames()) {

@@ -82,6 +82,7 @@ func (b *broker) run(ctx context.Context) {
 		}
 		if b.interval.Load() == 0 {
 			b.endRound()
+			b.copier.release(0)
 			b.committed, b.settled, b.checked, last = roundID{}, nil, step{}, result{}
 			awaitWake(ctx, b.brokerWake)
 			continue
@@ -165,6 +166,7 @@ func (b *broker) check(s *step) result {
 		return !l.isAsSampled() || l.log.EndOffset() != l.sample.End && s.Last
 	})
 	if !changed {
+		b.copier.release(0)
 		b.options.Gate.advance(b.settled, now)
 	}
 	return result{Changed: changed, Resting: now.Before(b.restUntil) && !s.Last}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/firnlog/firn/broker/record"
@@ -22,16 +21,21 @@ import (
 )
 
 const (
-	// Bounds for the target size of a backup object. The target starts at maxObjectBytes, and shrinks toward
-	// minObjectBytes when uploads time out.
-	maxObjectBytes = 16 << 20
+	// Bounds for the target size of a backup object. The target starts as high as Options.MemoryBytes allows, and shrinks
+	// toward minObjectBytes when uploads time out.
+	maxObjectBytes = 8 << 20
 	minObjectBytes = 256 << 10
 	// partBytes limits the size of the batches in one Part. A single batch may exceed it.
 	partBytes = 1 << 20
 	// packBytes is the minimum size at which a Part is compressed.
 	packBytes = 1 << 10
-	// parallelObjects limits a broker's concurrent uploads of backup objects, and thus their memory use.
+	// packedPerRound limits the batches that a broker compresses in one round, unless bandwidth is short. Compression
+	// costs four times as much CPU as the rest of the backup, and the objects are soon deleted.
+	packedPerRound = 4 << 20
+	// parallelObjects limits a broker's concurrent uploads of backup objects. One more object is being assembled.
 	parallelObjects = 4
+	// spareBytes is the room in a full-sized buffer for the list of parts.
+	spareBytes = 256 << 10
 	// uploadTimeout limits the uploads of one step. The next round reuses the objects that were completed in time.
 	uploadTimeout = 30 * time.Second
 )
@@ -39,16 +43,28 @@ const (
 // copier uploads backup objects.
 type copier struct {
 	*Service
-	codec       *segment.Codec
-	buffers     sync.Pool // holds *[]byte buffers for drafts
-	objectBytes int
+	codec *segment.Codec
+	// buffers holds the unused buffers of drafts. Unlike a sync.Pool, it does not keep one for each processor.
+	buffers     chan []byte
+	objectBytes int           // the target size of an object
+	mostBytes   int           // the highest objectBytes that the memory limit allows
+	packed      int           // the bytes that mayPack was asked about in this round
 	took        time.Duration // the duration of the last upload step
+}
+
+func newCopier(s *Service) *copier {
+	most := int(min(max(s.options.MemoryBytes/(parallelObjects+1)-spareBytes, minObjectBytes), maxObjectBytes))
+	return &copier{
+		Service: s, codec: segment.NewCodec(s.options.Heavy), buffers: make(chan []byte, parallelObjects+1),
+		objectBytes: most, mostBytes: most,
+	}
 }
 
 // draft is a backup object that is being assembled in memory.
 type draft struct {
 	data  []byte
 	parts []draftPart
+	full  bool // the next batch does not fit
 }
 
 // draftPart is a Part of a draft, with the data needed to record the partition's progress after the upload.
@@ -77,7 +93,7 @@ func (c *copier) upload(ctx context.Context, prefix string, o Object, fill func(
 			*d, wanted = draft{}, yield(&full, nil)
 		}
 		fill(d, func() bool {
-			if len(d.data) >= c.objectBytes {
+			if d.full || len(d.data) >= c.objectBytes {
 				send()
 			}
 			return wanted
@@ -107,22 +123,45 @@ func (c *copier) upload(ctx context.Context, prefix string, o Object, fill func(
 		completed++
 	}
 	if completed > 0 && time.Since(begun) < uploadTimeout/4 {
-		c.objectBytes = min(2*c.objectBytes, maxObjectBytes)
+		c.objectBytes = min(2*c.objectBytes, c.mostBytes)
 	}
 	return nil
 }
 
 // grow ensures that d.data has capacity for size more bytes, and returns that space. It does not change len(d.data).
 func (c *copier) grow(d *draft, size int) []byte {
-	if buffer, pooled := c.buffers.Get().(*[]byte); pooled && d.data == nil {
-		d.data = (*buffer)[:0]
-	} else if pooled {
-		c.buffers.Put(buffer)
-	}
-	if len(d.data)+size > cap(d.data) {
-		d.data = slices.Grow(d.data, max(size, min(len(d.data), maxObjectBytes+partBytes-len(d.data))))
+	needed := len(d.data) + size
+	if needed > cap(d.data) && needed <= minObjectBytes {
+		d.data = slices.Grow(d.data, size)
+	} else if needed > cap(d.data) {
+		var buffer []byte
+		select {
+		case buffer = <-c.buffers:
+		default:
+		}
+		if cap(buffer) < needed {
+			buffer = make([]byte, 0, max(needed, c.mostBytes)+spareBytes)
+		}
+		d.data = append(buffer[:0], d.data...)
 	}
 	return d.data[len(d.data) : len(d.data)+size]
+}
+
+// recycle keeps a draft's buffer for the next one, if it has the usual size.
+func (c *copier) recycle(buffer []byte) {
+	if cap(buffer) == c.mostBytes+spareBytes {
+		select {
+		case c.buffers <- buffer:
+		default:
+		}
+	}
+}
+
+// release frees the unused buffers beyond the given number. No upload may be running.
+func (c *copier) release(keep int) {
+	for len(c.buffers) > keep {
+		<-c.buffers
+	}
 }
 
 // put compresses the draft's eligible parts in place, appends the list of parts, and uploads the object. It returns o
@@ -130,7 +169,7 @@ func (c *copier) grow(d *draft, size int) []byte {
 func (c *copier) put(ctx context.Context, prefix string, o Object, d *draft) (Object, error) {
 	var frame []byte
 	object, rest := d.data[:0], d.data
-	defer func() { c.buffers.Put(&object) }()
+	defer c.recycle(d.data)
 	for i := range d.parts {
 		part := &d.parts[i]
 		data := rest[:part.plain]
@@ -157,6 +196,9 @@ func (c *copier) put(ctx context.Context, prefix string, o Object, d *draft) (Ob
 	options := objectstore.PutOptions{HasCRC32C: true}
 	for step := range c.options.Heavy.Steps(object) {
 		options.CRC32C = crc32.Update(options.CRC32C, castagnoli, step)
+	}
+	if err := c.options.Throttle.Spend(ctx, o.Bytes); err != nil {
+		return o, fmt.Errorf("wait for remote.log.manager.copy.max.bytes.per.second: %w", err)
 	}
 	key := c.location.objectKey(prefix, o)
 	if err := c.options.Bucket.Put(ctx, key, bytes.NewReader(object), o.Bytes, options); err != nil {
@@ -222,6 +264,7 @@ func (c *copier) batches(ctx context.Context, r *brokerRound) (done result, err 
 	logs := slices.Clone(r.logs)
 	fill := func(d *draft, next func() bool) {
 		wanted, packs := true, map[kafka.TopicID]bool{}
+		c.packed = 0
 		r.keep(func(l *ledLog) error {
 			if !wanted || l.Kind == Transactions {
 				return nil
@@ -248,6 +291,7 @@ func (c *copier) batches(ctx context.Context, r *brokerRound) (done result, err 
 				p.End, p.EndEpoch, p.Bytes = part.To, part.endEpoch, p.Bytes+int64(part.plain)
 			}
 		})
+	c.release(len(done.Objects))
 	for _, l := range logs {
 		if p := copies[l]; p != nil {
 			done.Copies = append(done.Copies, *p)
@@ -329,14 +373,18 @@ func isBehind(segments []storage.SegmentInfo, remoteEnd, from, stable, nowMs int
 
 // read adds the next batches of a log to a draft, and returns the offset after them.
 func (c *copier) read(d *draft, l *ledLog, from int64, packs bool) (int64, error) {
+	room := c.objectBytes - len(d.data)
 	read, err := l.log.Read(storage.ReadRequest{
-		Offset: from, MaxBytes: min(partBytes, c.objectBytes), AtLeastOne: true, UpTo: l.sample.End, Background: true,
+		Offset: from, MaxBytes: min(partBytes, room), AtLeastOne: true, UpTo: l.sample.End, Background: true,
 		RecheckAll: true, // the part's checksum would otherwise vouch for a corrupt batch
 	})
 	if err != nil {
 		return from, err
 	}
 	defer read.Region.Release()
+	if d.full = read.Size > room && len(d.parts) > 0; d.full {
+		return from, nil
+	}
 	data, to := c.grow(d, read.Size), min(read.NextOffset, l.sample.End)
 	if read.Size == 0 { // compaction removed all batches up to the sampled high watermark
 		to = l.sample.End
@@ -355,7 +403,15 @@ func (c *copier) read(d *draft, l *ledLog, from int64, packs bool) (int64, error
 	d.data = d.data[:len(d.data)+len(data)]
 	d.parts = append(d.parts, draftPart{
 		Part: Part{Partition: l.Partition, From: from, To: to, plain: len(data)}, log: l, endEpoch: endEpoch,
-		packs: packs && len(data) > 0 && record.Batch(data).Codec() == record.None,
+		packs: packs && len(data) > 0 && record.Batch(data).Codec() == record.None && c.mayPack(len(data)),
 	})
 	return to, nil
+}
+
+// mayPack reports whether a part is worth compressing. That is so for the first parts of a round, and for all while
+// uploads are throttled or slow.
+func (c *copier) mayPack(size int) bool {
+	first := c.packed < packedPerRound
+	c.packed += size
+	return first || c.objectBytes < c.mostBytes || c.options.Throttle.Owed()
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
 	"flag"
 	"os"
@@ -77,11 +78,17 @@ func TestFormatOfAPointIsThatOfItsGoldenFile(t *testing.T) {
 	}
 }
 
+type unthrottled struct{}
+
+func (unthrottled) Spend(context.Context, int64) error { return nil }
+func (unthrottled) Owed() bool                         { return false }
+
 // The bytes of a zstd frame may change with its library, so only reading is compared.
 func TestFormatOfAnObjectIsReadFromItsGoldenFile(t *testing.T) {
 	folder := Location{Bucket: objectstore.NewMemory()}
 	c := &copier{codec: segment.NewCodec(nil), Service: &Service{
-		location: folder, metrics: newMetrics(nil), options: Options{Bucket: folder.Bucket, NewID: func() kafka.UUID { return kafka.UUID{7} }},
+		location: folder, metrics: newMetrics(nil),
+		options: Options{Throttle: unthrottled{}, Bucket: folder.Bucket, NewID: func() kafka.UUID { return kafka.UUID{7} }},
 	}}
 	want := []string{strings.Repeat("compressible ", 200), "short", ""}
 	d := &draft{data: []byte(strings.Join(want, ""))}

@@ -20,7 +20,6 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // Metadata is the cluster's metadata. metastore.Store implements it.
@@ -68,6 +67,14 @@ type Coordinators interface {
 	Committing(partition int32, epoch kafka.LeaderEpoch, highWatermark int64) ([]Producer, error)
 }
 
+// Throttle limits the rate of a broker's uploads. upload.Throttle implements it.
+type Throttle interface {
+	// Spend waits until the bytes may be uploaded.
+	Spend(ctx context.Context, bytes int64) error
+	// Owed reports whether the limit is delaying uploads.
+	Owed() bool
+}
+
 // Options are the dependencies of a Service. All are required, except for Registerer and Heavy.
 type Options struct {
 	Logger       *slog.Logger
@@ -80,6 +87,8 @@ type Options struct {
 	Coordinators Coordinators
 	Gate         *Gate
 	Heavy        *heavy.Budget
+	Throttle     Throttle
+	MemoryBytes  int64 // limits the backup objects that are being assembled and uploaded
 	Layers       func(*image.Image) settings.BrokerLayers
 	// Interval returns firn.backup.interval.ms, or 0 if the backup must not run, for example because the image shows that
 	// the nodes share no bucket.
@@ -180,15 +189,25 @@ func (s *Service) Apply(img *image.Image, delta image.Delta) {
 // dollarsPerPut is Amazon S3's list price for one PUT request.
 const dollarsPerPut = 0.005 / 1000
 
+// putsPerMonth returns the PUT requests of a cluster with constant but small writes.
+func putsPerMonth(brokers int, interval time.Duration) int64 {
+	return int64(30*24*time.Hour/interval) * int64(max(brokers, 1)+1)
+}
+
+// DollarsPerMonth returns the price of the backup's requests on Amazon S3, for constant but small writes.
+func DollarsPerMonth(brokers int, interval time.Duration) float64 {
+	return math.Round(float64(putsPerMonth(brokers, interval))*dollarsPerPut*100) / 100
+}
+
 func (s *Service) announce(img *image.Image, interval time.Duration) {
 	if interval == 0 {
 		s.options.Logger.Info("the continuous backup is disabled, and its objects are deleted")
 		return
 	}
-	puts := int64(30*24*time.Hour/interval) * int64(max(len(img.Brokers), 1)+1)
 	s.options.Logger.Info("the continuous backup is enabled; with constant writes, each broker and the controller "+
 		"send one PUT request in every interval, and records are uploaded twice", "interval", interval,
-		"puts_per_month", puts, "s3_dollars_per_month", math.Round(float64(puts)*dollarsPerPut*100)/100)
+		"puts_per_month", putsPerMonth(len(img.Brokers), interval),
+		"s3_dollars_per_month", DollarsPerMonth(len(img.Brokers), interval))
 }
 
 // Verify triggers a background check for backup objects that are missing from the bucket, if this node is the
@@ -210,8 +229,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		end()
 	})
-	copier := &copier{Service: s, codec: segment.NewCodec(s.options.Heavy), objectBytes: maxObjectBytes}
-	running.Go(func() { (&broker{Service: s, copier: copier}).run(rounds) })
+	running.Go(func() { (&broker{Service: s, copier: newCopier(s)}).run(rounds) })
 	running.Go(func() {
 		(&sweeper{Service: s, cleared: map[kafka.UUID]bool{}, unpurged: map[kafka.UUID]bool{}}).run(ctx)
 	})

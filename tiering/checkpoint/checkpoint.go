@@ -73,6 +73,7 @@ type Root struct {
 	FeatureLevel int16
 	// StaticConfigs holds the effective static values of the broker settings that control data deletion, keyed by broker
 	// setting name. It is nil if the checkpoint does not record them, for example below feature level 9.
+	// From feature.BackupByDefault, it also has settings.BackupIntervalMs if a node's configuration file sets it.
 	StaticConfigs map[string]string
 	// Addresses lists the listeners of the registered brokers. It is empty below feature level 10, and in a checkpoint
 	// written by a restore.

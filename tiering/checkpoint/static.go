@@ -9,8 +9,8 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// staticConfigs returns Root.StaticConfigs for the next checkpoint. It considers only brokers' settings, since only
-// brokers delete records. If no broker's settings are known, it returns the last checkpoint's values.
+// staticConfigs returns Root.StaticConfigs for the next checkpoint. For retention it considers only brokers'
+// settings, since only brokers delete records. If none are known, it returns the last checkpoint's values.
 func (w *Writer) staticConfigs(img *image.Image, level int16) map[string]string {
 	if level < feature.CheckpointedSettings {
 		return nil
@@ -25,10 +25,16 @@ func (w *Writer) staticConfigs(img *image.Image, level int16) map[string]string 
 			brokers = append(brokers, settings.BrokerLayers{Dynamic: stored}.Lookup)
 		}
 	}
-	if configs := keepingMost(brokers); configs != nil {
-		return configs
+	configs := keepingMost(brokers)
+	if configs == nil {
+		return w.newest().StaticConfigs
 	}
-	return w.newest().StaticConfigs
+	if level >= feature.BackupByDefault {
+		if value, explicit := img.Settings().StaticBackupInterval(w.options.Static); explicit {
+			configs[settings.BackupIntervalMs] = value
+		}
+	}
+	return configs
 }
 
 // keepingMost returns, for each setting that deletes data, the value among the given brokers that retains the most.

@@ -166,10 +166,13 @@ func withConfigs(groups, others []checkpoint.Group) []checkpoint.Group {
 
 // Layers returns the lost cluster's broker settings, to the extent that its checkpoint records them.
 func (p *Plan) Layers() settings.BrokerLayers {
-	return settings.BrokerLayers{DynamicDefault: p.Checkpoint.BrokerConfigs, Static: func(name string) (string, bool) {
-		value, found := p.Checkpoint.StaticConfigs[name]
-		return value, found
-	}}
+	return settings.BrokerLayers{
+		DynamicDefault: p.Checkpoint.BrokerConfigs, Defaults: p.Checkpoint.SingleBrokerConfigs[image.DefaultsName],
+		Static: func(name string) (string, bool) {
+			value, found := p.Checkpoint.StaticConfigs[name]
+			return value, found
+		},
+	}
 }
 
 func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image.TopicLink) {

@@ -127,6 +127,7 @@ type Uploader struct {
 	metrics  metrics
 	slots    queue // limits the number of concurrent uploads
 	budget   *limit.Bytes
+	urgent   *limit.Bytes // paces the uploads of Throttle, at the rate of budget
 	// rollAfter is the current Limits.RollAfter, in nanoseconds.
 	rollAfter atomic.Int64
 	failures  atomic.Int64 // number of failed uploads since the last successful upload or probe
@@ -135,7 +136,7 @@ type Uploader struct {
 // New returns an Uploader. The caller runs its tasks.
 func New(options Options) *Uploader {
 	metrics := newMetrics(options.Registerer, options.MaxTopicSeries)
-	u := &Uploader{options: options, metrics: metrics, budget: limit.NewBytes(0)}
+	u := &Uploader{options: options, metrics: metrics, budget: limit.NewBytes(0), urgent: limit.NewBytes(0)}
 	u.SetLimits(options.Limits)
 	return u
 }
@@ -237,8 +238,29 @@ func (u *Uploader) SetLimits(limits Limits) {
 		u.slots.setLimits(objectstore.MaxRequests, largeUploads*maxWeight)
 	}
 	u.budget.SetRate(float64(limits.BytesPerSecond))
+	u.urgent.SetRate(float64(limits.BytesPerSecond))
 	u.rollAfter.Store(int64(limits.RollAfter))
 }
 
 // ForgetTopic removes the metric series of a deleted topic.
 func (u *Uploader) ForgetTopic(topic string) { u.metrics.forget(topic) }
+
+// Throttle applies Limits.BytesPerSecond to uploads that must not wait behind segments, one of which can use up the
+// rate for minutes. They wait only for each other, and segments wait for them too.
+type Throttle struct{ uploader *Uploader }
+
+// Throttle returns the throttle for the continuous backup.
+func (u *Uploader) Throttle() Throttle { return Throttle{u} }
+
+// Spend waits until the bytes may be uploaded. It fails only if ctx ends.
+func (t Throttle) Spend(ctx context.Context, bytes int64) error {
+	waited, err := t.uploader.urgent.Spend(ctx, bytes)
+	t.uploader.metrics.throttled.Add(waited.Seconds())
+	if err == nil {
+		t.uploader.budget.Charge(bytes)
+	}
+	return err
+}
+
+// Owed reports whether any uploads are ahead of the rate.
+func (t Throttle) Owed() bool { return t.uploader.budget.Owed() }

@@ -74,6 +74,8 @@ const (
 	HeavyBusy     Metric = "background work on the client's core, %"
 	Paused        Metric = "paused, %"
 	Unthrottled   Metric = "unthrottled, MB/s"
+	CaughtUp      Metric = "caught up after the load, s"
+	MoreResident  Metric = "more resident, MB"
 	FloorP50      Metric = "floor: p50, ms"
 	FloorP99      Metric = "floor: p99, ms"
 	BurntAtBroker Metric = "floor: load on the broker's core, %"
