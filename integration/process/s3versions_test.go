@@ -3,6 +3,7 @@
 package process
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -104,4 +105,16 @@ func TestPurgeBringsBackNoObjectThatWasDeletedTwice(t *testing.T) {
 	if left := filesWith(t, "secret", s3.Dir, s3.Versions); deleted != 3*len(keys) || err != nil || len(left) > 0 {
 		t.Errorf("deleted %d versions, and left %d files: %v", deleted, len(left["plain"]), err)
 	}
+}
+
+func TestADefaultRetentionKeepsTheBackupOff(t *testing.T) {
+	s3 := ServeVersionedS3(t, testBucket)
+	err := s3.owner(t).SetObjectLockConfig(t.Context(), testBucket, new(minio.Compliance), new(uint(1)), new(minio.Days))
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := Serve(t, Options{Env: append(s3.OwnerEnvironment(), "FIRN_OBJECT_STORE="+s3.URL(testBucket, s3Folder))})
+	Eventually(t, "health names the lock", func(context.Context) bool {
+		return strings.Contains(strings.Join(strings.Fields(node.CLI("cluster", "health").Run(t).Stdout), " "), "(Object Lock)")
+	})
 }

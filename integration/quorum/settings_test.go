@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
@@ -109,6 +110,7 @@ func TestSettingsDoNotDependOnHandlingNode(t *testing.T) {
 
 		c.Sleep(3 * time.Minute)
 		root := testbed.Try(checkpoint.Read(c.Ctx(), c.Bucket, c.ClusterID())).OrFail(t).Root
+		delete(root.SingleBrokerConfigs, image.DefaultsName) // belongs to the cluster, not to a node
 		if len(root.SingleBrokerConfigs) > 0 {
 			t.Errorf("a restore would bring back the files of lost nodes: %v", root.SingleBrokerConfigs)
 		}
