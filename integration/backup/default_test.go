@@ -53,7 +53,8 @@ func TestBackupOfAnUpgradedClusterIsOffUntilItIsEnabledAndThenOutlastsARestore(t
 				c.RaiseLevel(feature.BackupByDefault)
 				c.Restart(1)
 				expectBackup(c, false)
-				expectNotice(c, "`firn broker config -c firn.backup.interval.ms=5s`", map[int]string{1: "$5 a month", 3: "$10 a month"}[nodes])
+				expectNotice(c, "`firn broker config -c firn.backup.interval.ms=5s`",
+					map[int]string{1: "$5 a month", 3: "$10 a month"}[nodes])
 				c.SetForAll(intervalSetting, "5000")
 				expectBackup(c, true)
 				loseAllDisks(c)

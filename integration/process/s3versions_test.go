@@ -115,6 +115,7 @@ func TestADefaultRetentionKeepsTheBackupOff(t *testing.T) {
 	}
 	node := Serve(t, Options{Env: append(s3.OwnerEnvironment(), "FIRN_OBJECT_STORE="+s3.URL(testBucket, s3Folder))})
 	Eventually(t, "health names the lock", func(context.Context) bool {
-		return strings.Contains(strings.Join(strings.Fields(node.CLI("cluster", "health").Run(t).Stdout), " "), "(Object Lock)")
+		words := strings.Fields(node.CLI("cluster", "health").Run(t).Stdout)
+		return strings.Contains(strings.Join(words, " "), "(Object Lock)")
 	})
 }

@@ -17,7 +17,7 @@ import (
 const foundedKey = "founded"
 
 // newClusterKey is set in the state database of the node that has created the cluster, until it has recorded the
-// cluster's defaults. foundedKey cannot serve for that, because it stays while the bucket has another cluster's records.
+// cluster's defaults. foundedKey cannot serve for that, because it stays while the bucket has other clusters.
 const newClusterKey = "new cluster"
 
 // checkFoundingAlone calls MayFound if this is a single node with new directories, before anything is written to them.
