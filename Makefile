@@ -18,7 +18,7 @@ NPM ?= npm
 # A duration, or a number of runs such as 100000x.
 FUZZTIME ?= 20s
 # The scenarios of one cluster in fake time.
-SCENARIOS := ./integration $(addprefix ./integration/,replication restore tiered quorum recovery repair undo groups \
+SCENARIOS := ./integration $(addprefix ./integration/,replication restore tiered quorum recovery repair undo indexing groups \
 	cleaner httpapi erasure security registry importing)
 # The packages whose tests need no other program, even with the tag integration.
 IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARIOS)

@@ -24,7 +24,7 @@ RACE_PARTS := ./node/... ./cluster/peers ./cluster/rebalance ./cluster/registrat
 LONG_PARTS := long-upgrades long-kills long-undo long-faults long-overload long-tables long-upserts long-packaging \
 	long-configs long-console long-breakages long-seeds long-race long-fuzz long-iceberg-go long-erasure long-replicas \
 	long-links long-timers long-disasters long-backup long-race-rest long-race-parts long-guards long-containers long-replay long-scale \
-	long-years long-eviction long-clouds
+	long-years long-index long-eviction long-clouds
 
 .PHONY: integration-long $(LONG_PARTS)
 integration-long: ## run all long-* targets, which are too slow for CI; each takes up to 40 minutes on 2 cores
@@ -54,6 +54,9 @@ long-replicas: build versitygw python java ## replay through three read replicas
 long-replay: build versitygw python java ## replay 64 cold partitions with the Java consumer and librdkafka, from a broker and a read replica; kill firn replay into Apache Kafka, and into a Kafka Streams job (REPLAY_MB=5000)
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 40m -v \
 	  $(call select,./integration/clients,^TestLongReplay) -args -replay-mb $(REPLAY_MB)
+
+long-index: ## find ten records in a made-up terabyte with firn.index
+	CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 -timeout 10m -v $(call select,./integration/scale,^TestLongIndex)
 
 long-scale: ## count the bytes and requests of replays over a grid of partitions, consumers, paces and batch sizes
 	CGO_ENABLED=0 $(GO) test -tags integration -count=1 -timeout 30m -v ./integration/scale -args -full-grid

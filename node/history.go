@@ -22,6 +22,7 @@ import (
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/cache"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/indexer"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/merge"
@@ -48,9 +49,10 @@ type history struct {
 	verifier    *verify.Verifier
 	unverified  bool              // a verification was requested, possibly before the verifier existed
 	rewriter    *rewrite.Rewriter // gives the log cleaner access to remote segments
-	postponed   *pack.Postponed   // remote segments that were uploaded unpacked, and are still to be packed
-	proof       *marker.Proof     // checks that all nodes use the same bucket
-	serving     atomic.Bool       // the node has opened its listeners, and is not the temporary node of a restore
+	indexer     *indexer.Indexer
+	postponed   *pack.Postponed // remote segments that were uploaded unpacked, and are still to be packed
+	proof       *marker.Proof   // checks that all nodes use the same bucket
+	serving     atomic.Bool     // the node has opened its listeners, and is not the temporary node of a restore
 }
 
 // openHistory opens the bucket and creates the components of the history stage. They are started later, once all stages
@@ -109,6 +111,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Shared: func() bool { return h.proof.Shared(b.Meta.Image()) }, Checkpointed: h.checkpoints.Await,
 		DeleteLate: h.tier.DeleteLate,
 	})
+	h.indexer = newIndexer(b, h, packer, deps)
 	return h, h.rewriter.Prepare()
 }
 

@@ -57,7 +57,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		tier: &adminhistory.Tier{
 			Image: b.Meta.Image, Manifests: h.tier.Manifests(), Manager: h.tier, Verifier: h.verifier, Nodes: nodes,
 			Leaders: leaders, Summaries: b.Meta.Summaries, StorageClass: class, Attachments: attached.Describe,
-			Risks: risks.Gather,
+			Risks: risks.Gather, Indexer: h.indexer,
 		},
 		pack: &adminhistory.Pack{Image: b.Meta.Image, Layers: b.Layers, Brokers: p.questions, Repacker: p.repacker},
 		drop: &adminhistory.Drop{

@@ -49,6 +49,7 @@ func (n *Node) run() {
 	parts.Run("postponed packing", func(ctx context.Context) error {
 		return p.repacker.RunPostponed(ctx, h.postponed, func() int64 { return b.Live().Tier.UploadBytesPerSecond })
 	})
+	parts.Run("indexing", h.indexer.Run)
 	parts.Run("erasures", p.eraser.Run)
 	parts.Run("lost markers", func(ctx context.Context) error {
 		return p.coordinators.ReplaceLostMarkers(ctx, h.rewriter.WasCommitted)
@@ -75,6 +76,7 @@ func (n *Node) follow() {
 		n.history.tier.Apply,            // uploads the partitions that this broker leads
 		n.partitions.coordinators.Apply, // loads the journals that this broker leads
 		n.history.checkpoints.Apply,     // records what has changed, for the next checkpoint
+		n.history.indexer.Apply,
 		n.applySettings,
 		n.partitions.backup.Apply,
 		n.partitions.linkGroups.Apply,

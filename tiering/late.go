@@ -19,7 +19,7 @@ const deleteLateTimeout = 10 * time.Second
 
 // DeleteLate deletes an object that this broker has stored too late, and will not commit. It implements
 // lease.Writer.DeleteLate. If that fails, it is retried in the background. If the broker stops first, a verification
-// later reports the object as unknown.
+// later reports the object as unknown. Given an index, it keeps it if the segment is still part of the log.
 func (m *Manager) DeleteLate(key string) {
 	if err := m.deleteUnlisted(context.Background(), key); err != nil {
 		m.options.Logger.Warn("failed to delete the object of an abandoned upload, retrying", "key", key, "err", err)
@@ -57,6 +57,9 @@ func (m *Manager) retryLate(ctx context.Context) {
 func (m *Manager) deleteUnlisted(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteLateTimeout)
 	defer cancel()
+	if of, err := segment.ParseIndexKey(name); err == nil {
+		return m.deleteUnwantedIndex(ctx, of)
+	}
 	key, err := segment.ParseKey(name)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/fetch"
 	"github.com/firnlog/firn/tiering/gc"
+	"github.com/firnlog/firn/tiering/index"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/repair"
 	"github.com/firnlog/firn/tiering/segment"
@@ -31,14 +32,16 @@ type Manager struct {
 	reader    *fetch.Reader
 	tracker   *repair.Tracker
 	collector *gc.Collector
+	finder    *index.Finder
 	changed   chan struct{} // capacity 1; signals that wanted has changed
 	// parkedChanged (capacity 1) wakes finishDeleted to check the logs of deleted topics. lastRandom jitters the retries
 	// of their final uploads.
 	parkedChanged chan struct{}
 	lastRandom    *rand.Rand
 	// Capacity 1; triggers a cache sweep, because an attached source cluster may have erased records that are cached here.
-	sweepNow  chan struct{}
-	lateAdded chan struct{} // capacity 1; wakes retryLate
+	sweepNow      chan struct{}
+	lateAdded     chan struct{}     // capacity 1; wakes retryLate
+	unusableIndex func(segment.Key) // see OnUnusableIndex
 
 	mu sync.RWMutex // guards the fields below
 	// registered is true if the last applied image contains the registration of this process.
@@ -100,6 +103,8 @@ func New(options Options) *Manager {
 		MemoryBytes: cfg.FetchMemoryBytes, KeptBytes: cfg.FetchKeptBytes, ReadAheadBytes: cfg.ReadAheadBytes,
 		LookupsCountMarkers: options.LookupsCountMarkers,
 	})
+	m.unusableIndex = func(segment.Key) {}
+	m.finder = index.NewFinder(options.Reads, func(key segment.Key) { m.unusableIndex(key) })
 	m.collector = gc.New(gc.Options{
 		Logger: options.Logger, Registerer: options.Registerer, BrokerID: options.BrokerID, ClusterID: options.ClusterID,
 		Bucket: options.Bucket, Metadata: options.Metadata, Source: options.Garbage, ObjectDeleted: events.ObjectDeleted,
@@ -316,6 +321,7 @@ func (m *Manager) Apply(img *image.Image, delta image.Delta) {
 	changed := len(m.touched) > 0
 	m.mu.Unlock()
 	m.tracker.Apply(delta)
+	m.collector.Apply(img, delta)
 	m.manifests.Apply(img, delta)
 	for _, topic := range delta.TopicsDeleted {
 		m.uploader.ForgetTopic(topic.Name)

@@ -10,7 +10,7 @@ import (
 
 // gatherBill returns the cluster's monthly bill, or nil if no prices are configured. risk may be nil.
 func (a *API) gatherBill(ctx context.Context, img *image.Image, logs *survey.Logs, risk *view.Risk,
-	nodes []survey.Node,
+	nodes []survey.Node, indexes coverages,
 ) *view.Bill {
 	if a.Prices == nil {
 		return nil
@@ -24,6 +24,7 @@ func (a *API) gatherBill(ctx context.Context, img *image.Image, logs *survey.Log
 	}
 	var uploads float64
 	for topic := range img.Topics() {
+		stored += indexes.bytesOf(topic)
 		for i := range topic.Partitions {
 			uploads += float64(logs.Of(topic.ID, int32(i)).Uploads) * hoursOfAMonth
 		}

@@ -60,7 +60,7 @@ func (a *API) topic(r *http.Request, c *call.Caller) (shown view.TopicHistory, e
 	}
 	awaitRisk := a.Tier.gatherRisk(ctx, topic.ID)
 	logs := look.Logs(ctx, survey.Times, topic.ID)
-	summary := a.rowOf(topic, logs, awaitRisk())
+	summary := a.rowOf(topic, logs, awaitRisk(), a.Tier.askCoverage(ctx))
 	if _, err := a.complete(ctx, []*row{summary}, logs); err != nil {
 		return shown, err
 	}

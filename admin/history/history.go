@@ -75,13 +75,14 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 	logs, risk := look.AllLogs(r.Context(), survey.Uploads), awaitRisk()
 	shown.Risk = risk.View(c.SeesTopic)
 	var rows []*row
+	indexes := a.Tier.askCoverage(r.Context())
 	for topic := range look.Image.Topics() {
 		switch {
 		case topic.Internal || topic.Attached() || !fits(topic.Name) || !c.SeesTopic(topic.Name):
 		case !isTiered(topic):
 			shown.Untiered++
 		default:
-			rows = append(rows, a.rowOf(topic, logs, risk))
+			rows = append(rows, a.rowOf(topic, logs, risk, indexes))
 			add(&shown.Total, rows[len(rows)-1].Use)
 		}
 	}
@@ -113,14 +114,14 @@ func (a *API) list(r *http.Request, c *call.Caller) (shown view.History, err err
 		shown.Requests.Reads += node.StoreReads * hoursOfAMonth
 	}
 	shown.Requests.Cost = a.cost(0, shown.Requests.Writes, shown.Requests.Reads)
-	shown.Total.Cost = a.cost(shown.Total.RemoteBytes, shown.Total.Uploads, 0)
-	shown.Bill = a.gatherBill(r.Context(), look.Image, logs, shown.Risk, nodes)
+	shown.Total.Cost = a.cost(shown.Total.RemoteBytes+shown.Total.IndexBytes, shown.Total.Uploads, 0)
+	shown.Bill = a.gatherBill(r.Context(), look.Image, logs, shown.Risk, nodes, indexes)
 	shown.Prices, shown.Silent, shown.Actions = (*view.Prices)(a.Prices), look.Silent(), actions(c)
 	return shown, nil
 }
 
-func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk) *row {
-	var use view.HistoryUse
+func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk, indexes coverages) *row {
+	use := view.HistoryUse{IndexBytes: indexes.bytesOf(topic)}
 	for i, p := range topic.Partitions {
 		log := logs.Of(topic.ID, int32(i))
 		one := view.HistoryUse{
@@ -132,7 +133,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk) *r
 		}
 		add(&use, one)
 	}
-	use.Cost = a.cost(use.RemoteBytes, use.Uploads, 0)
+	use.Cost = a.cost(use.RemoteBytes+use.IndexBytes, use.Uploads, 0)
 	return &row{
 		HistoryRow: view.HistoryRow{
 			Name: topic.Name, Use: use, Oldest: -1, LocalFrom: -1, RemoteUntil: -1, Newest: -1,
@@ -144,6 +145,7 @@ func (a *API) rowOf(topic *image.Topic, logs *survey.Logs, risk *survey.Risk) *r
 
 func add(sum *view.HistoryUse, use view.HistoryUse) {
 	sum.RemoteBytes += use.RemoteBytes
+	sum.IndexBytes += use.IndexBytes
 	sum.PlainBytes += use.PlainBytes
 	sum.LocalBytes += use.LocalBytes
 	sum.UploadLagBytes += use.UploadLagBytes

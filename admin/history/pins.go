@@ -9,6 +9,7 @@ import (
 	"github.com/firnlog/firn/admin/survey"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -79,7 +80,7 @@ func (p *Pins) describe(topic *image.Topic, pin command.Pin, lease time.Duration
 	cluster := p.Image().ClusterID
 	shown := view.Pin{
 		ID: pin.ID.Hex(), LeaseMs: lease.Milliseconds(), ClusterID: cluster.Hex(), Topic: topic.Name,
-		TopicID: topic.ID.String(), Store: p.Store,
+		TopicID: topic.ID.String(), Store: p.Store, Index: settings.IndexTerms(topic.Configs),
 	}
 	if source, found := p.Image().Attachment(topic.Source); found {
 		shown.ClusterID, shown.Store, shown.Attached = source.Current.Hex(), source.URL, true

@@ -15,6 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering"
+	"github.com/firnlog/firn/tiering/indexer"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/verify"
 )
@@ -25,6 +26,7 @@ type Tier struct {
 	Manifests    *manifest.Manifests
 	Manager      *tiering.Manager
 	Verifier     *verify.Verifier
+	Indexer      *indexer.Indexer
 	Nodes        *survey.Nodes
 	Leaders      *survey.Leaders
 	Summaries    func(kafka.TopicIDPartition, []command.Summary) (*image.TierState, []command.Summary, error)
@@ -77,6 +79,9 @@ func (t *Tier) Routes() []call.Route {
 func (t *Tier) Serve() {
 	t.Nodes.Metadata.Serve(rpc.Garbage, t.ownGarbage)
 	verifyRPC.Serve(t.Nodes, t.handleVerifyRPC)
+	coverageRPC.Serve(t.Leaders.Brokers, func(context.Context, bool) ([]indexer.Coverage, error) {
+		return t.Indexer.Coverage(), nil
+	})
 }
 
 // showLog copies the offsets and sizes of log into p.
@@ -93,6 +98,7 @@ func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) 
 	}
 	risk := t.gatherRisk(r.Context(), kafka.TopicID{})
 	var ids []kafka.TopicIDPartition
+	indexes := t.askCoverage(r.Context())
 	for topic := range t.Image().Topics() {
 		if !c.SeesTopic(topic.Name) {
 			continue
@@ -100,6 +106,7 @@ func (t *Tier) status(r *http.Request, c *call.Caller) (view.TierStatus, error) 
 		for i := range topic.Partitions {
 			if topic.Partitions[i].Tier != nil {
 				status.Partitions = append(status.Partitions, t.tierPartition(topic, int32(i)))
+				status.Partitions[len(ids)].Index = indexes.of(topic, int32(i))
 				ids = append(ids, kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)})
 			}
 		}

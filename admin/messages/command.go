@@ -31,6 +31,10 @@ func (q *query) command(topic string) string {
 	add(!q.filter.Window.IsZero(), q.filter.Window.String())
 	add(q.start == startLive, "--follow")
 	add(len(q.partitions) > 0, "--partitions="+strings.ReplaceAll(strings.Trim(fmt.Sprint(q.partitions), "[]"), " ", ","))
+	add(q.filter.ExactKey != nil, "--key="+call.ShellWord(string(q.filter.ExactKey)))
+	for _, header := range q.filter.ExactHeaders {
+		words = append(words, "--header="+call.ShellWord(header.Key+"="+string(header.Value)))
+	}
 	pattern("--filter-key", q.filter.Key)
 	pattern("--filter-value", q.filter.Value)
 	for _, header := range q.filter.Headers {

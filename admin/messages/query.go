@@ -209,8 +209,11 @@ func (p *parameters) filter() (filter records.Filter) {
 		return compiled
 	}
 	filter.Key, filter.Value = parse("key", p.text("key")), parse("value", p.text("value"))
-	headers := p.all("header")
-	if len(headers) > maxHeaderFilters {
+	if key := p.text("exact_key"); key != "" {
+		filter.ExactKey = []byte(key)
+	}
+	headers, exact := p.all("header"), p.all("exact_header")
+	if len(headers)+len(exact) > maxHeaderFilters {
 		p.fail("header", "a search can have at most %d header filters", maxHeaderFilters)
 		return filter
 	}
@@ -220,6 +223,13 @@ func (p *parameters) filter() (filter records.Filter) {
 			p.fail("header", "%q has no header name: use NAME or NAME=TEXT", text)
 		}
 		filter.Headers = append(filter.Headers, records.HeaderFilter{Key: key, Value: parse("header", value)})
+	}
+	for _, text := range exact {
+		header, err := records.ParseExactHeader(text)
+		if err != nil {
+			p.fail("exact_header", "%w", err)
+		}
+		filter.ExactHeaders = append(filter.ExactHeaders, header)
 	}
 	return filter
 }
@@ -243,5 +253,5 @@ func compile(text string, regex, ignoreCase bool) (*regexp.Regexp, error) {
 
 func (q *query) filters() bool {
 	return q.filter.Key != nil || q.filter.Value != nil || len(q.filter.Headers) > 0 || !q.filter.Window.IsZero() ||
-		q.where != ""
+		q.filter.ExactKey != nil || len(q.filter.ExactHeaders) > 0 || q.where != ""
 }

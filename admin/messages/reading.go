@@ -84,6 +84,7 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	}
 	match := read.withWhere(read.matcher(r.Context()))
 	read.search = &search.Search{Log: log, Match: match, Markers: q.markers, Heavy: s.Heavy}
+	read.search.Lookup = q.filter.Lookup(read.viewer.registry != nil && read.viewer.schemas)
 	read.search.Pause = func(ctx context.Context, paid int) error {
 		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {
 			return err
@@ -143,7 +144,8 @@ func (r *reading) matcher(ctx context.Context) func(*kgo.Record) bool {
 		if !r.filter.Window.Contains(record.Timestamp.UnixMilli()) { // check the time first, because decoding is expensive
 			return false
 		}
-		seen.Key = readable(record.Key, schema.Header(record, schema.KeyHeader), r.filter.Key != nil)
+		seen.Key = readable(record.Key, schema.Header(record, schema.KeyHeader),
+			r.filter.Key != nil || r.filter.ExactKey != nil)
 		seen.Value = readable(record.Value, schema.Header(record, schema.ValueHeader), r.filter.Value != nil)
 		seen.Headers, seen.Timestamp = record.Headers, record.Timestamp
 		return r.filter.Matches(&seen)

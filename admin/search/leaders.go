@@ -11,7 +11,6 @@ import (
 
 	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -116,19 +115,20 @@ func errorOf(code int16) error {
 
 // Offsets implements Log.
 func (l *Leaders) Offsets(ctx context.Context, partitions []int32, timestamp int64) []Listed {
-	return l.offsets(ctx, partitions, timestamp, nil)
+	return l.offsets(ctx, partitions, timestamp, func(*kmsg.ListOffsetsRequestTopicPartition) {})
 }
 
-func (l *Leaders) offsets(ctx context.Context, partitions []int32, timestamp int64, query *skip.Query) []Listed {
+// offsets is like Offsets, but lets tag add tagged fields to each partition of the request.
+func (l *Leaders) offsets(ctx context.Context, partitions []int32, timestamp int64,
+	tag func(*kmsg.ListOffsetsRequestTopicPartition),
+) []Listed {
 	listed := make([]Listed, len(partitions))
 	l.atLeaders(partitions, func(leader kafka.BrokerID, asked places) error {
 		topic := kmsg.ListOffsetsRequestTopic{Topic: l.Topic.Name}
 		for number := range asked {
 			partition := kmsg.NewListOffsetsRequestTopicPartition()
 			partition.Partition, partition.Timestamp = number, timestamp
-			if query != nil {
-				brokerinfo.AskSkips(&partition, *query)
-			}
+			tag(&partition)
 			topic.Partitions = append(topic.Partitions, partition)
 		}
 		request := kmsg.NewPtrListOffsetsRequest()
@@ -142,6 +142,7 @@ func (l *Leaders) offsets(ctx context.Context, partitions []int32, timestamp int
 			for _, answer := range topic.Partitions {
 				if i, ok := asked.take(answer.Partition); ok {
 					listed[i] = Listed{Offset: answer.Offset, Err: errorOf(answer.ErrorCode), skips: brokerinfo.SkipsIn(&answer)}
+					listed[i].answer = brokerinfo.AnswerIn(&answer)
 				}
 			}
 		}

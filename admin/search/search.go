@@ -36,7 +36,8 @@ const (
 type Listed struct {
 	Offset int64
 	Err    error
-	skips  skip.List // offset ranges outside the time window; set only if the lookup had a skip.Query
+	skips  skip.List   // offset ranges outside the time window; set only if the lookup had a skip.Query
+	answer skip.Answer // set only if the request had a skip.Lookup
 }
 
 // Chunk holds the fetched batches of one partition. The last batch may be truncated.
@@ -75,7 +76,10 @@ type Search struct {
 	// throttle the search. If it returns an error, the search ends.
 	Pause func(ctx context.Context, bytes int) error
 
-	skips    map[int32]skip.List // offset ranges outside the time window, by partition; set by Narrow
+	// Lookup has the exact key and headers that Match requires, if any, for Narrow.
+	Lookup skip.Lookup
+
+	skips    map[int32]skip.List // offset ranges without a match, by partition; set by Narrow
 	progress Progress
 	unpaid   int
 	notes    []string

@@ -2,32 +2,50 @@ package search
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// Narrow looks up the offset ranges that contain no records in the time window, and makes the search skip them. It also
-// trims them from the ends of spans, in place. Match must still check each record's timestamp.
+// Narrow looks up the offset ranges that contain no records in the time window, or that the topic's index rules out for
+// s.Lookup, and makes the search skip them. It also trims them from the ends of spans, in place. Match must still check
+// each record.
 func (s *Search) Narrow(ctx context.Context, log *Leaders, window records.Window, spans []Span) error {
-	if window.IsZero() || s.Markers { // a skipped range could contain transaction markers within the time window
+	if window.IsZero() && len(s.Lookup.Terms) == 0 || s.Markers { // a skipped range could contain markers that match
 		return nil
 	}
 	lookUp := func(ctx context.Context, span Span) (records.Skips, error) {
-		return window.Skips(ctx, timeIndex{log, s.Heavy, span.Partition})
+		index := timeIndex{log, s.Heavy, span.Partition}
+		skips, err := window.Skips(ctx, index)
+		if err != nil {
+			return skips, fmt.Errorf("look up the time window in partition %d: %w", span.Partition, err)
+		}
+		if err = skips.Narrow(ctx, index, s.Lookup, span.Start, span.End); err != nil {
+			err = fmt.Errorf("look up the index of partition %d: %w", span.Partition, err)
+		}
+		return skips, err
 	}
+	var scope records.Scope
 	s.skips = make(map[int32]skip.List, len(spans))
 	for skips, err := range limit.Ordered(ctx, limit.Window[Span]{Items: leadersAtOnce}, limit.Each(spans), lookUp) {
 		partition := spans[len(s.skips)].Partition
 		if err != nil {
-			return fmt.Errorf("look up the time window in partition %d: %w", partition, err)
+			return err
 		}
+		scope.Add(skips.Scope)
 		if s.skips[partition] = skips.List; skips.Note != "" {
 			s.note("Partition %d: %s.", partition, skips.Note)
 		}
+	}
+	if note := scope.Note(); note != "" {
+		s.note("The search is %s.", note)
 	}
 	for i := range spans {
 		s.trim(&spans[i])
@@ -42,7 +60,7 @@ func (s *Search) trim(span *Span) int64 {
 	return before - (span.End - span.Start)
 }
 
-// timeIndex implements records.TimeIndex for one partition, with requests to its leader.
+// timeIndex implements records.Index for one partition, with requests to its leader.
 type timeIndex struct {
 	log       *Leaders
 	heavy     *heavy.Budget
@@ -51,8 +69,23 @@ type timeIndex struct {
 
 // ListOffset implements records.TimeIndex.
 func (x timeIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error) {
-	listed := x.log.offsets(ctx, []int32{x.partition}, timestamp, query)[0]
+	listed := x.log.offsets(ctx, []int32{x.partition}, timestamp, func(p *kmsg.ListOffsetsRequestTopicPartition) {
+		if query != nil {
+			brokerinfo.AskSkips(p, *query)
+		}
+	})[0]
 	return listed.Offset, listed.skips, listed.Err
+}
+
+// Lookup implements records.Index. Without a leader it rules out nothing, and the scan waits for the election.
+func (x timeIndex) Lookup(ctx context.Context, lookup skip.Lookup) (skip.Answer, error) {
+	listed := x.log.offsets(ctx, []int32{x.partition}, Earliest, func(p *kmsg.ListOffsetsRequestTopicPartition) {
+		brokerinfo.AskLookup(p, lookup)
+	})[0]
+	if errors.Is(listed.Err, ErrNoLeader) {
+		return skip.Answer{}, nil
+	}
+	return listed.answer, listed.Err
 }
 
 // Timestamps implements records.TimeIndex.

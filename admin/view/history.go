@@ -61,6 +61,8 @@ type HistoryUse struct {
 	Objects        int64   `json:"objects"`          // number of remote segments
 	Uploads        float64 `json:"uploads"`          // uploads per month, at the rate of the last hour
 	Cost           float64 `json:"cost"`             // monthly cost of storage and uploads; -1 without prices
+	// The size of the indexes that the leaders report for `firn.index`. It is not part of `remote_bytes`.
+	IndexBytes int64 `json:"index_bytes,omitempty"`
 }
 
 // HistoryRow summarizes a tiered topic: its storage use, and the time ranges of its local and remote records.

@@ -49,6 +49,8 @@ type Pin struct {
 	// True if the topic is attached from another cluster. `store` and `cluster_id` then refer to that source, which does
 	// not honor the pin and may delete the objects.
 	Attached bool `json:"attached,omitempty"`
+	// The entries of the topic's `firn.index`.
+	Index []string `json:"index,omitempty"`
 }
 
 // PinPartition contains the pinned range of a partition and the current offsets of its log.

@@ -41,6 +41,22 @@ type TierPartition struct {
 	State string `json:"state,omitempty"`
 
 	Attached bool `json:"attached,omitempty"` // whether the partition is served from another cluster's bucket
+	// Set if the topic has `firn.index` and is not attached.
+	Index *TierIndex `json:"index,omitempty"`
+}
+
+// TierIndex says how much of a partition is indexed. It leaves out the remote segments that get no index: those under
+// 2 MiB, hidden ones, and those with lost offsets.
+type TierIndex struct {
+	Terms []string `json:"terms"` // the entries of `firn.index`
+	// False if the leader has not responded, has not examined the partition yet, or may not upload. The numbers are
+	// then 0.
+	Reported     bool   `json:"reported"`
+	IndexedBytes int64  `json:"indexed_bytes"`   // size of the remote segments that have an index with all terms
+	PendingBytes int64  `json:"pending_bytes"`   // size of those that wait for one
+	Objects      int64  `json:"objects"`         // number of indexes
+	Bytes        int64  `json:"bytes"`           // their total size
+	Error        string `json:"error,omitempty"` // why indexing is failing
 }
 
 // TierObjects lists the remote segments of a topic, by partition and base offset.

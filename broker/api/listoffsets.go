@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
@@ -45,6 +47,7 @@ func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply 
 				// Replace the tagged field with a copy: it aliases the request's buffer, which is reused before the lookup runs.
 				brokerinfo.AskSkips(asked, query)
 			}
+			brokerinfo.DetachLookup(asked)
 			p, err := h.partition(request.Topics[i].Topic, asked.Partition)
 			if err == nil && reachesToTheEnd(asked.Timestamp) && p.Behind() {
 				written.add(p, p.AwaitTarget())
@@ -108,12 +111,12 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 				if lookUp.partition, err = h.partition(asked.Topic, one.Partition); err == nil {
 					err = written.unseen(lookUp.partition)
 				}
-				switch _, asksSkips := brokerinfo.SkipsAsked(one); {
+				switch {
 				case err != nil:
 					lookUp.fail(request, err)
 				case behind[lookUp.partition.TopicPartition()]:
 					lookUp.fail(request, kafka.OffsetNotAvailable)
-				case replica.SearchesRecords(one.Timestamp) || asksSkips:
+				case replica.SearchesRecords(one.Timestamp) || asksSkips(one) || asksLookup(*one):
 					searches = append(searches, lookUp)
 				default:
 					h.listOne(ctx, request, lookUp)
@@ -126,6 +129,16 @@ func (h *Handlers) listAll(ctx context.Context, request *kmsg.ListOffsetsRequest
 		h.searchAll(ctx, request, searches)
 	}
 	return resp
+}
+
+func asksSkips(partition *kmsg.ListOffsetsRequestTopicPartition) bool {
+	_, asked := brokerinfo.SkipsAsked(partition)
+	return asked
+}
+
+func asksLookup(partition kmsg.ListOffsetsRequestTopicPartition) bool {
+	_, asked := brokerinfo.LookupAsked(&partition)
+	return asked
 }
 
 // offsetLookUp is one partition entry of a ListOffsets request, with a pointer to its entry in the response.
@@ -206,6 +219,14 @@ func (h *Handlers) listOne(ctx context.Context, request *kmsg.ListOffsetsRequest
 		}
 		brokerinfo.AddSkips(result, skips)
 	}
+	if lookup, wanted := brokerinfo.LookupAsked(asked); wanted {
+		answer, err := p.Lookup(ctx, lookup)
+		if err != nil { // the client scans the rest, which may well be on the local disk
+			h.options.Logger.Debug("failed to look up the index",
+				"topic", p.TopicPartition().Topic, "partition", asked.Partition, "err", err)
+		}
+		brokerinfo.AddAnswer(result, answer)
+	}
 	if !brokerinfo.Asked(&request.UnknownTags) {
 		return
 	}
@@ -258,13 +279,20 @@ func (h *Handlers) partition(topic string, partition int32) (*replica.Partition,
 }
 
 // topicsToList returns the topics that the caller may describe, and error responses for the others. ClusterAction
-// allows all topics, because brokers query each other for consumer lag.
+// allows all topics, because brokers query each other for consumer lag. An index lookup requires Read instead, because
+// it reveals whether a key exists.
 func topicsToList(c caller, topics []kmsg.ListOffsetsRequestTopic) (
 	allowed []kmsg.ListOffsetsRequestTopic, denied []kmsg.ListOffsetsResponseTopic,
 ) {
 	allowed = topics[:0]
 	for _, asked := range topics {
-		if c.needTopicOr(access.ClusterAction, access.Describe, asked.Topic) == nil {
+		var err error
+		if slices.ContainsFunc(asked.Partitions, asksLookup) {
+			err = c.need(access.Read, acl.Topic(asked.Topic))
+		} else {
+			err = c.needTopicOr(access.ClusterAction, access.Describe, asked.Topic)
+		}
+		if err == nil {
 			allowed = append(allowed, asked)
 			continue
 		}

@@ -33,8 +33,25 @@ type RemoteLog interface {
 		storage.TimestampOffset, bool, error)
 	// Skips returns the offset ranges at or above from that a reader of the query's time window can skip.
 	Skips(ctx context.Context, tp kafka.TopicIDPartition, from int64, query skip.Query) (skip.List, error)
+	// Lookup asks the indexes of the remote segments. The answer is valid even with an error.
+	Lookup(ctx context.Context, tp kafka.TopicIDPartition, lookup skip.Lookup) (skip.Answer, error)
 	// AdvanceStart commits a new log start offset for a tiered partition to the metadata.
 	AdvanceStart(ctx context.Context, tp kafka.TopicIDPartition, offset int64) error
+}
+
+// Lookup returns the offset ranges that the partition's index rules out. The answer is valid even with an error. It may
+// block on the object store.
+func (p *Partition) Lookup(ctx context.Context, lookup skip.Lookup) (skip.Answer, error) {
+	end := p.uploadedEnd()
+	if end == 0 {
+		return skip.Answer{}, nil
+	}
+	if p.Config().CleanupCompact && !p.Attached() {
+		// Fetches prefer the local copy, which may still have a value or tombstone that compaction has removed remotely.
+		end = min(end, p.log.LocalLogStartOffset())
+	}
+	lookup.To = min(lookup.To, end)
+	return p.manager.options.Remote.Lookup(ctx, p.id, lookup)
 }
 
 // Skips returns the offset ranges at or above from that a reader of the query's time window can skip. It may block on

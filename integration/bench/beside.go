@@ -70,6 +70,10 @@ func besideRows() []entry {
 			1.2, true, uploadScene(true),
 		},
 		{
+			"hot-beside-indexing", "the broker downloads and indexes the keys of 16 MiB segments from an S3 server",
+			1.1, true, (*bench).indexingScene,
+		},
+		{
 			"hot-beside-backfill", "the broker exports JSON records from a file:// bucket to a new Iceberg table",
 			1.3, true, backfillScene(false),
 		},

@@ -26,6 +26,7 @@ func table() []entry {
 		coordinatorRows(),
 
 		bareRows(), tlsRows(), resourceRows(), startRows(), localLogRows(), compactionRows(), tierRows(), packedRows(),
+		indexRows(),
 		deepRows(), flightsRows(), wideRows(), attachRows(), besideRows(), linkRows(),
 		replicatedRows(), backupRows(), failoverRows(), brokerRows(), scaleRows(), exportRows(), tableRows(),
 	} {

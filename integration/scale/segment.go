@@ -26,12 +26,16 @@ type Shape struct {
 	// MarkerTimestamp, if set, makes the second batch a control batch with this timestamp. It keeps its size.
 	MarkerTimestamp int64
 	TimeBounds      bool
+	// Key, if set, is the key of the record in batch number KeyAt, which keeps its size. It has less than 64 bytes.
+	Key   string
+	KeyAt int
 }
 
 // Segment is the content of a made-up segment, which any number of partitions can share. Its batches differ only in
 // their headers.
 type Segment struct {
 	batch   []byte
+	keyed   map[int64]record.Batch // the exception, by its number
 	headers [][record.HeaderSize]byte
 	object  *segment.Object
 }
@@ -43,11 +47,20 @@ func NewSegment(ctx context.Context, shape Shape) (*Segment, error) {
 	builder := record.NewBuilder(record.PlainProducer())
 	builder.Append(shape.FirstTimestamp, nil, value)
 	batch := slices.Clone(builder.Build())
-	batch.SetLeaderEpoch(0)
+	builder.Reset(0)
+	builder.Append(shape.FirstTimestamp, []byte(shape.Key), value[len(shape.Key):])
+	if shape.Key != "" {
+		s.keyed = map[int64]record.Batch{int64(shape.KeyAt): builder.Build()}
+	}
 	const crcAt, attributesAt, baseTimestampAt, maxTimestampAt = 17, 21, 27, 35
 	const transactionalControl = 0x30
 	var indexes segment.Indexes
 	for i := range int64(shape.Batches) {
+		batch := batch
+		if s.keyed[i] != nil {
+			batch = s.keyed[i]
+		}
+		batch.SetLeaderEpoch(0)
 		batch.SetBaseOffset(shape.BaseOffset + i)
 		timestamp, attributes := shape.FirstTimestamp+10*i, uint16(0)
 		if i == 1 && shape.MarkerTimestamp != 0 {
@@ -85,6 +98,8 @@ func (s *Segment) ReadAt(dst []byte, position int64) (n int, err error) {
 			return n, io.EOF
 		case inside < record.HeaderSize:
 			n += copy(dst[n:], s.headers[i][inside:])
+		case s.keyed[i] != nil:
+			n += copy(dst[n:], s.keyed[i][inside:])
 		default:
 			n += copy(dst[n:], s.batch[inside:])
 		}

@@ -115,6 +115,7 @@ func rarePaths() []rarePath {
 		{name: progressBesideOutcast},
 		{name: progressWithoutBucket},
 		{name: leaksSearched},
+		{name: indexesSearched},
 		{name: restoreFoundSegments},
 		{name: restoreRewound},
 		{name: restoreExact},

@@ -23,7 +23,7 @@ func AskSkips(partition *kmsg.ListOffsetsRequestTopicPartition, query skip.Query
 
 // SkipsAsked returns the query that AskSkips put into a request, if there is one.
 func SkipsAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (query skip.Query, asked bool) {
-	value, _ := skipsField(&partition.UnknownTags)
+	value, _ := taggedField(&partition.UnknownTags, skipsTag)
 	if len(value) < 24 {
 		return query, false
 	}
@@ -41,10 +41,14 @@ func AddSkips(partition *kmsg.ListOffsetsResponseTopicPartition, skips skip.List
 
 // SkipsIn returns the offset ranges that AddSkips put into a response, or nil if the response lacks the field.
 func SkipsIn(partition *kmsg.ListOffsetsResponseTopicPartition) skip.List {
-	value, found := skipsField(&partition.UnknownTags)
+	value, found := taggedField(&partition.UnknownTags, skipsTag)
 	if !found {
 		return nil
 	}
+	return rangesIn(value)
+}
+
+func rangesIn(value []byte) skip.List {
 	skips := skip.List{}
 	for ; len(value) >= 16; value = value[16:] {
 		skips = skips.Add(numberAt(value, 0), numberAt(value, 8))
@@ -52,9 +56,9 @@ func SkipsIn(partition *kmsg.ListOffsetsResponseTopicPartition) skip.List {
 	return skips
 }
 
-func skipsField(tags *kmsg.Tags) (value []byte, found bool) {
+func taggedField(tags *kmsg.Tags, wanted uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, each []byte) {
-		if number == skipsTag {
+		if number == wanted {
 			value, found = each, true
 		}
 	})

@@ -96,4 +96,6 @@ const (
 	Inheritance = 11
 	// A new cluster enables the continuous backup, and checkpoints record its interval from the configuration files.
 	BackupByDefault = 11
+	// Remote segments are indexed by key and header.
+	Index = 11
 )

@@ -137,7 +137,7 @@ var imports = []importRow{
 	{
 		packages: "admin/history",
 		may: screens + " broker/replica metastore/command retention tiering tiering/manifest tiering/segment " +
-			"tiering/repack tiering/verify",
+			"tiering/indexer tiering/repack tiering/verify",
 		testsMay: "broker/storage",
 		never:    pebbleAndRaft + " " + buckets + " os",
 	},
@@ -381,7 +381,7 @@ var imports = []importRow{
 		packages: "integration/...",
 		may:      "firntest . node admin/... table/... broker/... metastore/... compaction retention tiering/... integration/... cmd/firn/httpapi",
 		testsMay: "cluster/registration cluster/link/... cmd/firn/export/worker cmd/firn/importer cmd/firn/logfiles " +
-			"cmd/firn/cli cmd/firn/replay node/restore node/transfer",
+			"cmd/firn/cli cmd/firn/consume cmd/firn/replay node/restore node/transfer",
 	},
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// LeaderIndex implements TimeIndex with requests to a partition's leader, and works with any Kafka cluster. It uses the
+// LeaderIndex implements Index with requests to a partition's leader, and works with any Kafka cluster. It uses the
 // leader recorded in Topic, and does not follow leader changes.
 type LeaderIndex struct {
 	Client    *kgo.Client
@@ -21,18 +21,34 @@ type LeaderIndex struct {
 	Partition int32
 }
 
-// ListOffset implements TimeIndex. It sends the request directly to the leader, because kgo drops tagged fields when it
-// routes the request.
+// ListOffset implements TimeIndex.
 func (l LeaderIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.Query) (int64, skip.List, error) {
-	detail, known := l.Topic.Partitions[l.Partition]
-	if !known || detail.Leader < 0 {
-		return 0, nil, kerr.LeaderNotAvailable
-	}
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Partition, partition.Timestamp = l.Partition, timestamp
-	if query != nil {
+	if partition.Timestamp = timestamp; query != nil {
 		brokerinfo.AskSkips(&partition, *query)
 	}
+	listed, err := l.ask(ctx, partition)
+	return listed.Offset, brokerinfo.SkipsIn(&listed), err
+}
+
+// Lookup implements Index.
+func (l LeaderIndex) Lookup(ctx context.Context, lookup skip.Lookup) (skip.Answer, error) {
+	partition := kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Timestamp = earliest
+	brokerinfo.AskLookup(&partition, lookup)
+	listed, err := l.ask(ctx, partition)
+	return brokerinfo.AnswerIn(&listed), err
+}
+
+// ask sends a ListOffsets request directly to the leader, because kgo drops tagged fields when it routes the request.
+func (l LeaderIndex) ask(ctx context.Context, partition kmsg.ListOffsetsRequestTopicPartition) (
+	listed kmsg.ListOffsetsResponseTopicPartition, err error,
+) {
+	detail, known := l.Topic.Partitions[l.Partition]
+	if !known || detail.Leader < 0 {
+		return listed, kerr.LeaderNotAvailable
+	}
+	partition.Partition = l.Partition
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.TimeoutMillis = timeLookUpMillis
 	request.Topics = []kmsg.ListOffsetsRequestTopic{
@@ -40,10 +56,10 @@ func (l LeaderIndex) ListOffset(ctx context.Context, timestamp int64, query *ski
 	}
 	response, err := request.RequestWith(ctx, l.Client.Broker(int(detail.Leader)))
 	if err != nil || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return 0, nil, cmp.Or(err, ErrIncompleteResponse)
+		return listed, cmp.Or(err, ErrIncompleteResponse)
 	}
-	listed := &response.Topics[0].Partitions[0]
-	return listed.Offset, brokerinfo.SkipsIn(listed), kerr.ErrorForCode(listed.ErrorCode)
+	listed = response.Topics[0].Partitions[0]
+	return listed, kerr.ErrorForCode(listed.ErrorCode)
 }
 
 // Timestamps implements TimeIndex.

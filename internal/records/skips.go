@@ -29,7 +29,8 @@ type TimeIndex interface {
 // Skips lists the offset ranges of a partition that a reader of a time window can skip.
 type Skips struct {
 	skip.List
-	Note string // a warning if records in the window may already have been deleted
+	Note  string // a warning if records in the window may already have been deleted
+	Scope Scope  // set by Narrow
 }
 
 // Skips returns offset ranges of a partition that contain no record in the window, apart from transaction markers. The

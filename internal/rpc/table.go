@@ -28,6 +28,7 @@ const (
 	Scrub          Kind = 's' // reports on or starts the check of a broker's sealed segments
 	RetainedFrom   Kind = 'U' // the offsets below which retention would delete records; needs feature level 3
 	Pack           Kind = 'P' // starts, stops or reports on the packing of a topic; needs feature level 3
+	IndexCoverage  Kind = 'i' // how much of the partitions that a broker leads is indexed; needs feature level 11
 	DropRemote     Kind = 'Y' // drops remote records to finish disabling tiered storage; needs feature level 9
 	// Reads high watermarks or batches, or rolls segments, for an erasure; needs feature level 6.
 	ErasureLogs      Kind = 'E'
@@ -110,6 +111,7 @@ func Table() []Spec {
 		{Scrub, "Scrub", ToBroker, JSON, "0.6"},
 		{RetainedFrom, "RetainedFrom", ToBroker, JSON, "0.4"},
 		{Pack, "Pack", ToBroker, JSON, "0.4"},
+		{IndexCoverage, "IndexCoverage", ToBroker, JSON, "0.7"},
 		{DropRemote, "DropRemote", ToBroker, JSON, "0.5"},
 		{ErasureLogs, "ErasureLogs", ToBroker, Gob, "0.4"},
 		{DamagedObjects, "DamagedObjects", ToBroker, Gob, "0.6"},

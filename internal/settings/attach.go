@@ -41,12 +41,12 @@ func WithReplicaOwned(copied, own map[string]string) map[string]string {
 }
 
 // CopiedFromSource returns the topic overrides that a read replica copies from the source cluster. It omits replication
-// settings, settings unknown to this release, and all firn.* settings except RegistryLastID.
+// settings, settings unknown to this release, and all firn.* settings except RegistryLastID and Index.
 func CopiedFromSource(source map[string]string) map[string]string {
 	copied := maps.Clone(source)
 	maps.DeleteFunc(copied, func(name, _ string) bool {
 		_, known := topicIndex.lookup(name)
-		return !known || strings.HasPrefix(name, Prefix) && name != RegistryLastID || isReplicaOwned(name) ||
+		return !known || strings.HasPrefix(name, Prefix) && name != RegistryLastID && name != Index || isReplicaOwned(name) ||
 			name == "min.insync.replicas" || name == "unclean.leader.election.enable"
 	})
 	return copied

@@ -49,8 +49,8 @@ func needsOf(t *TopicConfig, values map[string]string) []need {
 	const lag = "remote.copy.lag."
 	compaction := []string{"delete.retention.ms", "min.cleanable.dirty.ratio", "min.compaction.", "max.compaction."}
 	needs := []need{
-		{[]string{"local.retention.", "remote.log.copy.disable", lag, Prefix + "remote.", UndoMs}, t.RemoteStorageEnable,
-			", because the topic is not tiered; remote.storage.enable=true tiers it"},
+		{[]string{"local.retention.", "remote.log.copy.disable", lag, Prefix + "remote.", UndoMs, Index},
+			t.RemoteStorageEnable, ", because the topic is not tiered; remote.storage.enable=true tiers it"},
 		{[]string{lag, RemotePack}, !t.RemoteCopyDisable, " while remote.log.copy.disable=true"},
 		{[]string{lag}, t.RemoteCopyLagMs != 0, " while remote.copy.lag.ms=0, because either limit starts the upload"},
 		{[]string{lag}, t.RemoteCopyLagBytes != 0, " while remote.copy.lag.bytes=0, because either limit starts the upload"},

@@ -87,6 +87,8 @@ func ownTierRows() []row {
 				"and data reads everything."},
 		{"firn.tier.verify.max.bytes.per.second", Long, "52428800", ReadOnly, atLeast(0), Acts,
 			"Maximum bytes per second that verification reads; 0 is no limit."},
+		{"firn.tier.index.max.bytes.per.second", Long, "52428800", ReadOnly, atLeast(0), Acts,
+			"Maximum bytes per second that a broker downloads to index remote segments (firn.index); 0 is no limit."},
 		{"firn.tier.checkpoint.interval.ms", Long, "60000", ReadOnly, atLeast(1000), Acts,
 			"Milliseconds between two cluster checkpoints in the object store. One is written only if something has changed."},
 		{"firn.tier.fetch.memory.bytes", Long, "134217728", ReadOnly, atLeast(8 << 20), Acts,

@@ -55,6 +55,8 @@ type TopicConfig struct {
 	UndoMs     int64
 	// RemoteRollMs, if positive, lowers the broker's firn.tier.roll.ms for this topic.
 	RemoteRollMs int64
+	// Index lists the terms by which remote segments are indexed, separated by commas.
+	Index string
 	// DeadLetters lets share groups write dead letters to the topic.
 	DeadLetters bool
 	// Hold is true if the topic is under a legal hold, which blocks everything that would remove records.
@@ -144,6 +146,7 @@ func ResolveTopic(overrides map[string]string, broker func(name string) (value s
 		RemoteDelete:                r.boolean(remoteDelete),
 		RemotePack:                  r.boolean(RemotePack),
 		RemoteRollMs:                r.long(RemoteRollMs),
+		Index:                       r.text(Index),
 		UndoMs:                      r.long(UndoMs),
 		DeadLetters:                 r.boolean(DeadLetters),
 		Hold:                        r.boolean(Hold),

@@ -137,6 +137,9 @@ func topicLeveledRows() []leveledRow {
 				"least 1000; -1 uses the broker's value. Requires feature level 6."}},
 		{feature.Packing, row{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
 			"Whether uploads compress the chunks of a segment with zstd where that saves space. Requires feature level 3."}},
+		{feature.Index, row{Index, List, "", ClusterWide, indexTerms, Acts,
+			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, and " +
+				"`header:NAME` for each header. Adding an entry downloads the existing segments once. Requires feature level 11."}},
 	}
 }
 

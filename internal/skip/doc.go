@@ -1,3 +1,4 @@
-// Package skip represents the offset ranges of a partition that a reader of a time window can skip. The ranges are
-// computed from manifests, returned by brokers, and used by the commands and the console. The package does no I/O.
+// Package skip represents the offset ranges of a partition that a reader of a time window, a key or a header can skip.
+// The ranges are computed from manifests and indexes, returned by brokers, and used by the commands and the console.
+// The package does no I/O.
 package skip

@@ -17,6 +17,8 @@ type Overrides struct {
 	// MinCheckpointShards is the minimum number of shards over which a checkpoint spreads its topics, from feature
 	// level 10. It must be a power of two.
 	MinCheckpointShards uint32
+	// IndexBlockBytes replaces index.BlockBytes. A segment is indexed if it has at least two blocks.
+	IndexBlockBytes int64
 }
 
 // Snapshots controls when the metadata log is snapshotted and truncated. Sizes are in bytes, including a fixed overhead

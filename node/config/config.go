@@ -299,6 +299,8 @@ type TierConfig struct {
 	ScrubInterval        time.Duration
 	ScrubDepth           string
 	VerifyBytesPerSecond int64
+	// IndexBytesPerSecond limits the downloads for building indexes (firn.tier.index.max.bytes.per.second, 50 MiB).
+	IndexBytesPerSecond int64
 	// CheckpointInterval is the time between two checkpoints of the cluster in the object store, if anything has changed
 	// (firn.tier.checkpoint.interval.ms, 1 min).
 	CheckpointInterval time.Duration

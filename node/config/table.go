@@ -203,6 +203,7 @@ func tierRows(c *Config) []row {
 		{"firn.tier.gc.grace.ms", into(&c.Tier.Grace, milliseconds)},
 		{"firn.tier.scrub.interval.ms", into(&c.Tier.ScrubInterval, milliseconds)},
 		{"firn.tier.scrub.depth", into(&c.Tier.ScrubDepth, text)},
+		{"firn.tier.index.max.bytes.per.second", into(&c.Tier.IndexBytesPerSecond, settings.ParseLong)},
 		{"firn.tier.verify.max.bytes.per.second", into(&c.Tier.VerifyBytesPerSecond, settings.ParseLong)},
 		{settings.Attach, into(&c.Attach, list)},
 		{settings.AttachAllowedEndpoints, into(&c.AttachAllowedEndpoints, list)},

@@ -45,6 +45,7 @@ func changed() map[string]string {
 		"firn.tier.undo.ms": "5", "firn.tier.eviction.enable": "false",
 		"firn.tier.roll.ms": "5000", "firn.tier.scrub.depth": "data", "firn.tier.scrub.interval.ms": "5",
 		"firn.tier.merge.bytes": "5", "firn.tier.upload.deadline.ms": "5000", "firn.tier.verify.max.bytes.per.second": "5",
+		"firn.tier.index.max.bytes.per.second":  "5",
 		"group.consumer.assignment.interval.ms": "5", "group.consumer.assignors": "range",
 		"group.consumer.heartbeat.interval.ms": "6000", "group.consumer.max.assignment.interval.ms": "5000",
 		"group.consumer.max.heartbeat.interval.ms": "5000", "group.consumer.max.session.timeout.ms": "50000",

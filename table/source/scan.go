@@ -17,9 +17,9 @@ const scanRecords = 10_000
 // offsets. Nothing else may read the topic during a scan.
 func (t *Topic) ScanOffsets(ctx context.Context, partition int32) records.Scan {
 	return func(from, to int64, visit func([]*kgo.Record) error) error {
-		window := t.Window
-		t.Window = records.Window{}
-		defer func() { t.Window = window }()
+		window, narrowed := t.Window, t.found
+		t.Window, t.found = records.Window{}, nil
+		defer func() { t.Window, t.found = window, narrowed }()
 		var it record.Iterator
 		var found []*kgo.Record
 		size := 0

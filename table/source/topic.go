@@ -44,9 +44,10 @@ type Topic struct {
 
 	history  atomic.Pointer[history]
 	detoured sync.Once
-	skips    sync.Map     // caches the lookups of skipsOf
-	limit    *limit.Bytes // the read rate limit; nil if there is none
-	step     int64        // bytes charged to limit at a time
+	skips    sync.Map                // caches the lookups of skipsOf
+	found    map[int32]records.Skips // replaces them after Find
+	limit    *limit.Bytes            // the read rate limit; nil if there is none
+	step     int64                   // bytes charged to limit at a time
 }
 
 var _ export.Source = (*Topic)(nil)

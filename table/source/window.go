@@ -21,6 +21,7 @@ const windowLookups = 16
 // lookups first. It may call warn concurrently.
 func (t *Topic) Narrow(ctx context.Context, wanted []export.Wanted, warn func(partition int32, note string)) error {
 	t.skips.Clear()
+	t.found = nil
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(windowLookups)
 	for i, w := range wanted {
@@ -38,6 +39,9 @@ func (t *Topic) Narrow(ctx context.Context, wanted []export.Wanted, warn func(pa
 // skipsOf returns the offset ranges of a partition that have no records in t.Window. The result is cached, and
 // concurrent callers share one lookup.
 func (t *Topic) skipsOf(ctx context.Context, partition int32) (records.Skips, error) {
+	if skips, narrowed := t.found[partition]; narrowed {
+		return skips, nil
+	}
 	if t.Window.IsZero() {
 		return records.Skips{}, nil
 	}
@@ -45,11 +49,12 @@ func (t *Topic) skipsOf(ctx context.Context, partition int32) (records.Skips, er
 		records.Window
 		partition int32
 	}{t.Window, partition}
-	lookUp, _ := t.skips.LoadOrStore(key, sync.OnceValues(func() (records.Skips, error) {
-		if t.Brokers != nil {
-			return t.Brokers.skips(ctx, t.Window, partition)
-		}
-		return t.Window.Skips(ctx, t.history.Load().glances.TimeIndex(partition))
+	lookUp, _ := t.skips.LoadOrStore(key, sync.OnceValues(func() (skips records.Skips, err error) {
+		err = t.withIndex(ctx, partition, func(index records.Index) (err error) {
+			skips, err = t.Window.Skips(ctx, index)
+			return err
+		})
+		return skips, err
 	}))
 	skips, err := lookUp.(func() (records.Skips, error))()
 	if err != nil {
@@ -59,9 +64,13 @@ func (t *Topic) skipsOf(ctx context.Context, partition int32) (records.Skips, er
 	return skips, nil
 }
 
-func (b *Brokers) skips(ctx context.Context, window records.Window, partition int32) (skips records.Skips, err error) {
-	age := leaderAge
-	err = retry.Do(ctx, b.acrossElection(), func() error {
+// withIndex calls use with a partition's index: that of its leader, again after an election, or else the snapshot's.
+func (t *Topic) withIndex(ctx context.Context, partition int32, use func(records.Index) error) error {
+	b, age := t.Brokers, leaderAge
+	if b == nil {
+		return use(t.history.Load().glances.TimeIndex(partition))
+	}
+	return retry.Do(ctx, b.acrossElection(), func() error {
 		leader, err := b.leader(ctx, partition, age)
 		if age = fetchPause; err != nil {
 			return err
@@ -69,8 +78,6 @@ func (b *Brokers) skips(ctx context.Context, window records.Window, partition in
 		topic := kadm.TopicDetail{Topic: b.Topic, ID: kadm.TopicID(b.TopicID), Partitions: kadm.PartitionDetails{
 			partition: {Partition: partition, Leader: leader.Leader, LeaderEpoch: leader.LeaderEpoch},
 		}}
-		skips, err = window.Skips(ctx, records.LeaderIndex{Client: b.Client, Topic: topic, Partition: partition})
-		return err
+		return use(records.LeaderIndex{Client: b.Client, Topic: topic, Partition: partition})
 	})
-	return skips, err
 }

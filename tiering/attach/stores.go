@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,7 +61,7 @@ func (s *Stores) Get(ctx context.Context, key string, offset int64, dst []byte) 
 		return 0, err
 	}
 	n, err := bucket.Get(ctx, key, offset, dst)
-	if !errors.Is(err, objectstore.ErrNotFound) {
+	if !errors.Is(err, objectstore.ErrNotFound) || strings.HasSuffix(key, segment.IndexSuffix) { // an index is optional
 		return n, err
 	}
 	if allowed, _ := s.refresh.Allow(); allowed {
@@ -76,6 +77,9 @@ func attachmentOf(img *image.Image, key string) (*image.Attachment, bool) {
 		return nil, false
 	}
 	parsed, err := segment.ParseKey(key)
+	if err != nil {
+		parsed, err = segment.ParseIndexKey(key)
+	}
 	if err != nil {
 		return nil, false
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/tiering/index"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
@@ -48,6 +49,7 @@ type Reader struct {
 	codec          *segment.Codec
 	snapshot       *Snapshot
 	manifests      *manifest.Manifests
+	finder         *index.Finder
 	concurrency    int
 	splitBytes     int64
 	memoryBytes    int64
@@ -60,7 +62,7 @@ func NewReader(options Options) *Reader {
 	concurrency := max(cmp.Or(options.Concurrency, objectstore.MaxRequests), 1)
 	bucket := limitedGetter{options.Bucket, objectstore.NewFixedLimiter(concurrency)}
 	return &Reader{
-		bucket: bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil),
+		bucket: bucket, snapshot: options.Snapshot, codec: segment.NewCodec(nil), finder: index.NewFinder(bucket, nil),
 		manifests: manifest.New(manifest.Options{
 			Source: newSource(options.Snapshot), Bucket: bucket, ClusterID: options.Snapshot.ClusterID,
 			CacheBytes: manifestBytes,

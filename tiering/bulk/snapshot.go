@@ -32,6 +32,7 @@ type Snapshot struct {
 	Partitions []Partition // sorted by partition number
 	// Compacted is true if the topic's cleanup.policy includes compact. Only FromBucket sets it.
 	Compacted bool
+	Index     []string // the terms of the topic's firn.index
 }
 
 // Partition describes a partition's remote offsets, [Start, End).
@@ -97,7 +98,7 @@ func FromBucket(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UU
 	}
 	snapshot := &Snapshot{
 		ClusterID: plan.Cluster, Topic: found.Name, TopicID: found.ID, Origins: found.Origins,
-		WrittenAt: plan.Checkpoint.WrittenAt, Damaged: plan.Damaged,
+		WrittenAt: plan.Checkpoint.WrittenAt, Damaged: plan.Damaged, Index: settings.IndexTerms(found.Configs),
 	}
 	if config, err := settings.ResolveTopic(found.Configs, plan.Layers().Lookup); err == nil {
 		snapshot.Compacted = config.CleanupCompact

@@ -9,7 +9,7 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// TimeIndex looks up a time window in one partition of a snapshot. It implements records.TimeIndex.
+// TimeIndex looks up a time window, keys and headers in one partition of a snapshot. It implements records.Index.
 type TimeIndex struct {
 	reader    *Reader
 	partition int32
@@ -50,6 +50,17 @@ func (x TimeIndex) ListOffset(ctx context.Context, timestamp int64, query *skip.
 	}
 	skips, err := tree.Skips(ctx, offset, *query)
 	return offset, skips, err
+}
+
+// Lookup asks the indexes of the partition's segments. What it fails to look up is not ruled out, and a read of it
+// reports any failure that lasts.
+func (x TimeIndex) Lookup(ctx context.Context, lookup skip.Lookup) (skip.Answer, error) {
+	tree, err := x.reader.manifests.Get(ctx, kafka.TopicIDPartition{ID: x.reader.snapshot.TopicID, Partition: x.partition})
+	if err != nil {
+		return skip.Answer{}, ctx.Err()
+	}
+	answer, _ := x.reader.finder.Lookup(x.reader.inFlow(ctx), tree, x.reader.snapshot.Index, lookup)
+	return answer, ctx.Err()
 }
 
 // Timestamps calls visit with the timestamp of each record in the offset range [from, to), skipping transaction

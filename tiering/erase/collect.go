@@ -40,9 +40,12 @@ func (c controllerRole) collect(ctx context.Context, e *image.Erasure) (unreache
 		err = c.deleteOrphans(ctx, e, c.lazyList(ctx, e))
 	}
 	if err == nil {
+		err = c.deleteOrphanIndexes(ctx, e)
+	}
+	if err == nil {
 		err = c.purge(ctx, e, e.TopicID, e.Origins, func(name string) bool {
 			key, err := segment.ParseKey(name)
-			return err != nil || mayHaveCovered(e, key, img.ClusterID)
+			return err != nil || mayHaveCovered(e, key, img.ClusterID) // the former includes all indexes
 		})
 	}
 	for i := 0; i < len(e.Namesakes) && err == nil; i++ {

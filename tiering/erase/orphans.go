@@ -67,13 +67,17 @@ func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, lis
 // maxPackingRatio is the compression ratio assumed for an orphan, whose unpacked size is unknown until it is read.
 const maxPackingRatio = 64
 
-// orphans lists several partitions at a time, and yields their orphans in order.
-func (c controllerRole) orphans(ctx context.Context, e *image.Erasure) iter.Seq2[orphan, error] {
+func partitionsOf(e *image.Erasure) []kafka.TopicIDPartition {
 	partitions := make([]kafka.TopicIDPartition, len(e.Partitions))
 	for i := range partitions {
 		partitions[i] = partitionOf(e, int32(i))
 	}
-	window := limit.Window[kafka.TopicIDPartition]{
+	return partitions
+}
+
+// listingsWindow limits the partitions whose objects are listed at a time.
+func (c controllerRole) listingsWindow() limit.Window[kafka.TopicIDPartition] {
+	return limit.Window[kafka.TopicIDPartition]{
 		Items: objectstore.MaxRequests, Bytes: listingsBytes, Size: func(tp kafka.TopicIDPartition) int64 {
 			if p, found := c.options.Metadata.Image().PartitionByID(tp); found && p.Tier != nil {
 				return p.Tier.Segments * keyBytes
@@ -81,11 +85,15 @@ func (c controllerRole) orphans(ctx context.Context, e *image.Erasure) iter.Seq2
 			return 0
 		},
 	}
+}
+
+// orphans lists several partitions at a time, and yields their orphans in order.
+func (c controllerRole) orphans(ctx context.Context, e *image.Erasure) iter.Seq2[orphan, error] {
 	find := func(ctx context.Context, tp kafka.TopicIDPartition) ([]orphan, error) {
 		return c.findOrphans(ctx, e, tp)
 	}
 	return func(yield func(orphan, error) bool) {
-		for found, err := range limit.Ordered(ctx, window, limit.Each(partitions), find) {
+		for found, err := range limit.Ordered(ctx, c.listingsWindow(), limit.Each(partitionsOf(e)), find) {
 			if err != nil {
 				yield(orphan{}, err)
 				return

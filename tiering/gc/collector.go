@@ -79,6 +79,8 @@ type Collector struct {
 	claimed atomic.Bool   // the ownership check has passed in this round
 	// Metadata log index at the last WaiveCheckpoints; reset to 0 when this node is not the controller.
 	waived atomic.Uint64
+	// A topic may have had firn.index since unindexed was last cleared.
+	indexingBegun atomic.Bool
 
 	// Only Run's goroutine uses the fields below.
 
@@ -87,6 +89,8 @@ type Collector struct {
 	term    uint64              // controller term in which this round started
 	waiver  waiver
 	skipped skipped // the failures of this round
+	// The index prefixes that were found empty while their topics did not have firn.index.
+	unindexed map[string]bool
 
 	mu     sync.Mutex // guards the field below
 	status Status
@@ -129,7 +133,7 @@ func (c *Collector) ended(err error) {
 func New(options Options) *Collector {
 	return &Collector{
 		options: options, metrics: newMetrics(options.Registerer), wake: make(chan struct{}, 1),
-		listed: map[kafka.UUID]bool{},
+		listed: map[kafka.UUID]bool{}, unindexed: map[string]bool{},
 	}
 }
 

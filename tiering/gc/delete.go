@@ -81,9 +81,16 @@ func (c *Collector) deleteTogether(ctx context.Context, batch []found) error {
 		for _, f := range batch {
 			keys = append(keys, f.keys[stage]...)
 		}
-		for some := range slices.Chunk(keys, maxBatch) {
-			if err := c.delete(ctx, some); err != nil {
-				return err
+		indexes, err := c.findIndexes(ctx, keys)
+		if err != nil {
+			return err
+		}
+		// Delete the indexes first, because a retry finds them only through their segments.
+		for _, keys := range [][]string{indexes, keys} {
+			for some := range slices.Chunk(keys, maxBatch) {
+				if err := c.delete(ctx, some); err != nil {
+					return err
+				}
 			}
 		}
 	}

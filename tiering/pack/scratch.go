@@ -2,8 +2,11 @@ package pack
 
 import (
 	"fmt"
+	"path"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/tiering/segment"
 )
 
 // scratch is the temporary file for the compressed chunks of one object. The first write creates it.
@@ -40,4 +43,11 @@ func (s *scratch) remove() {
 	if err := s.options.FS.Remove(s.name); err != nil {
 		s.options.Logger.Warn("failed to remove temporary file; retrying at the next start", "file", s.name, "err", err)
 	}
+}
+
+// Scratch returns a temporary file for other background work, and the function that removes it. Like the packer's own,
+// it is created by its first write, leaves the disk's reserve free, and is awaited by erasures.
+func (p *Packer) Scratch() (file segment.Scratch, remove func()) {
+	s := &scratch{options: &p.options, name: path.Join(p.options.Dir, kafka.NewUUID().Hex()+".scratch")}
+	return s, s.remove
 }

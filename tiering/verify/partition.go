@@ -134,6 +134,9 @@ func (p *partition) window(ctx context.Context, tree *manifest.Tree, from int64)
 	if err := p.compare(ctx, wanted, from, next); err != nil {
 		return 0, false, err
 	}
+	if err := p.findUnknownIndexes(ctx, wanted, from, next); err != nil {
+		return 0, false, err
+	}
 	if err := p.findLost(ctx, tree, segments); err != nil {
 		return 0, false, err
 	}
@@ -228,7 +231,7 @@ func (p *partition) compare(ctx context.Context, wanted map[string]command.Item,
 	if err != nil {
 		return err
 	}
-	return p.confirmUnknown(ctx, unknown)
+	return p.confirmUnknown(ctx, unknown, segment.Key.String)
 }
 
 // prefixesAtOnce is the number of concurrent listings per partition: one each for its segments, manifest leaves and
@@ -310,8 +313,8 @@ func (p *partition) stillListed(ctx context.Context, key segment.Key) (bool, err
 
 // confirmUnknown reports an Unknown finding for each of the keys that nothing references and that still exists. It
 // reads the upload reservations before the manifest, so that it cannot miss an upload that commits in between. It does
-// nothing in a scrub started by Schedule.
-func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) error {
+// nothing in a scrub started by Schedule. object returns the object that a key stands for: itself or its index.
+func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key, object func(segment.Key) string) error {
 	if len(keys) == 0 || p.initial {
 		return nil
 	}
@@ -320,13 +323,13 @@ func (p *partition) confirmUnknown(ctx context.Context, keys []segment.Key) erro
 		return err
 	}
 	return check(ctx, p, keys, func(ctx context.Context, key segment.Key) ([]Finding, error) {
-		_, err := p.options.Bucket.Stat(ctx, key.String())
+		_, err := p.options.Bucket.Stat(ctx, object(key))
 		if errors.Is(err, objectstore.ErrNotFound) {
 			return nil, nil // garbage collection has just deleted the object
 		}
 		return []Finding{{
 			Kind: Unknown, Topic: p.topic.Name, Partition: p.tp.Partition, BaseOffset: key.BaseOffset,
-			EndOffset: key.EndOffset, Key: key.String(), Detail: "nothing refers to it",
+			EndOffset: key.EndOffset, Key: object(key), Detail: "nothing refers to it",
 		}}, err
 	})
 }

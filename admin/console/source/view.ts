@@ -377,6 +377,7 @@ export type HistoryUse = {
   objects: number;
   uploads: number;
   cost: number;
+  index_bytes?: number;
 };
 
 export type HistoryRow = {
@@ -811,6 +812,7 @@ export type Pin = {
   store?: string;
   partitions: PinPartition[];
   attached?: boolean;
+  index?: string[];
 };
 
 export type PinPartition = {
@@ -1111,6 +1113,17 @@ export type TierPartition = {
   at_risk_ms?: (number | null);
   state?: string;
   attached?: boolean;
+  index?: (TierIndex | null);
+};
+
+export type TierIndex = {
+  terms: string[];
+  reported: boolean;
+  indexed_bytes: number;
+  pending_bytes: number;
+  objects: number;
+  bytes: number;
+  error?: string;
 };
 
 export type TierObjects = {

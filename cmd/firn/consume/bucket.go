@@ -134,7 +134,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	warn(notes, c.bucketWarning(ctx, source.snapshot, wanted))
 	c.configure(reading, cmd, output)
 	reader := bulk.NewReader(bulk.Options{Bucket: source.bucket, Snapshot: source.snapshot})
-	index := func(partition int32) records.TimeIndex { return reader.TimeIndex(partition) }
+	index := func(partition int32) records.Index { return reader.TimeIndex(partition) }
 	if err := reading.findSkips(ctx, source.snapshot.Topic, index); err != nil {
 		return err
 	}

@@ -129,7 +129,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 
 // PinnedSnapshot converts a broker's pin response to a snapshot.
 func PinnedSnapshot(pin *view.Pin) (*bulk.Snapshot, error) {
-	snapshot := &bulk.Snapshot{Topic: pin.Topic}
+	snapshot := &bulk.Snapshot{Topic: pin.Topic, Index: pin.Index}
 	var err error
 	if snapshot.ClusterID, err = checkpoint.ParseClusterID(pin.ClusterID); err != nil {
 		return nil, err

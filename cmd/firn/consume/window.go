@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,16 +13,24 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/skip"
 )
 
 const windowHelp = "--since and --until select by each record's timestamp, so they also find records that arrived " +
 	"late. Remote\nsegments outside the window are skipped. Other segments are read to the end, unless you give " +
 	"--max-lateness.\n\n"
 
-// maySkip reports whether there is a time window, and offset ranges outside it may be skipped. Skipping is off when
-// control records are printed, because a skipped range can contain transaction markers with timestamps inside the
-// window.
-func (r *Reading) maySkip() bool { return !r.filter.Window.IsZero() && !r.control }
+// maySkip reports whether there is a time window, an exact key or an exact header, and offset ranges without a match
+// may be skipped. Skipping is off when control records are printed, because a skipped range can contain transaction
+// markers that match.
+func (r *Reading) maySkip() bool {
+	return (!r.filter.Window.IsZero() || len(r.lookup().Terms) > 0) && !r.control
+}
+
+func (r *Reading) lookup() skip.Lookup { return r.filter.Lookup(r.decoder.decodesKeys()) }
+
+// decodesKeys reports whether filters see the decoded form of keys that have a schema id.
+func (d *decoder) decodesKeys() bool { return d != nil && d.keys.wanted && !d.suggestOnly }
 
 // findSkipsAtLeaders calls findSkips for each topic, using the time indexes of the partition leaders.
 func (r *Reading) findSkipsAtLeaders(client *cli.Session) error {
@@ -34,7 +43,7 @@ func (r *Reading) findSkipsAtLeaders(client *cli.Session) error {
 			if err != nil {
 				return err
 			}
-			if err := r.findSkips(client.Ctx, topic, func(partition int32) records.TimeIndex {
+			if err := r.findSkips(client.Ctx, topic, func(partition int32) records.Index {
 				return records.LeaderIndex{Client: client.Client, Topic: details[topic], Partition: partition}
 			}); err != nil {
 				return err
@@ -44,19 +53,31 @@ func (r *Reading) findSkipsAtLeaders(client *cli.Session) error {
 	})
 }
 
-// findSkips looks up the offset ranges of a topic that are outside the time window, and stores them in r.skips.
-func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32) records.TimeIndex) error {
+// findSkips looks up the offset ranges of a topic that are outside the time window or that its index rules out, and
+// stores them in r.skips.
+func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32) records.Index) error {
 	if !r.maySkip() {
 		return nil
 	}
-	partitions, i := slices.Sorted(maps.Keys(r.left[topic])), 0
+	spans, lookup, scope := maps.Clone(r.left[topic]), r.lookup(), records.Scope{}
+	partitions, i := slices.Sorted(maps.Keys(spans)), 0
 	for skips, err := range limit.Ordered(ctx, limit.Window[int32]{Items: timeLookups}, limit.Each(partitions),
 		func(ctx context.Context, partition int32) (records.Skips, error) {
-			return r.filter.Window.Skips(ctx, index(partition))
+			skips, err := r.filter.Window.Skips(ctx, index(partition))
+			if err != nil {
+				return skips, fmt.Errorf("look up the time window in %s partition %d: %w", topic, partition, err)
+			}
+			if err = skips.Narrow(ctx, index(partition), lookup, spans[partition].Start, spans[partition].End); err != nil {
+				err = fmt.Errorf("look up the index of %s partition %d: %w", topic, partition, err)
+			}
+			return skips, err
 		}) {
 		partition := partitions[i]
 		if i++; err != nil {
-			return fmt.Errorf("look up the time window in %s partition %d: %w", topic, partition, err)
+			return err
+		}
+		if spans[partition].End < math.MaxInt64 { // --follow has no total
+			scope.Add(skips.Scope)
 		}
 		r.skips[kafka.TopicPartition{Topic: topic, Partition: partition}] = skips.List
 		if skips.Note != "" {
@@ -66,6 +87,9 @@ func (r *Reading) findSkips(ctx context.Context, topic string, index func(int32)
 		left.Start, left.End = skips.Trim(left.Start, left.End)
 		r.left[topic][partition] = left
 		r.advance(topic, partition, left.Start)
+	}
+	if note := scope.Note(); note != "" {
+		fmt.Fprintf(r.stderr, "firn: %s: %s\n", topic, note)
 	}
 	r.total = r.offsetsLeft()
 	return context.Cause(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
+	"github.com/firnlog/firn/internal/skip"
 	"github.com/firnlog/firn/table/export"
 )
 
@@ -85,6 +86,11 @@ func (r *Reader) Prepare(window records.Window, from map[int32]int64) error {
 	r.session.Release()
 	r.session.source.Window = window
 	return r.session.takePin(from)
+}
+
+// Find makes reads also skip what the topic's index rules out for a lookup. Call it after Prepare.
+func (r *Reader) Find(lookup skip.Lookup, ranges []export.Range) (records.Scope, error) {
+	return r.session.source.Find(r.Ctx, lookup, ranges)
 }
 
 // RenewPin renews the pin if a quarter of --lease has passed since the last renewal, and otherwise returns at once. Its

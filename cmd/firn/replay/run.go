@@ -194,7 +194,7 @@ func (j *job) begin() error {
 	if err := j.checkPartitions(); err != nil {
 		return err
 	}
-	if err := j.source.Prepare(j.plan.Window, j.plan.pending()); err != nil {
+	if err := j.prepareSource(); err != nil {
 		return err
 	}
 	return j.testWhere()
@@ -230,7 +230,7 @@ func (j *job) prepare() error {
 	if err := j.checkSource(j.plan.pending()); err != nil {
 		return err
 	}
-	return j.source.Prepare(j.plan.Window, j.plan.pending())
+	return j.prepareSource()
 }
 
 // changedFlag returns "" if this run's flags are compatible with the stored plan. Otherwise it describes the flag of

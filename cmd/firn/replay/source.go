@@ -114,3 +114,19 @@ func (j *job) skip(missing export.Range, cause string) error {
 	j.plan.Missing += missing.To - missing.From
 	return nil
 }
+
+// prepareSource pins the records that the plan has left, and looks up the filter's key and headers in the index.
+func (j *job) prepareSource() error {
+	if err := j.source.Prepare(j.plan.Window, j.plan.pending()); err != nil {
+		return err
+	}
+	var left []export.Range
+	for _, s := range j.plan.Spans {
+		left = append(left, export.Range{Partition: s.partition, From: s.next, To: s.end})
+	}
+	scope, err := j.source.Find(j.filter.Lookup(j.decoder != nil), left)
+	if note := scope.Note(); note != "" && err == nil {
+		j.say(note)
+	}
+	return err
+}

@@ -112,6 +112,7 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 	if err := cli.Table(w, header, rows); err != nil {
 		return err
 	}
+	writeIndexes(w, s.Partitions)
 	if s.Risk != nil {
 		fmt.Fprintf(w, "\n%s\n%s\n", s.Risk.Summary, backupText(s.Risk.Backup))
 	}

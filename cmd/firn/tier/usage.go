@@ -125,6 +125,9 @@ func writeUsage(w io.Writer, prices *view.Prices, silent []int32, topics ...view
 			human.Bytes(t.Use.LocalBytes), human.Bytes(t.Use.UploadLagBytes), cli.TimeText(t.Oldest))
 	}
 	err := table.write(w, "TOPIC", "REMOTE", "OBJECTS", "LOCAL", "TO UPLOAD", "OLDEST")
+	if bytes := topics[len(topics)-1].Use.IndexBytes; bytes > 0 { // the last row is the total, or the only topic
+		fmt.Fprintf(w, "note: indexes take another %s\n", human.Bytes(bytes))
+	}
 	if len(silent) > 0 {
 		fmt.Fprintf(w, "note: the figures are incomplete, because these brokers did not respond: %s\n", cli.JoinIDs(silent))
 	}

@@ -63,6 +63,7 @@ func alterCommand() *cobra.Command {
 		change := Change{Values: values, Source: kmsg.ConfigSourceDynamicTopicConfig, DryRun: request.dryRun}
 		warnings := change.Warnings(client, server, names)
 		change.warnOfNoEffect(client, names, warnings)
+		change.warnOfBackfill(client, server, names, warnings)
 		defer warnings.Print(cmd.ErrOrStderr())
 		return request.run(client, names, changes, warnings)
 	})

@@ -1,0 +1,230 @@
+package index
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/heavy"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/skip"
+	"github.com/firnlog/firn/tiering/objectstore"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+const (
+	// binEntries is the number of entries that each of the 4,096 bins keeps in memory, 16 MiB in all. Sorting that few
+	// takes microseconds, so a build can yield to live traffic at any time.
+	binEntries = 512
+	entryBytes = 8
+	// pageEntries is the most entries that a page has on average, until there are 4,096 pages. They take about 5 KiB.
+	pageEntries = 2048
+	// maxEntries limits the scratch file to about 3 GiB, and a page to about 200 KiB. Further blocks stay unindexed.
+	maxEntries = 1 << 28
+	// maxDecompressed limits the memory for a batch's records. The block of a larger batch stays unindexed.
+	maxDecompressed = 8 << 20
+	// stepRecords is the number of records between two calls of heavy.Budget.Yield.
+	stepRecords = 64
+)
+
+// entry says that a block has a value with a hash. The hash is in the upper half.
+type entry uint64
+
+func (e entry) hash() uint32  { return uint32(e >> hashBits) }
+func (e entry) block() uint32 { return uint32(e) }
+
+// bin collects the entries whose hashes start with the same maxPageBits bits.
+type bin struct {
+	entries []entry
+	spilled []run
+}
+
+// run is entries in the spool.
+type run struct {
+	position        int64
+	count, checksum uint32
+}
+
+// BuildOptions configure a Builder.
+type BuildOptions struct {
+	Segment    segment.Key
+	Terms      []string   // as in firn.index
+	Salt       kafka.UUID // random for each build
+	BlockBytes int64      // 0 means BlockBytes
+	Scratch    segment.Scratch
+	Heavy      *heavy.Budget // may be nil
+}
+
+// Builder builds the index of one segment from its batches. Its memory does not grow with the number of records.
+type Builder struct {
+	header     Header
+	blockBytes int64
+	heavy      *heavy.Budget
+	hasher     *hasher
+	keyTerm    int            // the position of skip.KeyTerm among the terms, or −1
+	headers    map[string]int // the positions of the other terms, by header name
+
+	records  record.Iterator
+	position int64 // the bytes of the batches so far
+	blockEnd int64 // the position at which the next block starts
+	bins     [1 << maxPageBits]bin
+	entries  int64
+	spool    spool
+	encoded  []byte // reused for runs and pages
+	err      error  // the first failure of the spool
+}
+
+// NewBuilder returns a Builder without batches.
+func NewBuilder(options BuildOptions) *Builder {
+	b := &Builder{
+		header: Header{
+			Terms: options.Terms, segment: options.Segment, salt: options.Salt,
+			blocks: []block{{start: options.Segment.BaseOffset}},
+		},
+		blockBytes: cmp.Or(options.BlockBytes, BlockBytes), heavy: options.Heavy, hasher: newHasher(options.Salt),
+		keyTerm: slices.Index(options.Terms, skip.KeyTerm), headers: map[string]int{},
+		records: record.Iterator{MaxDecompressed: maxDecompressed}, spool: spool{file: options.Scratch},
+	}
+	b.blockEnd = b.blockBytes
+	for i, term := range options.Terms {
+		if name, isHeader := strings.CutPrefix(term, skip.HeaderTerm); isHeader {
+			b.headers[name] = i
+		}
+	}
+	return b
+}
+
+// Add indexes the segment's next batch. It fails only if the scratch file does.
+func (b *Builder) Add(batch record.Batch) error {
+	current := b.blockFor(batch)
+	if b.position += int64(len(batch)); batch.IsControl() {
+		return nil
+	}
+	_ = b.records.Reset(batch) // Err returns the error
+	for seen := 0; b.entries < maxEntries && b.records.Next(); seen++ {
+		if seen%stepRecords == 0 {
+			b.heavy.Yield()
+		}
+		b.addRecord(b.records.Record(), current)
+	}
+	if b.records.Err() != nil || b.entries >= maxEntries {
+		current.flags |= unindexed
+	}
+	return b.err
+}
+
+// blockFor returns the block of the next batch, which it starts if the current one is full.
+func (b *Builder) blockFor(batch record.Batch) *block {
+	h, start := &b.header, batch.BaseOffset()
+	if b.position >= b.blockEnd && len(h.blocks) < maxBlocks && start > h.blocks[len(h.blocks)-1].start {
+		h.blocks, b.blockEnd = append(h.blocks, block{start: start}), (b.position/b.blockBytes+1)*b.blockBytes
+	}
+	return &h.blocks[len(h.blocks)-1]
+}
+
+func (b *Builder) addRecord(r *record.Record, in *block) {
+	indexesKey := b.keyTerm >= 0 && r.Key != nil
+	if indexesKey {
+		b.add(b.keyTerm, r.Key)
+		if _, framed := schema.Unframe(r.Key, nil); framed {
+			in.flags |= schemaKeys
+		}
+	}
+	for name, value := range r.Headers() {
+		if term, indexed := b.headers[string(name)]; indexed {
+			b.add(term, value)
+		}
+		if indexesKey && (string(name) == schema.KeyHeader || string(name) == schema.ApicurioHeader(schema.KeyHeader)) {
+			in.flags |= schemaKeys
+		}
+	}
+}
+
+func (b *Builder) add(term int, value []byte) {
+	hash := b.hasher.sum(term, value)
+	into := &b.bins[hash>>(hashBits-maxPageBits)]
+	if size := len(into.entries); size == binEntries {
+		// Spill only if removing duplicates frees little, so that a frequent value takes no more room than its blocks.
+		if b.compact(into); len(into.entries) > binEntries/2 {
+			b.spill(into)
+		}
+	} else if size == cap(into.entries) { // append would allocate more than binEntries
+		into.entries = append(make([]entry, 0, min(max(8*size, 8), binEntries)), into.entries...)
+	}
+	into.entries = append(into.entries, entry(hash)<<hashBits|entry(len(b.header.blocks)-1))
+	b.entries++
+}
+
+func (b *Builder) compact(one *bin) {
+	b.entries -= int64(len(one.entries))
+	slices.Sort(one.entries)
+	one.entries = slices.Compact(one.entries)
+	b.entries += int64(len(one.entries))
+}
+
+func (b *Builder) spill(from *bin) {
+	b.encoded = b.encoded[:0]
+	for _, e := range from.entries {
+		b.encoded = binary.BigEndian.AppendUint64(b.encoded, uint64(e))
+	}
+	from.spilled = append(from.spilled,
+		run{b.spool.size(), uint32(len(from.entries)), crc32.Checksum(b.encoded, objectstore.Castagnoli)})
+	from.entries = from.entries[:0]
+	if b.err == nil {
+		b.err = b.spool.append(b.encoded)
+	}
+}
+
+// load appends all entries of a bin to dst, unsorted.
+func (b *Builder) load(dst []entry, from *bin) ([]entry, error) {
+	for _, r := range from.spilled {
+		data := slices.Grow(b.encoded[:0], int(r.count)*entryBytes)[:r.count*entryBytes]
+		if _, err := b.spool.ReadAt(data, r.position); err != nil {
+			return nil, err
+		}
+		if b.encoded = data; crc32.Checksum(data, objectstore.Castagnoli) != r.checksum {
+			return nil, errors.New("the scratch file is corrupt")
+		}
+		for ; len(data) > 0; data = data[entryBytes:] {
+			dst = append(dst, entry(binary.BigEndian.Uint64(data)))
+		}
+	}
+	return append(dst, from.entries...), nil
+}
+
+// Finish returns the index of the batches that were added. The Builder cannot be used afterwards.
+func (b *Builder) Finish(ctx context.Context) (_ *Object, err error) {
+	h := &b.header
+	for i := range b.bins {
+		b.heavy.Yield()
+		b.compact(&b.bins[i])
+	}
+	h.pageBits = min(bits.Len(uint(b.entries/pageEntries)), maxPageBits)
+	start, sizes := b.spool.size(), make([]int, 1<<h.pageBits)
+	var entries []entry
+	for number := range sizes {
+		entries = entries[:0]
+		for i := range len(b.bins) / len(sizes) {
+			if entries, err = b.load(entries, &b.bins[number*len(b.bins)/len(sizes)+i]); err != nil {
+				return nil, fmt.Errorf("read the scratch file: %w", err)
+			}
+		}
+		b.heavy.Yield()
+		slices.Sort(entries)
+		b.encoded = h.encodePage(b.encoded, number, slices.Compact(entries))
+		sizes[number] = len(b.encoded)
+		if err := cmp.Or(ctx.Err(), b.spool.append(b.encoded)); err != nil {
+			return nil, err
+		}
+	}
+	return &Object{h.encode(sizes), io.NewSectionReader(&b.spool, start, b.spool.size()-start)}, nil
+}
