@@ -130,8 +130,8 @@ func (a *API) preview(r *http.Request, c *call.Caller) (shown view.RestorePrevie
 	}
 	rows := compareTopics(plan, look.Image, look.AllLogs(r.Context(), survey.Bounds), counts)
 	for _, one := range rows {
-		if one.State = risk.TopicState(one.Name); one.Fate == "restored" {
-			one.Damaged = risk.Facts.Count(verdict.ObjectsDamaged, one.Name)
+		if one.Fate == "restored" {
+			one.State, one.Damaged = risk.TopicState(one.Name), risk.Facts.Count(verdict.ObjectsDamaged, one.Name)
 		}
 		shown.Lost, shown.Damaged = shown.Lost+one.Lost, shown.Damaged+one.Damaged
 	}

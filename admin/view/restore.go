@@ -74,7 +74,7 @@ type RestoreTopic struct {
 	// What a restore would do to the topic: `restored`; `empty` if it is not tiered; `missing` if it is newer than the
 	// checkpoint; `revived` if it was deleted after the checkpoint.
 	Fate     string `json:"fate"`
-	State    string `json:"state"`           // the topic's verdict; see `state` of a [Risk]
+	State    string `json:"state"`           // see `state` of a [Risk]; empty unless the fate is `restored`
 	Offsets  int64  `json:"offsets,string"`  // number of offsets that would be restored
 	Bytes    int64  `json:"bytes"`           // total size of the restored records
 	Lost     int64  `json:"lost,string"`     // number of offsets that are only on local disks

@@ -131,7 +131,7 @@ func TestHistoryRestorePreviewMatchesRestore(t *testing.T) {
 			t.Fatalf("%+v", preview)
 		}
 		testbed.ExpectEqual(t, "topics", preview.Topics, []view.RestoreTopic{
-			{Name: "events", Fate: "restored", Offsets: 60, Lost: 40, Bytes: preview.Topics[0].Bytes, LostFrom: preview.Topics[0].LostFrom},
+			{Name: "events", Fate: "restored", State: "whole", Offsets: 60, Lost: 40, Bytes: preview.Topics[0].Bytes, LostFrom: preview.Topics[0].LostFrom},
 			{Name: "plain", Fate: "empty", Lost: 5, LostFrom: preview.Topics[1].LostFrom},
 		})
 		testbed.ExpectEqual(t, "groups", preview.Groups, []view.RestoreGroup{

@@ -119,7 +119,7 @@ var imports = []importRow{
 	{
 		packages: "admin/survey",
 		may: "broker/auth/audit broker/group broker/quota broker/replica broker/storage metastore/command metastore/image " +
-			"admin/health admin/metrics broker/share broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
+			"admin/health admin/metrics admin/view broker/share broker/fetcher compaction tiering tiering/checkpoint tiering/manifest " +
 			"tiering/backup tiering/marker tiering/owner tiering/verify cluster/tables",
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},

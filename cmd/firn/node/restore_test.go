@@ -46,7 +46,7 @@ Topic old with id cc (7 B) stays deleted; ` + "`firn undo topic`" + ` brings it 
 events-0: y is damaged.
 
 Restore state: damaged.
-- An object is missing. See events.
+- An object is missing. Affected: events.
 The names and sizes of all objects were checked, but not their contents.
 Partitions end at different times, so a transaction may be restored partially.
 

@@ -103,7 +103,7 @@ func (r *restoreResult) writeLossTotal(w io.Writer, partitions int) {
 	}
 	fmt.Fprintf(w, "Known to be lost: %s in %s.", human.Count(r.LostOffsets, "offset"), human.Count(partitions, "partition"))
 	if r.State == verdict.Whole {
-		fmt.Fprint(w, " They were still awaiting their upload.")
+		fmt.Fprint(w, " Records that await their upload leave the state whole.")
 	}
 	fmt.Fprintln(w)
 }

@@ -26,7 +26,7 @@ func (r *restoreResult) writeVerdict(w io.Writer) {
 	fmt.Fprintf(w, "\nRestore state: %s.\n", r.State)
 	for _, reason := range r.Reasons {
 		if len(reason.Topics) > 0 {
-			reason.Text += " See " + strings.Join(reason.Topics, ", ") + "."
+			reason.Text += " Affected: " + strings.Join(reason.Topics, ", ") + "."
 		}
 		fmt.Fprintf(w, "- %s\n", reason.Text)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/verdict"
 )
 
 // Command is `firn tier`. The argument more lists additional subcommands, which do not use the HTTP API.
@@ -99,7 +100,7 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 			row = slices.Insert(row, plainColumn, human.Bytes(p.PlainBytes))
 		}
 		if s.Risk != nil {
-			row = append(row, atRisk(p.AtRiskMs))
+			row = append(row, atRisk(p.AtRiskMs, p.State))
 		}
 		if troubled {
 			row = append(row, cmp.Or(p.State, "-"))
@@ -123,9 +124,10 @@ func (s *tierStatus) WriteText(w io.Writer) error {
 	return writeAttachments(w, s.Attachments)
 }
 
-func atRisk(ms *int64) string {
+// atRisk formats the age of the oldest record at risk. That age does not cover damaged objects.
+func atRisk(ms *int64, state string) string {
 	switch {
-	case ms == nil || *ms < 0:
+	case ms == nil || *ms < 0 || *ms == 0 && state == verdict.Damaged:
 		return "-"
 	case *ms == 0:
 		return "nothing"

@@ -29,3 +29,20 @@ func TestStatusShowsWhatIsAtRiskBesideAnEmptyUploadQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusShowsTheStateOfEachTopicUnlessAllAreWhole(t *testing.T) {
+	status := tierStatus{
+		Risk: &view.Risk{State: "damaged", Reasons: []view.RiskReason{{}}},
+		Partitions: []view.TierPartition{
+			{Topic: "a", AtRiskMs: new(int64(0)), State: "damaged"}, {Topic: "b", AtRiskMs: new(int64(0)), State: "whole"},
+		},
+	}
+	var out strings.Builder
+	err := status.WriteText(&out)
+	text := strings.Join(strings.Fields(out.String()), " ")
+	for _, words := range []string{"AT RISK STATE", "0 B - damaged b", "0 B nothing whole"} {
+		if err != nil || !strings.Contains(text, words) {
+			t.Errorf("%v: %q is not in\n%s", err, words, &out)
+		}
+	}
+}

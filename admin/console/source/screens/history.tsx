@@ -1,14 +1,15 @@
 import { call, reason, refreshMs, revision, useDocument } from "../api";
-import { count, counted, duration, money, size, time } from "../format";
+import { count, counted, money, size, time } from "../format";
 import { FormDialog, opens } from "../parts/dialog";
 import { Field, type Values } from "../parts/form";
 import { Act, Facts, Loaded, Note, Screen, Section, tell } from "../parts/screen";
 import { listQuery, Search, Table } from "../parts/table";
-import { Badge, Meter, Prose, Time, utc, type Tone } from "../parts/text";
+import { Badge, Meter, Prose, Time, utc } from "../parts/text";
 import { address, href } from "../route";
 import * as view from "../view";
 import { Attachments } from "./attachments";
 import { Erasures } from "./erasures";
+import { AtRisk, Risk } from "./risk";
 
 export function History() {
   const asked = useDocument<view.History>(address(view.PathHistory, [], listQuery()), 2 * refreshMs);
@@ -42,46 +43,6 @@ export function History() {
         )}
       </Loaded>
     </Screen>
-  );
-}
-
-function atRisk(ms: number): string {
-  return ms < 0 ? "unknown" : ms === 0 ? "nothing" : `last ${duration(ms)}`;
-}
-
-const stateTones: Record<string, Tone> = { whole: "good", damaged: "bad" };
-
-/** stateTone is the colour of a restore's state. */
-export function stateTone(state: string): Tone {
-  return stateTones[state] ?? "warning";
-}
-
-/** AtRisk shows the age of the oldest record at risk, and the state of a restore unless it is whole. */
-function AtRisk({ ms, state }: { ms: number; state: string }) {
-  if (state === "whole") return <>{atRisk(ms)}</>;
-  return (
-    <>
-      <Badge tone={stateTone(state)}>{state}</Badge> {ms > 0 && atRisk(ms)}
-    </>
-  );
-}
-
-export function BackupState({ backup: { enabled, objects, bytes } }: { backup: view.BackupStatus }) {
-  return (
-    <>
-      The continuous backup is {enabled ? "on" : "off"}
-      {objects >= 0 && `, with ${counted(objects, "object")} of ${size(bytes)} in total`}.
-    </>
-  );
-}
-
-/** Risk shows what would be lost if all disks failed now. */
-function Risk({ risk }: { risk: view.Risk | null }) {
-  if (!risk) return null;
-  return (
-    <p class="soft">
-      <Prose text={risk.summary} /> <BackupState backup={risk.backup} />
-    </p>
   );
 }
 

@@ -5,7 +5,7 @@ import { listQuery, Search, Table } from "../parts/table";
 import { Badge, Estimate, Prose, Time, type Tone } from "../parts/text";
 import { address, here, route } from "../route";
 import * as view from "../view";
-import { BackupState, stateTone } from "./history";
+import { BackupState, stateTone } from "./risk";
 
 const fates: Record<string, [Tone, string]> = {
   empty: ["warning", "restored empty: not tiered"],
