@@ -95,7 +95,7 @@ func TestVerdictIsDamagedWithoutAnOldSegment(t *testing.T) {
 		}
 		c.Must(c.Bucket.Delete(c.Ctx(), c.Segments()[0]))
 		verify(c, 1, "listing")
-		expectState(c, verdict.Damaged, verdict.ObjectsDamaged)
+		testbed.ExpectEqual(c.T, "lost", expectState(c, verdict.Damaged, verdict.ObjectsDamaged)["the dry run"], 1)
 	})
 }
 

@@ -83,8 +83,9 @@ type Plan struct {
 	// offset.
 	RewoundAt int64
 
-	newest   *checkpoint.Checkpoint // the newest readable checkpoint
-	selected bool                   // true if only the topics in Options.Topics are restored
+	newest      *checkpoint.Checkpoint // the newest readable checkpoint
+	wantsBackup bool                   // true unless the restore skips the continuous backup
+	selected    bool                   // true if only the topics in Options.Topics are restored
 	// unreadableSuccessor is true if a cluster from an earlier restore, which this one replaces, may have assigned offsets
 	// that no readable checkpoint shows.
 	unreadableSuccessor bool
@@ -299,7 +300,7 @@ func (p *planner) manifestsOf(source manifest.Source) *manifest.Manifests {
 // margins.
 func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, s *search) error {
 	options := s.Options
-	p.plan.Inheritance = read.Inheritance
+	p.plan.Inheritance, p.plan.wantsBackup = read.Inheritance, options.Backup != nil
 	if len(options.Topics) == 0 {
 		p.plan.Erasures = read.Erasures
 		p.plan.Attachments = read.Attachments

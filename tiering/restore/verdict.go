@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/tiering/backup"
 )
@@ -31,14 +33,29 @@ func (p *Plan) Facts() *verdict.Facts {
 			}
 		}
 	}
+	lost := false
 	for i := range p.Topics { // the records of deleted topics do not count as lost
 		for j := range p.Topics[i].Partitions {
 			offsets, age := p.loss(&p.Topics[i], j)
 			facts.AddLoss(p.Topics[i].Name, offsets, age)
+			lost = lost || offsets > 0
 		}
 	}
+	facts.AddIf(lost && p.lacksBackup(), verdict.BackupNotTaken)
 	p.addBackupFacts(facts)
 	return facts
+}
+
+// lacksBackup reports whether the checkpoint has the backup enabled, but the bucket has no restore point. That is normal
+// after an earlier restore, whose cluster deletes the old restore points and may not have taken one yet.
+func (p *Plan) lacksBackup() bool {
+	if p.Backup != nil || !p.wantsBackup || p.Checkpoint.FeatureLevel < feature.Backup || p.selected || p.RepeatsRestore() {
+		return false
+	}
+	layers := p.Layers()
+	value, _ := layers.Lookup(settings.BackupIntervalMs)
+	intervalMs, err := settings.ParseLong(value)
+	return err == nil && intervalMs > 0
 }
 
 func (p *Plan) addBackupFacts(facts *verdict.Facts) {

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/backup"
@@ -14,6 +16,12 @@ import (
 func TestVerdictOnAPlan(t *testing.T) {
 	first := func(p *Plan) *Partition { return &p.Topics[0].Partitions[0] }
 	deleteAll := func(p *Plan) { p.Deleted, p.Topics = []DeletedTopic{{Topic: p.Topics[0]}}, nil }
+	withoutPoints := func(wanted bool, intervalMs string) func(*Plan) {
+		return func(p *Plan) {
+			p.Backup, p.wantsBackup, p.Checkpoint.FeatureLevel = nil, wanted, feature.Backup
+			p.Checkpoint.BrokerConfigs = map[string]string{settings.BackupIntervalMs: intervalMs}
+		}
+	}
 	for name, test := range map[string]struct {
 		change func(*Plan)
 		state  string
@@ -23,6 +31,9 @@ func TestVerdictOnAPlan(t *testing.T) {
 		"some of them were deleted": {func(p *Plan) {
 			first(p).LocalUndo = image.Undo{}.WithHidden(image.HiddenRange{End: 140})
 		}, verdict.Whole, 10},
+		"nobody takes the backup":  {withoutPoints(true, "5000"), verdict.Behind, 50},
+		"the backup is off":        {withoutPoints(true, "0"), verdict.Whole, 50},
+		"the backup is skipped":    {withoutPoints(false, "5000"), verdict.Whole, 50},
 		"their topic was deleted":  {deleteAll, verdict.Whole, 0},
 		"a point is a minute old":  {func(p *Plan) { p.BehindMs = 60_000 }, verdict.Whole, 50},
 		"a point is older":         {func(p *Plan) { p.BehindMs = 60_001 }, verdict.Behind, 50},
