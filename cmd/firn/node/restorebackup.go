@@ -50,8 +50,8 @@ func (r *restoreResult) writeBackup(w io.Writer) error {
 			strings.Join(b.Uncovered, ", "))
 	}
 	if b.Exact && r.State != verdict.Whole {
-		fmt.Fprintf(w, "\nApart from the problems above, the topics in the backup and the committed offsets are those of %s.\n",
-			b.PointAt)
+		fmt.Fprintf(w, "\nApart from the problems above, the topics in the backup and the committed offsets are those "+
+			"of %s.\n", b.PointAt)
 		return nil
 	}
 	if b.Exact && len(b.Uncovered) > 0 {

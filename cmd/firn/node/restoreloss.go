@@ -101,7 +101,8 @@ func (r *restoreResult) writeLossTotal(w io.Writer, partitions int) {
 		fmt.Fprintln(w, "These records were deleted, but an undo cannot bring them back.")
 		return
 	}
-	fmt.Fprintf(w, "Known to be lost: %s in %s.", human.Count(r.LostOffsets, "offset"), human.Count(partitions, "partition"))
+	fmt.Fprintf(w, "Known to be lost: %s in %s.", human.Count(r.LostOffsets, "offset"),
+		human.Count(partitions, "partition"))
 	if r.State == verdict.Whole {
 		fmt.Fprint(w, " Records that await their upload leave the state whole.")
 	}
