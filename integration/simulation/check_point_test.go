@@ -71,45 +71,89 @@ func (a *actor) restorePointIn(bucket objectstore.Bucket, cluster kafka.UUID) *r
 	}
 	a.tracef("the newest restore point is %+v", *point)
 	a.reach(restoreCommitted, min(len(point.Committing), 1))
+	return a.knownNow().at(point)
+}
+
+// knowledge is the model at one instant. It can judge a restore to any point before that.
+type knowledge struct {
+	taken       time.Time
+	calm        bool
+	ahead       time.Duration
+	applied     []appliedImage
+	logs        map[kafka.TopicIDPartition]*knownLog
+	committedAt map[*transaction]time.Time
+}
+
+func (a *actor) knownNow() *knowledge {
 	since, calm := a.calmSince()
 	calm = calm && time.Since(time.Unix(0, a.faults.almostFull.Load())) >= exactAfter
-	r := &restorePoint{
+	k := &knowledge{
 		taken: time.Now(), calm: calm && (since.Equal(a.trace.begun) || time.Since(since) >= exactAfter),
-		logs: map[kafka.TopicIDPartition]*knownLog{}, committed: map[*transaction]bool{},
+		logs: map[kafka.TopicIDPartition]*knownLog{}, committedAt: map[*transaction]time.Time{},
 	}
 	a.sampleReplicas()
-	images, _ := a.model.imagesFrom(point.Index)
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	r.before = time.UnixMilli(point.At).Add(-a.model.ahead)
+	k.ahead, k.applied = a.model.ahead, a.model.applied
 	for _, h := range a.model.histories {
-		l := &knownLog{name: h.name, removable: h.removable, replaceable: map[int64]bool{}}
-		for _, f := range h.facts { // copies, because a record that is lost now may return and be read again
-			l.facts = append(l.facts, new(*f))
-		}
-		l.covered = len(images) > 0 &&
-			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, h.id) })
+		l := &knownLog{name: h.name, removable: h.removable, removed: h.deletedUpTo, replaceable: map[int64]bool{}}
 		for _, earlier := range h.removals { // an undo lowers it
 			l.removable = max(l.removable, earlier.offset)
 		}
-		l.removed = h.deletedUpTo
+		for _, f := range h.facts {
+			l.facts = append(l.facts, new(*f)) // a copy, because a record that is lost now may return and be read again
+			if h.mayBeCompacted(f.offset) {
+				l.replaceable[f.offset] = true
+			}
+			if txn := f.transaction; txn != nil && txn.committed != "" {
+				k.committedAt[txn] = txn.committedAt
+			}
+		}
+		k.logs[h.id] = l
+	}
+	return k
+}
+
+// at returns what a restore to a point must bring back.
+func (k *knowledge) at(point *continuous.Point) *restorePoint {
+	r := &restorePoint{
+		before: time.UnixMilli(point.At).Add(-k.ahead), taken: k.taken, calm: k.calm,
+		logs: map[kafka.TopicIDPartition]*knownLog{}, committed: map[*transaction]bool{},
+	}
+	images, _ := imagesFrom(k.applied, point.Index)
+	for id, known := range k.logs {
+		l := new(*known)
+		l.covered = len(images) > 0 &&
+			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, id) })
 		for _, img := range images {
-			if p, found := img.PartitionByID(h.id); found && p.Tier != nil {
+			if p, found := img.PartitionByID(id); found && p.Tier != nil {
 				l.removed = max(l.removed, p.Tier.VisibleStart())
 			}
 		}
 		for _, f := range l.facts {
-			if h.mayBeCompacted(f.offset) {
-				l.replaceable[f.offset] = true
-			}
-			if txn := f.transaction; txn != nil && txn.committed != "" && txn.committedAt.Before(r.before) {
-				e := point.Entry(h.id)
-				r.committed[txn], r.inCommit = true, r.inCommit || e != nil && f.offset == e.Stable && f.offset < e.End
+			if at, committed := k.committedAt[f.transaction]; committed && at.Before(r.before) {
+				e := point.Entry(id)
+				r.committed[f.transaction] = true
+				r.inCommit = r.inCommit || e != nil && f.offset == e.Stable && f.offset < e.End
 			}
 		}
-		r.logs[h.id] = l
+		r.logs[id] = l
 	}
 	return r
+}
+
+// consentAfter is how far a restore point may be behind later writes without the operator's consent.
+const consentAfter = time.Minute
+
+// anyAge is a value for --at that consents to the age of a restore point, and ignores nothing.
+func anyAge() time.Time { return time.Now().AddDate(1, 0, 0) }
+
+// consent returns --at for a point that is so old that it may need consent, and otherwise zero. r may be nil.
+func (r *restorePoint) consent() time.Time {
+	if r != nil && r.taken.Sub(r.before) > consentAfter {
+		return anyAge()
+	}
+	return time.Time{}
 }
 
 func (r *restorePoint) removable(id kafka.TopicIDPartition) int64 {
@@ -142,11 +186,7 @@ func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 	if verdict.Exact != (len(verdict.Inexact) == 0) || len(verdict.Damaged) > 0 {
 		a.failf("the restore reports %+v", *verdict)
 	}
-	r.named = map[kafka.TopicPartition]bool{}
-	r.rewound = report.GroupsRewound && (!verdict.Exact || len(verdict.Uncovered) > 0 && len(report.Rewinds) > 0)
-	for _, p := range verdict.Inexact {
-		r.named[kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
-	}
+	r.takeExceptions(report)
 	for _, l := range r.logs {
 		if r.calm && r.named[l.name] && (l.covered || isJournal(l.name.Topic)) {
 			a.failf("there was no recent fault at %v, but the restore is not exact: %+v", r.taken.UTC(), verdict.Inexact)
@@ -156,6 +196,21 @@ func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 		a.reach(restoreExact, 1)
 	} else {
 		a.reach(restoreInexact, 1)
+	}
+}
+
+// takeExceptions notes the partitions that a restore names. It gives the id of a topic that its checkpoint lacks.
+func (r *restorePoint) takeExceptions(report *firn.RestoreReport) {
+	verdict := report.Backup
+	r.named = map[kafka.TopicPartition]bool{}
+	r.rewound = report.GroupsRewound && (!verdict.Exact || len(verdict.Uncovered) > 0 && len(report.Rewinds) > 0)
+	for _, p := range verdict.Inexact {
+		r.named[kafka.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
+		for id, l := range r.logs {
+			if p.Topic == "topic with id "+id.ID.String() && p.Partition == id.Partition {
+				r.named[l.name] = true
+			}
+		}
 	}
 }
 

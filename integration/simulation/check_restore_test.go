@@ -119,17 +119,7 @@ func (a *actor) completeBackup() (*backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	savedOffsets, configs := map[groupPartition]int64{}, map[string]map[string]string{}
-	for _, group := range saved.Groups {
-		for _, share := range group.Shares {
-			if topic, found := img.TopicInfoByID(share.ID); found {
-				savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: topic.Name, Partition: share.Partition}}] = max(share.Start, 0)
-			}
-		}
-		for _, o := range group.Offsets {
-			savedOffsets[groupPartition{group.Name, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.Offset
-		}
-	}
+	savedOffsets, configs := offsetsIn(saved, img), map[string]map[string]string{}
 	if !maps.Equal(offsets, savedOffsets) {
 		return nil, fmt.Errorf("groups have committed %v, and the checkpoint has %v", offsets, savedOffsets)
 	}
@@ -152,6 +142,22 @@ func (a *actor) completeBackup() (*backup, error) {
 	}
 	b.configs, b.offsets = configs, offsets
 	return b, nil
+}
+
+// offsetsIn returns the committed offsets of a checkpoint, and the start offsets of its share groups.
+func offsetsIn(saved *checkpoint.Checkpoint, img *image.Image) map[groupPartition]int64 {
+	offsets := map[groupPartition]int64{}
+	for _, group := range saved.Groups {
+		for _, share := range group.Shares {
+			if topic, found := img.TopicInfoByID(share.ID); found {
+				offsets[groupPartition{group.Name, kafka.TopicPartition{Topic: topic.Name, Partition: share.Partition}}] = max(share.Start, 0)
+			}
+		}
+		for _, o := range group.Offsets {
+			offsets[groupPartition{group.Name, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.Offset
+		}
+	}
+	return offsets
 }
 
 func (a *actor) committedOffsets(options ...kgo.Opt) (map[groupPartition]int64, error) {
@@ -204,6 +210,7 @@ func (a *actor) restoreTarget(b *backup, extra ...string) (firn.Config, firn.Dep
 func (a *actor) startRestored(b *backup, rewind bool, extra ...string) (*firn.Node, *firn.RestoreReport) {
 	config, dependencies := a.restoreTarget(b, extra...)
 	options := firn.RestoreOptions{Cluster: b.cluster, RewindGroups: rewind, Force: true, Drill: new(false)} // of a copy
+	options.At = b.point.consent()
 	if b.point != nil && a.random.IntN(3) == 0 {
 		a.interruptConversion(config, dependencies, options)
 	}

@@ -42,6 +42,7 @@ func checkers() []part {
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},
 		// After the bounds, because its stopped nodes stay in the heap.
 		{name: "restore-points", chance: 0.7, needs: []string{"backup"}, begin: restorePoints},
+		{name: "lagging-copies", chance: 0.3, needs: []string{"tiered-storage"}, begin: laggingCopies},
 		{name: "intact-copies", chance: 0.6, needs: []string{"observer", "scrubs"}, begin: intactCopies},
 	}
 }

@@ -86,8 +86,12 @@ func (e *episode) awaitUsableCheckpoint() (saved *checkpoint.Checkpoint) {
 func (m *model) imagesFrom(index uint64) (images []*image.Image, since time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return imagesFrom(m.applied, index)
+}
+
+func imagesFrom(all []appliedImage, index uint64) (images []*image.Image, since time.Time) {
 	since = time.Now()
-	for _, applied := range slices.Backward(m.applied) {
+	for _, applied := range slices.Backward(all) {
 		if images = append(images, applied.Image); applied.Index <= index {
 			break
 		}

@@ -49,7 +49,7 @@ func restoreFault(e *episode) {
 		planned = e.planRestore(first)
 		point.takeEnds(planned)
 	}
-	report := e.restoreOn(first)
+	report := e.restoreOn(first, point.consent())
 	if point != nil && report.From != planned.From {
 		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
 		// no backup of its own, but must have all that the dry run promised.
@@ -89,10 +89,10 @@ func (e *episode) planRestore(n *node) *firn.RestoreReport {
 }
 
 // restoreOn repeats the command until it succeeds. Some attempts are killed.
-func (e *episode) restoreOn(n *node) (report *firn.RestoreReport) {
+func (e *episode) restoreOn(n *node, at time.Time) (report *firn.RestoreReport) {
 	config, err := n.config()
 	e.must("load the configuration of "+n.host(), err)
-	options, kills := firn.RestoreOptions{RewindGroups: e.random.IntN(3) == 0}, oneOf(e.random, 0, 0, 1, 3)
+	options, kills := firn.RestoreOptions{RewindGroups: e.random.IntN(3) == 0, At: at}, oneOf(e.random, 0, 0, 1, 3)
 	e.faults.restoring.Store(true)
 	defer e.faults.restoring.Store(false)
 	for attempt := 0; report == nil; attempt++ {

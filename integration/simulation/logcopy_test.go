@@ -115,12 +115,15 @@ func (s *simulation) remoteKeys(by *firn.Node, id kafka.TopicIDPartition) (keys 
 
 // readRemote reads and verifies the objects that a node's manifest of a partition lists, from an offset on.
 func (s *simulation) readRemote(by *firn.Node, id kafka.TopicIDPartition, from int64) (logCopy, error) {
-	c := logCopy{where: "the bucket"}
 	tree, err := s.manifestOf(by, id)
 	if tree == nil {
-		return c, err
+		return logCopy{where: "the bucket"}, err
 	}
-	c.start, c.end = max(from, tree.Start), tree.End
+	return readTree(s.bucket, tree, from)
+}
+
+func readTree(bucket objectstore.Bucket, tree *manifest.Tree, from int64) (logCopy, error) {
+	c := logCopy{where: "the bucket", start: max(from, tree.Start), end: tree.End}
 	covered, count := c.start, int64(0)
 	for item, err := range tree.Walk(context.Background(), c.start, math.MaxInt64) {
 		if err != nil {
@@ -131,7 +134,7 @@ func (s *simulation) readRemote(by *firn.Node, id kafka.TopicIDPartition, from i
 			if entry.BaseOffset > covered || count > 0 && entry.BaseOffset < covered {
 				return c, fmt.Errorf("the manifest continues after offset %d with %s", covered, key)
 			}
-			if err := c.addObject(s.bucket, key, entry); err != nil {
+			if err := c.addObject(bucket, key, entry); err != nil {
 				return c, fmt.Errorf("object %s: %w", key, err)
 			}
 			covered, count = entry.EndOffset, count+1

@@ -60,6 +60,7 @@ type simulation struct {
 
 	backupInterval time.Duration // 0 without the backup
 	pipeline       *pipeline     // nil without the chained jobs
+	committer      *committer    // nil without the part offset-commits
 
 	defaultTimers bool // set ignores timers; the first part decides this
 

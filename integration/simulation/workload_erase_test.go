@@ -127,16 +127,19 @@ func orderErasure(a *actor, through product.Inspector) bool {
 	return err == nil
 }
 
-// storedErasures returns copies of the erasures that the metadata has had.
-func (s *simulation) storedErasures() (all []erasure) {
+// orderedErasures returns copies of all erasures that were sent.
+func (s *simulation) orderedErasures() (all []erasure) {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
 	for _, e := range s.model.erasures {
-		if e.stored != nil {
-			all = append(all, *e)
-		}
+		all = append(all, *e)
 	}
 	return all
+}
+
+// storedErasures returns copies of the erasures that the metadata has had.
+func (s *simulation) storedErasures() []erasure {
+	return slices.DeleteFunc(s.orderedErasures(), func(e erasure) bool { return e.stored == nil })
 }
 
 // hasHoles reports whether compaction or an erasure may have removed records from the middle of a topic.

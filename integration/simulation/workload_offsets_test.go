@@ -12,6 +12,7 @@ import (
 // offsetCommits commits rising offsets for a group without members. An offset that was acknowledged never goes back.
 func offsetCommits(a *actor) {
 	c := &committer{acknowledged: -1}
+	a.committer = c
 	a.work(func(a *actor) {
 		admin := a.admin()
 		defer admin.Close()
@@ -33,6 +34,13 @@ const committerGroup = "committer"
 type committer struct {
 	sent, acknowledged int64
 	asked              time.Time // for the acknowledged commit
+	commits            []commit  // all that were sent, in order
+}
+
+// commit is an offset that the committer has sent. acknowledged is zero if it has no positive response.
+type commit struct {
+	offset             int64
+	sent, acknowledged time.Time
 }
 
 func (c *committer) commit(a *actor, admin *kadm.Client) {
@@ -42,10 +50,13 @@ func (c *committer) commit(a *actor, admin *kadm.Client) {
 	ctx, cancel := request()
 	defer cancel()
 	asked := time.Now()
+	sent := commit{offset: c.sent, sent: asked}
 	err := admin.CommitAllOffsets(ctx, committerGroup, offsets)
 	if a.tracef("committed offset %d: %v", c.sent, err); err == nil {
 		c.acknowledged, c.asked = c.sent, asked
+		sent.acknowledged = time.Now()
 	}
+	c.commits = append(c.commits, sent)
 }
 
 func (c *committer) check(a *actor, admin *kadm.Client) error {

@@ -29,6 +29,7 @@ func breakageParts() map[string]neededParts {
 		"link-promotes-early":      {"link", "old-level,link-now,link-standby,disasters"},
 		"restore-aborts-committed": {"restore,transactions,compaction", ""},
 		"restore-reuses-offsets":   {"restore", "old-level"},
+		"restore-takes-newest":     {"lagging-copies", ""},
 		"import-trusts-position":   {"restore,import", ""},
 		"recovery-keeps-outdated":  {"outdated-survivor,access-rules,temporary-topics,schemas", "old-level"},
 		"link-drops-aborts":        {"link", "old-level"},
