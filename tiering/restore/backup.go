@@ -105,7 +105,7 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 		case e.Kind == backup.Transactions && e.Problem != "":
 			b.Inexact = append(b.Inexact, Inexact{kafka.TransactionStateTopic, e.Partition.Partition, e.Problem})
 		case e.Kind == backup.Records && !p.plan.selected:
-			b.noteAbsent(e, planned[e.Partition.ID], read.Root.Index)
+			b.noteAbsent(e, planned[e.Partition.ID], read)
 		}
 	}
 	p.plan.noteCommitted(read)
@@ -126,15 +126,15 @@ func isDisabled(root *checkpoint.Root) bool {
 }
 
 // noteAbsent adds a backup entry's partition to b.Inexact if the checkpoint omits it or lists its topic as deleted. An
-// empty partition that was deleted after the restore point is ignored. index is the checkpoint's metadata log index.
-func (b *Backup) noteAbsent(e *backup.Entry, topic plannedTopic, index uint64) {
+// empty partition that was deleted after the restore point is ignored.
+func (b *Backup) noteAbsent(e *backup.Entry, topic plannedTopic, read *checkpoint.Checkpoint) {
 	name, partition := "topic with id "+e.Partition.ID.String(), e.Partition.Partition
 	if topic.Topic != nil {
 		name = topic.Name
 	}
 	switch {
 	case topic.Topic != nil && !topic.deleted && int(partition) < len(topic.Partitions):
-	case b.Point.Index > index:
+	case b.Point.Index > read.Root.Index, len(read.LostShards) > 0 && !topic.deleted && e.End > e.Start:
 		b.Inexact = append(b.Inexact, Inexact{name, partition, "the checkpoint does not have it"})
 	case e.End > e.Start:
 		b.Inexact = append(b.Inexact, Inexact{name, partition, "its topic was deleted after the restore point"})
