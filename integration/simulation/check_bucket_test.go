@@ -7,10 +7,15 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 	"github.com/firnlog/firn/tiering/upload"
@@ -91,7 +96,7 @@ func noLeakedObjects(a *actor) {
 		tier := config.Tier
 		takes := tier.Grace + 2*tier.Reservation + tier.UploadDeadline + 3*tier.CheckpointInterval
 		objects, garbage := a.unlisted()
-		objects = slices.DeleteFunc(objects, a.isLeftover)
+		objects = slices.DeleteFunc(objects, a.mayLeak)
 		a.within(a.afterCleanup(takes+retryTimeout), "garbage collection ends", func() error {
 			time.Sleep(time.Second)
 			objectsNow, garbageNow := a.unlisted()
@@ -136,10 +141,26 @@ func (a *actor) unlisted() (objects []string, garbage []command.Garbage) {
 }
 
 // noteLeftovers is for a restore or a quorum recovery. Call it afterwards, before any node starts. The objects that the
-// bucket has by then may be unknown to the new metadata.
-func (a *actor) noteLeftovers() {
-	for key := range a.bucket.AllVersions() {
-		a.faults.leftovers.Store(key, true)
+// bucket has by then may be unknown to the new metadata. untraced reports whether that metadata may not know of a
+// topic's objects at all, so that they stay even if the topic is deleted.
+func (a *actor) noteLeftovers(untraced func(kafka.TopicID) bool) {
+	for name := range a.bucket.AllVersions() {
+		key, err := segment.ParseKey(strings.TrimSuffix(name, ".abandoned"))
+		a.faults.leftovers.Store(name, err != nil || untraced(key.Partition.ID) || a.isUntraced(name))
+	}
+}
+
+// untracedBy returns the topics whose objects a cluster that continues from a checkpoint does not know of: those whose
+// first upload came later, according to the metadata since, and below level 11 also those that it does not list.
+func untracedBy(saved *checkpoint.Checkpoint, since []*image.Image) func(kafka.TopicID) bool {
+	return func(id kafka.TopicID) bool {
+		if topic, found := saved.WithDeleted().Image().TopicByID(id); found {
+			return !slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
+		}
+		return saved.Root.FeatureLevel < feature.Inheritance || slices.ContainsFunc(since, func(img *image.Image) bool {
+			_, found := img.TopicInfoByID(id)
+			return found
+		})
 	}
 }
 
@@ -147,4 +168,17 @@ func (a *actor) noteLeftovers() {
 func (s *simulation) isLeftover(key string) bool {
 	_, found := s.faults.leftovers.Load(key)
 	return found
+}
+
+// isUntraced reports whether an object is a leftover of a topic that a restore or a quorum recovery has lost track of.
+func (s *simulation) isUntraced(key string) bool {
+	untraced, _ := s.faults.leftovers.Load(key)
+	return untraced == true
+}
+
+// mayLeak reports whether nothing has to delete an unlisted object. A leftover goes only with its topic.
+func (a *actor) mayLeak(name string) bool {
+	key, _ := segment.ParseKey(name)
+	_, live := a.newestImage().TopicInfoByID(key.Partition.ID)
+	return a.isUntraced(name) || live && a.isLeftover(name)
 }

@@ -27,7 +27,8 @@ func notWithDisasters() []string { return []string{"wrong-store", "old-snapshot"
 type setback struct {
 	since     time.Time // changes that were acknowledged from this time on may be lost
 	saved     *checkpoint.Checkpoint
-	recreated []string // topics that have come back with a new id
+	recreated []string       // topics that have come back with a new id
+	images    []*image.Image // the metadata as of the checkpoint, and all later versions
 }
 
 // appliedImage is the metadata, and when the first node had it.
@@ -117,7 +118,7 @@ func (e *episode) setBack(to setback) {
 	e.faults.replicasMoved.Store(true)
 	e.faults.setbacks.Add(1)
 	e.observer.forget()
-	e.noteLeftovers()
+	e.noteLeftovers(untracedBy(to.saved, to.images))
 	e.alterations.mayBeLost(to.since)
 	e.model.mu.Lock()
 	for _, order := range e.model.erasures {

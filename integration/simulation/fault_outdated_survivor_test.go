@@ -57,7 +57,7 @@ func outdatedSurvivor(e *episode) {
 		e.failf("the checkpoint shows that the survivor is outdated, but %v are only unproven", report.Unproven)
 	}
 	e.cutToSurvivor(saved, kept, report)
-	e.setBack(setback{since: since, saved: saved})
+	e.setBack(setback{since: since, saved: saved, images: images})
 	if recovered := e.startAlone(survivor); saved.Root.Index > position.Index {
 		e.expectMetadataOf(images, recovered)
 		e.reach(recoveredFromCheckpoint, 1)

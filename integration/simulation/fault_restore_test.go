@@ -58,7 +58,7 @@ func restoreFault(e *episode) {
 	} else {
 		point.takeVerdict(e.actor, report)
 	}
-	e.setBack(setback{since, saved, e.cutLogs(saved, report, point)})
+	e.setBack(setback{since, saved, e.cutLogs(saved, report, point), images})
 	if e.reach(clusterRestored, 1); e.faults.restores.Add(1) > 1 {
 		e.reach(restoredAgain, 1)
 	}

@@ -45,7 +45,7 @@ func quorumRecovery(e *episode) {
 	for _, behind := range report.Behind {
 		e.allowUnclean(behind.Topic, behind.Partition, time.Minute)
 	}
-	e.noteLeftovers()
+	e.noteLeftovers(func(kafka.TopicID) bool { return false }) // the survivor knows every topic
 	e.allowGaps()
 	e.reach("the quorum was recovered", 1)
 	for _, n := range left {

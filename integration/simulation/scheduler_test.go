@@ -21,7 +21,7 @@ type scheduler struct {
 	checkpointLost atomic.Bool // the newest checkpoint was deleted or is incomplete, and has no successor yet
 	objects        objectDefects
 	files          atomic.Pointer[[]*segmentFile] // that have been overwritten
-	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery.
+	// leftovers has the keys of the objects that the bucket had at a restore or a quorum recovery; see isUntraced.
 	leftovers          sync.Map
 	setbacks, restores atomic.Int64
 	restoring          atomic.Bool // the command runs

@@ -356,7 +356,7 @@ func (s *simulation) findUndone(topics []*undoer) error {
 	}
 	return s.bucket.List(context.Background(), "", "", func(object objectstore.ObjectInfo) error {
 		belongs := func(u *undoer) bool { return strings.Contains(object.Key, u.partition.id.ID.Hex()) }
-		if slices.ContainsFunc(topics, belongs) && !s.isLeftover(object.Key) {
+		if slices.ContainsFunc(topics, belongs) && !s.isUntraced(object.Key) {
 			return errors.New("the bucket has " + object.Key)
 		}
 		return nil
