@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,7 +35,6 @@ func interruptAtTheEnd(c *testbed.Cluster, options firn.RestoreOptions) {
 }
 
 func TestRepeatedRestoreKeepsTheOffsetsOfAnExactPoint(t *testing.T) {
-	t.Skip("open defect: the checkpoint of a restored cluster does not record the result of its restore")
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		create(c, "t", 1)
 		c.Sleep(2 * time.Minute)
@@ -74,10 +74,29 @@ func splitTransaction(c *testbed.Cluster) {
 	c.PutObject(late, data)
 }
 
+// loseRecord deletes the record of an interrupted restore, so that the next one chooses anew.
+func loseRecord(c *testbed.Cluster) {
+	keys := slices.DeleteFunc(c.Objects(""), func(key string) bool { return !strings.Contains(key, "/meta/restore/") })
+	testbed.ExpectEqual(c.T, "records of restores", len(keys), 1)
+	c.Must(c.Bucket.Delete(c.Ctx(), keys...))
+}
+
+func TestResumedRestoreKeepsItsPoint(t *testing.T) {
+	for _, otherDirectories := range []bool{false, true} {
+		inCluster(t, 1, nil, func(c *testbed.Cluster) {
+			if splitTransaction(c); otherDirectories {
+				c.Wipe(1)
+			}
+			expectExact(c, restore(c, firn.RestoreOptions{}))
+			testbed.ExpectEqual(c.T, "records", committed(c, "t", 0)+committed(c, "t", 1), "")
+		})
+	}
+}
+
 func TestRepeatedRestoreNamesThePartitionsThatDiffer(t *testing.T) {
-	t.Skip("open defect: the checkpoint of a restored cluster does not record the result of its restore")
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		splitTransaction(c)
+		loseRecord(c)
 		interruptAtTheEnd(c, firn.RestoreOptions{})
 		report := restore(c, firn.RestoreOptions{})
 		got := committed(c, "t", 0) + committed(c, "t", 1)
@@ -136,6 +155,7 @@ func TestRepeatedRestoreWithTakeOverNamesThePartitionsThatDiffer(t *testing.T) {
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		options := firn.RestoreOptions{Cluster: c.ClusterID()}
 		splitTransaction(c)
+		loseRecord(c)
 		interruptAtTheEnd(c, options)
 		options.TakeOver = testbed.Try(checkpoint.Owner(c.Ctx(), c.Bucket, options.Cluster)).OrFail(c.T)
 		c.Restore(1, firn.RestoreOptions{}) // even after a run that has restored the interrupted run's checkpoint

@@ -24,6 +24,7 @@ import (
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
+	plan "github.com/firnlog/firn/tiering/restore"
 )
 
 // interruption is what a restore leaves if it is killed, or the power fails, before one of its operations.
@@ -113,6 +114,12 @@ func (l *lostCluster) expectNoPartialCheckpoint(at interruption) {
 		l.Must(err)
 		if _, found := read.Image().Topic("events"); found && len(read.Groups) < len(lostGroups) {
 			l.Fatalf("before %s, a checkpoint has the topic and %d groups", at.before, len(read.Groups))
+		}
+		if _, found := read.Image().Topic("events"); found && cluster != l.id {
+			record := testbed.Try(plan.ReadRecord(l.Ctx(), at.left.Bucket, l.id, cluster)).OrFail(l.T)
+			if record == nil || record.Result == nil || len(record.Result.Topics) != 1 {
+				l.Fatalf("before %s, a checkpoint has the topic, and the record of its restore is %+v", at.before, record)
+			}
 		}
 	}
 }

@@ -98,4 +98,6 @@ const (
 	BackupByDefault = 11
 	// Remote segments are indexed by key and header.
 	Index = 11
+	// A restore stores its choice and its result in the bucket.
+	RestoreRecord = 11
 )

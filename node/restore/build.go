@@ -70,6 +70,7 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	for _, step := range []func() error{
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
+		func() error { return r.recordChoice(ctx, b.Meta.Image()) },
 		func() error { return r.convertBackup(ctx, b.Meta.Image()) },
 		func() error { return r.markTopics() },
 		func() error { return r.markUnstarted(b) },

@@ -88,6 +88,9 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err := r.lookAtTarget(); err != nil {
 		return nil, err
 	}
+	if err := r.recallChoice(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.makePlan(ctx); err != nil {
 		return nil, err
 	}
@@ -123,8 +126,9 @@ type restoration struct {
 	bucket  objectstore.Bucket
 	plan    *plan.Plan
 	checker *plan.Checker // shared by all plans, so that no object is checked twice
-	keep    *plan.Choice  // the checkpoint and restore point that further plans use; nil until the claim
+	keep    *plan.Choice  // the checkpoint and restore point that further plans use; nil until one is chosen
 	times   []RestoreTime // set only in a dry run
+	record  *plan.Record  // nil below feature level 11
 	// converted is the backup plan that this restore has converted to remote segments, kept for the report. It is nil if
 	// nothing was converted.
 	converted *plan.Backup
@@ -210,6 +214,9 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		return err
 	}
 	if err := r.build(ctx); err != nil {
+		return err
+	}
+	if err := r.recordResult(ctx); err != nil {
 		return err
 	}
 	if err := r.commitOffsets(ctx); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -92,6 +93,7 @@ type Plan struct {
 	salvaged            *checkpoint.Checkpoint // the checkpoint, if it has lost shards; otherwise nil
 	// The rewinds that a restore of the predecessor cluster would make; set only if RepeatsRestore is true.
 	earlierRewinds []Clamp
+	earlierVerdict verdict.Verdict // see repeatVerdict
 }
 
 // Topic is a topic as it would be restored.
@@ -318,7 +320,7 @@ func (p *planner) complete(ctx context.Context, read *checkpoint.Checkpoint, s *
 		return err
 	}
 	s.noteLaterWrites(p, read.Groups)
-	if err := p.repeatLosses(ctx); err != nil {
+	if err := p.repeatLosses(ctx, options.Backup != nil); err != nil {
 		return err
 	}
 	p.plan.noteCommitted(read)

@@ -37,13 +37,18 @@ func (p *planner) rewindToPredecessor(ctx context.Context) (bool, error) {
 }
 
 // repeatLosses adds the losses of earlier restores to the plan, for partitions that have received no records since. If
-// such a restore was interrupted after writing its checkpoint, its losses were never reported.
-func (p *planner) repeatLosses(ctx context.Context) error {
+// such a restore was interrupted after writing its checkpoint, its losses were never reported. For a topic without a
+// Record, they are inferred from the checkpoints of its origins.
+func (p *planner) repeatLosses(ctx context.Context, withBackup bool) error {
 	if !p.plan.RepeatsRestore() {
 		return nil
 	}
+	unrecorded, err := p.repeatResults(ctx, withBackup)
+	if err != nil {
+		return err
+	}
 	ancestors := map[kafka.UUID]map[kafka.TopicID]*checkpoint.Topic{p.cluster: nil}
-	for topic := range p.plan.allTopics() {
+	for _, topic := range unrecorded {
 		for _, origin := range slices.Backward(topic.Origins) {
 			if _, known := ancestors[origin]; !known {
 				read, err := checkpoint.Read(ctx, p.bucket, origin)

@@ -13,7 +13,9 @@ import (
 )
 
 // Verdict says what the plan loses, and why.
-func (p *Plan) Verdict() verdict.Verdict { return verdict.Of(p.Facts(), nil) }
+func (p *Plan) Verdict() verdict.Verdict {
+	return withReasons(verdict.Of(p.Facts(), nil), p.earlierVerdict)
+}
 
 // Facts returns the observations about the bucket that the plan's verdict rests on.
 func (p *Plan) Facts() *verdict.Facts {
