@@ -25,6 +25,12 @@ func (t *transition) applyDeleted(cmd command.Command) error {
 		return t.undoDeletion(cmd)
 	case command.DropDeleted:
 		return t.dropDeleted(cmd)
+	case command.Inherit:
+		t.inherit(cmd)
+		return nil
+	case command.ForgetPredecessor:
+		t.batch.Delete(state.SpaceTier, predecessorKey(cmd.Cluster))
+		return nil
 	default:
 		t.saveOffsets(cmd.(command.SaveOffsets))
 		return nil

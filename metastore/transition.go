@@ -56,14 +56,9 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 		return t.applyAttachment(cmd)
 	case command.ChangeLink, command.FollowLink, command.RaiseLeaderEpochs:
 		return t.applyLink(cmd)
-	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets:
+	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets, command.Inherit,
+		command.ForgetPredecessor:
 		return nil, t.applyDeleted(cmd)
-	case command.Inherit:
-		t.inherit(cmd)
-		return nil, nil
-	case command.ForgetPredecessor:
-		t.batch.Delete(state.SpaceTier, predecessorKey(cmd.Cluster))
-		return nil, nil
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:
