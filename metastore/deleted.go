@@ -16,7 +16,7 @@ import (
 // manifests, reservations and garbage. An additional keyUndo entry marks it as deleted, and keeps it out of the image's
 // live topics.
 
-// applyDeleted applies a command about a deleted topic that can be brought back.
+// applyDeleted applies a command about a deleted topic, or about what earlier clusters have left to delete.
 func (t *transition) applyDeleted(cmd command.Command) error {
 	switch cmd := cmd.(type) {
 	case command.CommitLastUpload:

@@ -15,6 +15,7 @@ import (
 func TestRestoreNamesAPartitionThatWasConvertedForAnotherPoint(t *testing.T) {
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		splitTransaction(c)
+		loseRecord(c) // otherwise the second attempt keeps the point of the first
 		report := restore(c, firn.RestoreOptions{})
 		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0)+committed(c, "t", 1), "b")
 		testbed.ExpectEqual(c.T, "named partitions", fmt.Sprint(inexact(c, report)),
