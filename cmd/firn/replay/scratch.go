@@ -70,8 +70,8 @@ func scratchIn(fs vfs.FS, dir string, partitions int) (_ *scratch, warning strin
 
 func (s *scratch) open() (*spill.Pool, error) { return spill.NewPool(spill.File{FS: s.fs, Dir: s.dir}) }
 
-// refillBytes sizes a refill by the room that is left, so that the lanes settle at sizes that fit. Those exceed a lane's
-// share of the space, because lanes are half empty on average. An empty lane gets a little even without room.
+// refillBytes sizes a refill by the room that is left, so that the lanes settle at sizes that fit. Those exceed a
+// lane's share of the space, because lanes are half empty on average. An empty lane gets a little even without room.
 func (s *scratch) refillBytes(room, lanes int64) int64 {
 	return max(min(16*room/lanes, room/2, maxLaneBytes), s.bytes/lanes/16)
 }
