@@ -1,15 +1,16 @@
-import { Component } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { link, mayChange } from "../api";
-import { count, counted, size } from "../format";
+import { count, size } from "../format";
 import { opens } from "../parts/dialog";
 import type { Values } from "../parts/form";
-import { Act, Copy, Empty, Note } from "../parts/screen";
-import { Badge, Meter, Prose, Time } from "../parts/text";
-import { address, go, here, href, route } from "../route";
+import { Act, Copy, Note } from "../parts/screen";
+import { Meter, Prose, Time } from "../parts/text";
+import { address, go, href, route } from "../route";
 import * as view from "../view";
-import { MessageDialog, Preview } from "./message";
+import { MessageDialog } from "./message";
 import { SearchForm, timesOf } from "./messages_form";
+import { Histogram } from "./messages_histogram";
+import { Rows } from "./messages_rows";
 import { Search, searchNames } from "./messages_search";
 import { produced, Replay } from "./messages_write";
 
@@ -25,7 +26,13 @@ export function Messages({ topic }: { topic: view.Topic }) {
     const { time = wanted.time, until = wanted.until } = timesOf(wanted);
     const start = wanted.start === "time" ? "oldest" : wanted.start;
     const times = { time: undefined, until: undefined, window_since: time, window_until: until };
-    return new Search(name, { ...wanted, start, ...times });
+    const exact = wanted.exact && {
+      key: undefined,
+      header: undefined,
+      exact_key: wanted.key,
+      exact_header: wanted.header,
+    };
+    return new Search(name, { ...wanted, start, ...times, ...exact, exact: undefined, histogram: undefined });
   }, [JSON.stringify(wanted), round, produced.value]);
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent) =>
@@ -38,12 +45,14 @@ export function Messages({ topic }: { topic: view.Topic }) {
   return (
     <>
       <SearchForm topic={topic} search={wanted} onSearch={onSearch} />
+      {wanted.histogram && !search.live && <Histogram search={search} />}
       <Progress search={search} />
-      {search.error.value && (
-        <Note tone="bad">
-          <Prose text={search.error.value} />
+      {search.error.value && <Failure text={search.error.value} />}
+      {search.problems.value.map((problem) => (
+        <Note tone="warning">
+          <Prose text={problem} />
         </Note>
-      )}
+      ))}
       {search.notes.value.map((note) => (
         <Note>
           <Prose text={note} />
@@ -53,6 +62,21 @@ export function Messages({ topic }: { topic: view.Topic }) {
       <Foot search={search} />
       {query.open && <MessageDialog key={query.open} topic={name} place={query.open} />}
     </>
+  );
+}
+
+/** Failure shows an error. That of an expression continues with the expression, and a line that points into it. */
+function Failure({ text }: { text: string }) {
+  const [cause = "", ...place] = text.split("\n");
+  return (
+    <Note tone="bad">
+      <Prose text={cause} />
+      {place.length > 0 && (
+        <pre class="place" tabIndex={0}>
+          {place.join("\n")}
+        </pre>
+      )}
+    </Note>
   );
 }
 
@@ -83,6 +107,7 @@ function Progress({ search }: { search: Search }) {
               , at <Time at={progress.at} precision="minute" />
             </>
           )}
+          {search.missing > 0 && `; ${count(search.missing)} without a field of the expression`}
           {search.skipped > 0 && `; ${count(search.skipped)} more arrived too fast to show`}
         </span>
       )}
@@ -117,115 +142,11 @@ function Announcer({ words }: { words: string }) {
   );
 }
 
-function Rows({ search, several }: { search: Search; several: boolean }) {
-  const rows = search.rows.value;
-  if (rows.length === 0) return <Nothing search={search} />;
-  return (
-    <div class="table messages">
-      <table aria-label="Messages">
-        <thead>
-          <tr>
-            <th scope="col" class="when">
-              Time
-            </th>
-            {several && (
-              <th scope="col" class="number partition">
-                Partition
-              </th>
-            )}
-            <th scope="col" class="number offset">
-              Offset
-            </th>
-            <th scope="col" class="key">
-              Key
-            </th>
-            <th scope="col">Value</th>
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((message) => (
-            <Row key={placeOf(message)} message={message} several={several} plain={search.skipped > 0} />
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
-
-function Nothing({ search }: { search: Search }) {
-  const state = search.state.value;
-  const { start, key, value, header, partition, window_since, window_until } = search.query;
-  if (state === "running") return <Empty>{search.live ? "Waiting for new messages." : "Reading…"}</Empty>;
-  if (state !== view.EndDone) return <Empty>No matches so far.</Empty>;
-  if (key || value || header || partition || (window_since ?? window_until) !== undefined || start === "offset") {
-    return (
-      <Empty>
-        No messages match. Widen the search, or <a href={href(["topics", search.topic])}>see the newest</a>.
-      </Empty>
-    );
-  }
-  return (
-    <Empty>
-      This topic has no messages. Produce one here, or with <code>echo hello | firn produce {search.topic}</code>
-    </Empty>
-  );
-}
-
-const placeOf = (message: view.Message) => `${message.partition}:${message.offset}`;
-
-/** Row avoids re-rendering, as a live search adds rows four times a second. plain skips highlighting if it lags. */
-class Row extends Component<{ message: view.Message; several: boolean; plain: boolean }> {
-  shouldComponentUpdate(next: this["props"]) {
-    return next.message !== this.props.message || next.several !== this.props.several;
-  }
-
-  render({ message, several, plain }: this["props"]) {
-    const open = () => go(here({ open: placeOf(message) }));
-    const onClick = (event: MouseEvent) =>
-      (event.target as Element).closest("button") || getSelection()?.toString() || open();
-    return (
-      <>
-        {message.gap > 0 && (
-          <tr class="gap">
-            <td colSpan={several ? 5 : 4}>
-              {counted(message.gap, "offset")} without a record{several && ` in partition ${message.partition}`}:
-              removed by compaction
-            </td>
-          </tr>
-        )}
-        <tr onClick={onClick}>
-          <td class="when">
-            <Time at={message.timestamp} />
-          </td>
-          {several && <td class="number partition">{message.partition}</td>}
-          <td class="number offset">
-            <button
-              class="link"
-              aria-label={`Open offset ${message.offset} of partition ${message.partition}`}
-              onClick={open}
-            >
-              {message.offset}
-            </button>
-          </td>
-          <td class="key">{!message.marker && <Preview content={message.key} />}</td>
-          <td class="value">
-            {message.header_count > 0 && <Badge>{counted(message.header_count, "header")}</Badge>}
-            {message.marker ? (
-              <Badge>{message.marker} marker</Badge>
-            ) : (
-              <Preview content={message.value} plain={plain} />
-            )}
-          </td>
-        </tr>
-      </>
-    );
-  }
-}
-
 function Foot({ search }: { search: Search }) {
   const { topic, query, live, found } = search;
   const state = search.state.value;
   const shown = search.rows.value.length;
+  const download = (as?: string) => link(address(view.PathMessages, [topic, "download"], { ...query, as }));
   return (
     <div class="toolbar foot">
       {!live && found > 0 && search.hasMore && (
@@ -238,10 +159,17 @@ function Foot({ search }: { search: Search }) {
         {search.command.value && <Copy text={search.command.value}>Copy as command</Copy>}
         {!live && found > 0 && (
           <>
-            <a class="button small" download href={link(address(view.PathMessages, [topic, "download"], query))}>
+            <a class="button small" download href={download()}>
               Download all
             </a>
-            <Act may={mayChange()} kind="small" onClick={opens(<Replay topic={topic} query={query} />)}>
+            <a class="button small" download href={download("csv")}>
+              Download as CSV
+            </a>
+            <Act
+              may={mayChange()}
+              kind="small"
+              onClick={opens(<Replay topic={topic} query={{ ...query, fields: undefined }} />)}
+            >
               Replay
             </Act>
           </>

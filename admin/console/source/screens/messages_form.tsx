@@ -10,6 +10,7 @@ import { examples, isRelative, parseWhen, typedForm } from "../when";
 const starts = { newest: "Newest", oldest: "Oldest", offset: "Offset", time: "Time", live: "Live" };
 
 const switches = [
+  ["exact", "true", "Exact key and header"],
   ["regex", "true", "Regular expressions"],
   ["ignore_case", "true", "Ignore case"],
   ["isolation", "read_committed", "Committed only"],
@@ -109,9 +110,11 @@ export function SearchForm({ topic, search, onSearch }: Props) {
             hint="1h ends a search sooner."
           />
         )}
+        <Field label="Where" {...bound("where")} placeholder={'status == "failed" && amount > 100'} />
+        <Field label="Columns" {...bound("fields")} placeholder="status, customer.name" />
       </div>
       <div class="row">
-        <Field label="Key" {...bound("key")} placeholder={contains} search />
+        <Field label="Key" {...bound("key")} placeholder={draft.exact ? "equals…" : contains} search />
         <Field label="Value" {...bound("value")} placeholder={contains} />
         <Field label="Header" {...bound("header")} placeholder="name or name=text" />
         {(topic.partitions.length > 1 || search.partition) && (
@@ -127,6 +130,13 @@ export function SearchForm({ topic, search, onSearch }: Props) {
             onChecked={(checked) => setDraft({ ...draft, [name]: checked ? on : undefined })}
           />
         ))}
+        {start !== "live" && (
+          <Check
+            label="Histogram"
+            checked={Boolean(draft.histogram)}
+            onChecked={(checked) => submit({ ...draft, histogram: checked ? "true" : undefined })}
+          />
+        )}
       </div>
       {problem && <Note tone="bad">{problem}</Note>}
     </form>

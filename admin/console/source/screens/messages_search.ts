@@ -15,10 +15,14 @@ export const searchNames = [
   "key",
   "value",
   "header",
+  "exact",
   "regex",
   "ignore_case",
   "isolation",
   "markers",
+  "where",
+  "fields",
+  "histogram",
 ];
 
 /** pageRows is the number of rows before "More", and the most in one update of a live search. */
@@ -34,6 +38,9 @@ export class Search {
   readonly state = signal("running");
   readonly error = signal("");
   readonly notes = signal<string[]>([]);
+  /** problems says why the expression or the fields do not fit the records. missing counts those that lack a field. */
+  readonly problems = signal<string[]>([]);
+  missing = 0;
   readonly command = signal("");
   /** found counts all rows received, including dropped ones. skipped counts the rows that a live search omitted. */
   found = 0;
@@ -49,6 +56,14 @@ export class Search {
     this.live = query.start === "live";
   }
 
+  /** fields are the paths that have columns of their own. */
+  get fields(): string[] {
+    return String(this.query.fields ?? "")
+      .split(",")
+      .map((path) => path.trim())
+      .filter(Boolean);
+  }
+
   /** hasMore reports whether the search can continue. */
   get hasMore(): boolean {
     return this.state.value !== EndDone && (this.live || this.cursor !== undefined || this.found === 0);
@@ -62,9 +77,12 @@ export class Search {
       let end: string | undefined;
       do {
         const path = address(PathMessages, [this.topic], { ...this.query, limit: pageRows, cursor: this.cursor });
-        const skippedBefore = this.skipped;
+        const [skippedBefore, missingBefore] = [this.skipped, this.missing];
+        const earlier = this.problems.value;
         for await (const update of lines<MessagesUpdate>("GET", path, { signal })) {
           this.skipped = skippedBefore + update.progress.skipped;
+          this.missing = missingBefore + (update.where?.missing ?? 0);
+          if (update.where) this.problems.value = update.where.problems?.length ? update.where.problems : earlier;
           batch(() => this.take(update));
           end = update.end;
         }
