@@ -69,6 +69,7 @@ func (s *service) histogram(w http.ResponseWriter, r *http.Request, c *call.Call
 func (r *reading) sendHistogram(counts *search.Histogram, line view.HistogramUpdate) error {
 	line.Start, line.StepMs, line.Counts = counts.Buckets()
 	line.Untimed, line.Progress, line.Notes = int64(math.Round(counts.Untimed)), r.progress(), r.takeNotes()
+	line.Where = r.whereSummary()
 	return r.writeLine(line)
 }
 

@@ -11,6 +11,7 @@ type HistogramUpdate struct {
 	// transaction markers and records that compaction has removed.
 	Estimated bool           `json:"estimated"`
 	Progress  SearchProgress `json:"progress"`
+	Where     *WhereSummary  `json:"where,omitempty"` // if the search has an expression
 	Notes     []string       `json:"notes,omitempty"`
 	// In the last line: `done`, `budget` (the request reached its size or time limit) or `error`.
 	End   string `json:"end,omitempty"`

@@ -70,6 +70,14 @@ journey(
   { refusals: /400/ },
 );
 
+journey("an exact key does not match the keys that contain it", payments, async (page) => {
+  await page.goto("#/topics/payments?key=order-23&fields=amount");
+  await sees(page, "Done: 11 found");
+  await field(page, "Exact key and header").check();
+  await button(page, "Search").click();
+  await shows(page, "Messages", "amount", [23]);
+});
+
 journey("dragging across the histogram sets the time window", payments, async (page) => {
   await page.goto(`#/topics/payments?${new URLSearchParams({ where: failedAbove100, fields: "status,amount" })}`);
   await field(page, "Histogram").check();

@@ -321,6 +321,7 @@ export type HistogramUpdate = {
   untimed: number;
   estimated: boolean;
   progress: SearchProgress;
+  where?: (WhereSummary | null);
   notes?: string[];
   end?: string;
   error?: string;

@@ -55,8 +55,9 @@ export function Histogram({ search }: { search: Search }) {
       )}
     </div>
   );
-  // The search shows its own error, which is the same for an invalid query.
-  const problem = error !== search.error.value && error;
+  // The search shows its own error, which is the same for an invalid query, and the problems of the rows it has read.
+  const unseen = search.problems.value.length === 0 && shown?.where?.problems?.join(" ");
+  const problem = (error !== search.error.value && error) || unseen;
   return (
     <section class="histogram" aria-label="Histogram">
       {shown?.counts.length ? (

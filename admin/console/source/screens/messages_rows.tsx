@@ -59,15 +59,8 @@ function Nothing({ search }: { search: Search }) {
   if (search.error.value && search.progress.value === undefined) return null;
   if (search.problems.value.length > 0) return <Empty>The expression does not fit the messages. See above.</Empty>;
   if (state !== view.EndDone) return <Empty>No matches so far.</Empty>;
-  if (
-    where ||
-    key ||
-    value ||
-    header ||
-    partition ||
-    (window_since ?? window_until) !== undefined ||
-    start === "offset"
-  ) {
+  const filtered = where || key || exact_key || value || header || exact_header || partition;
+  if (filtered || (window_since ?? window_until) !== undefined || start === "offset") {
     return (
       <Empty>
         No messages match. Widen the search, or <a href={href(["topics", search.topic])}>see the newest</a>.
