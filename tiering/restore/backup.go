@@ -85,7 +85,8 @@ func (p *planner) addBackup(ctx context.Context, read *checkpoint.Checkpoint, re
 		return nil
 	}
 	if !b.Converted {
-		if err := b.replayOffsets(ctx, backup.Location{Bucket: p.bucket, Cluster: p.cluster}, read.Groups, replay); err != nil {
+		location := backup.Location{Bucket: p.bucket, Cluster: p.cluster}
+		if err := b.replayOffsets(ctx, location, read.Groups, replay); err != nil {
 			return fmt.Errorf("replay the committed offsets of the backup: %w", err)
 		}
 	}

@@ -145,7 +145,10 @@ func (c *Checker) checkTopics(ctx context.Context, p *planner, topics []*Topic) 
 		return struct{}{}, nil
 	}
 	done, window := 0, limit.Window[job]{Items: objectstore.MaxRequests}
-	for range limit.Ordered(objectstore.WithFlow(ctx, planning{}), window, limit.Each(jobs), check) {
+	for _, err := range limit.Ordered(objectstore.WithFlow(ctx, planning{}), window, limit.Each(jobs), check) {
+		if err != nil {
+			return err
+		}
 		if done++; c.progress != nil {
 			c.progress(done, len(jobs))
 		}

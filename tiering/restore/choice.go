@@ -186,13 +186,13 @@ func (s *search) planIfBetter(ctx context.Context, older *checkpoint.Checkpoint,
 	return other, nil
 }
 
-// problems counts what is wrong with a plan, other than the objects of its partitions.
+// problems counts what is wrong with a plan, other than the defects of its partitions.
 func (p *Plan) problems() (count int) {
 	if p.Backup != nil {
 		count = len(p.Backup.Blocked) + len(p.Backup.Damaged)
 	}
 	for _, partition := range p.partitions() {
-		if partition.Unchecked != "" {
+		if partition.Unchecked != "" || len(partition.Damaged) > len(partition.defects) {
 			count++
 		}
 	}

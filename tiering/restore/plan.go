@@ -266,7 +266,9 @@ func (s *search) plan(ctx context.Context, chosen *checkpoint.Checkpoint) (*plan
 	}
 	root := &plan.Checkpoint
 	root.Index, root.ID, root.WrittenAt = chosen.Root.Index, chosen.Root.ID, chosen.Root.WrittenAt
-	plan.Lacks = slices.DeleteFunc(lacks, func(name string) bool { return plan.selected && !slices.Contains(s.Topics, name) })
+	plan.Lacks = slices.DeleteFunc(lacks, func(name string) bool {
+		return plan.selected && !slices.Contains(s.Topics, name)
+	})
 	if len(read.LostShards) > 0 {
 		plan.LostShards, plan.salvaged = read.LostShards, read
 	}

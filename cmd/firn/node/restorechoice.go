@@ -27,7 +27,7 @@ func (r *restoreResult) writeTimes(w io.Writer) {
 	if len(r.Times) < 2 {
 		return
 	}
-	fmt.Fprintln(w, "\n--at can go back to any time from the oldest of these on. Add it to a dry run to check that state:")
+	fmt.Fprintln(w, "\nTimes for --at, which also accepts those in between. Add it to a dry run to check that state:")
 	for _, t := range r.Times {
 		fmt.Fprintf(w, "  %s  %s\n", t.At, strings.ReplaceAll(t.Kind, "_", " "))
 	}
