@@ -56,6 +56,10 @@ func TestFullBucketIsRestoredBeforeItsNextCheckpoint(t *testing.T) {
 	atSite(t, func(s *site) {
 		s.freeFullBucket()
 		s.lose()
+		roots := s.objects(".ckpt") // the restore would go back to a checkpoint from before the uploads
+		for _, root := range roots[:len(roots)-1] {
+			s.Must(s.store.Delete(s.Ctx(), root.Key))
+		}
 		_, err := s.restore(firn.RestoreOptions{})
 		testbed.ExpectWords(s.T, fmt.Sprint(err), "--allow-damaged")
 		report := testbed.Try(s.restore(firn.RestoreOptions{AllowDamaged: true})).OrFail(s.T)
