@@ -84,7 +84,7 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().StringVar(&flags.at, "at", "",
 		"ignore checkpoints and restore points written after `TIME`, and accept their age; --dry-run lists the times")
 	cmd.Flags().BoolVar(&flags.damaged, "allow-damaged", false,
-		"restore although objects are unreadable or the state is stale, and exit with 0 even if the restore is not whole")
+		"restore although objects are missing, corrupt or archived, and exit with 0 even if the restore is not exact")
 	cmd.Flags().BoolVar(&flags.skip, "skip-backup", false,
 		"restore only remote segments and the last checkpoint, which is quicker and loses up to an hour")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
