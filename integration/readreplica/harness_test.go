@@ -198,6 +198,11 @@ func (w *world) withhold(keys ...string) (putBack func()) {
 	}
 }
 
+// keepFirstSegment deletes a topic's later segments, and the backup, from which a restore would recover their records.
+func (w *world) keepFirstSegment(topic kafka.TopicID) {
+	w.withhold(append(w.keys(topic.Hex())[1:], w.keys("/backup/")...)...)
+}
+
 func reject(part string) objectstoretest.Rule {
 	return objectstoretest.Rule{When: objectstoretest.KeyContains(part), Then: objectstoretest.Refuse()}
 }

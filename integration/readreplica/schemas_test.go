@@ -51,7 +51,7 @@ func TestTheRegistryReloadsAfterItsSourceHasLostSchemas(t *testing.T) {
 				w.Equal("subjects", r.subjects(), `["1","2","3"]`)
 
 				w.seen.SetRules(reject(""))
-				w.withhold(w.keys(topic.ID.Hex())[1:]...)
+				w.keepFirstSegment(topic.ID)
 				w.source = w.newSource("restored", w.bucket).restore(cluster)
 				w.uploadSchemas(later)
 				w.seen.SetRules()

@@ -137,7 +137,7 @@ func TestShareGroupsGetTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 		w.source.Stop()
 		k := w.replica().worker(earliest)
 		w.Equal("records", k.drain(), "0:a 1:b 2:c")
-		w.withhold(w.keys(topic.ID.Hex())[1:]...)
+		w.keepFirstSegment(topic.ID)
 		next := w.restoreSource(options)
 		w.upload("x y", "z")
 		w.Equal("records after the source's restore", k.drain(), fmt.Sprintf("%d:x %d:y %d:z", next, next+1, next+2))
@@ -164,7 +164,7 @@ func TestShareGroupsSkipNothingIfAReplicaAndItsSourceAreBothRestored(t *testing.
 		w.Equal("records", k.drain(), "0:a 1:b 2:c")
 
 		w.seen.SetRules(reject("/meta/")) // the replica never sees the shorter log
-		w.withhold(w.keys(topic.ID.Hex())[1:]...)
+		w.keepFirstSegment(topic.ID)
 		w.restoreSource(options)
 		w.upload("x y z")
 		w.seen.SetRules()

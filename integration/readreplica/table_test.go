@@ -67,7 +67,7 @@ func TestATableGetsTheRecordsThatReuseOffsetsAtTheSource(t *testing.T) {
 		r := w.replica()
 		r.expectExport(lake, 3)
 
-		w.withhold(w.keys(topic.ID.Hex())[1:]...)
+		w.keepFirstSegment(topic.ID)
 		w.restoreSource(options)
 		w.seen.SetRules(reject("/seg/")) // the replica gets the new manifest, but not its leader epochs
 		w.upload("x y z")
