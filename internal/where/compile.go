@@ -107,12 +107,24 @@ func (c *compiler) rewrite(expr ast.Expr) {
 		}
 	case ast.MapKind:
 		for _, entry := range expr.AsMap().Entries() {
-			c.rewriteAll([]ast.Expr{entry.AsMapEntry().Key(), entry.AsMapEntry().Value()})
+			c.rewriteName(entry.AsMapEntry().Key())
+			c.rewrite(entry.AsMapEntry().Value())
 		}
 	case ast.StructKind:
 		c.reject(expr, "messages cannot be constructed: compare their fields")
 	default:
 	}
+}
+
+// rewriteName makes a name in an object literal pay for its hash.
+func (c *compiler) rewriteName(expr ast.Expr) {
+	c.rewrite(expr)
+	c.bind(expr, functions.Overload{Unary: func(name ref.Val) ref.Val {
+		if !c.spend(length(name)/bytesPerStep, 0) {
+			return c.missing
+		}
+		return name
+	}}, c.factory.CopyExpr(expr))
 }
 
 // rewriteAll rewrites expressions, and returns their values if they are all constant.

@@ -125,7 +125,7 @@ func (c *compiler) function(name string, args []ast.Expr) (function, error) {
 	}
 	switch name {
 	case operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
-		return func(a, b ref.Val) ref.Val { return standard(asTimes(a, b)) }, nil
+		return func(a, b ref.Val) ref.Val { return standard(forComparison(a, b)) }, nil
 	case operators.Add, operators.Subtract, operators.Multiply, operators.Divide:
 		return func(a, b ref.Val) ref.Val {
 			c.spend(0, joinedBytes(a, b))
@@ -216,6 +216,22 @@ func asTimes(a, b ref.Val) (_, _ ref.Val) {
 	return a, b
 }
 
+// forComparison is like asTimes, and also converts two texts if both are times. Their order as text would depend on
+// their offsets and on the digits of their fractions.
+func forComparison(a, b ref.Val) (_, _ ref.Val) {
+	if startsLikeDate(a) && startsLikeDate(b) {
+		if first, second := asTime(a), asTime(b); first.Type() == second.Type() {
+			return first, second
+		}
+	}
+	return asTimes(a, b)
+}
+
+func startsLikeDate(value ref.Val) bool {
+	text, _ := value.(types.String)
+	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
+}
+
 // asTime converts text that is a date or a time, by default in UTC. It returns other values unchanged.
 func asTime(value ref.Val) ref.Val {
 	const longest = len("2006-01-02T15:04:05.999999999+07:00")
@@ -231,7 +247,7 @@ func asTime(value ref.Val) ref.Val {
 
 // equal is CEL's ==, except that it rejects operands of different types.
 func (e *Evaluator) equal(a, b ref.Val) ref.Val {
-	if a, b = asTimes(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
+	if a, b = forComparison(a, b); a.Type() != b.Type() && (!isNumber(a) || !isNumber(b)) {
 		return nil
 	}
 	return types.Bool(e.same(a, b))
@@ -255,7 +271,7 @@ func (e *Evaluator) same(a, b ref.Val) bool {
 		if a.Type() == types.ListType {
 			key = i
 		}
-		if !e.same(first.Get(key), second.Get(key)) {
+		if !e.spend(length(key)/bytesPerStep, 0) || !e.same(first.Get(key), second.Get(key)) {
 			return false
 		}
 	}

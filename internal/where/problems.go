@@ -95,6 +95,10 @@ func (e *Evaluator) CheckFields() error {
 	return UnknownFieldError(e.unknown())
 }
 
+// MayBeMisspelled reports whether nothing has matched so far, and no record has had one of the fields. A reader should
+// then not save its position, so that a corrected expression reads the same records. e may be nil.
+func (e *Evaluator) MayBeMisspelled() bool { return e != nil && !e.matched && e.CheckFields() != nil }
+
 // IsMismatch reports whether err means that the expression or the fields do not fit the records.
 func IsMismatch(err error) bool {
 	return errors.As(err, new(*RecordError)) || errors.As(err, new(UnknownFieldError))

@@ -231,6 +231,8 @@ func TestLimitsStopExpensiveExpressions(t *testing.T) {
 		`[l]` + strings.Repeat(`.map(x, [x, x])`, 40) + `.all(x, x == x)`,
 		`l.all(a, l.all(b, !(1 in l)))`,
 		`l.all(a, !s.contains("b"))`,
+		`l.all(a, {s: 1} != null)`,
+		`[{s: 1}].all(m, l.all(a, m == m))`,
 		`s.matches("(?:a?b){1000}")`,
 		`l.all(a, l.all(b, record.time.getHours("+01:00") >= 0))`,
 		`size(wide) > 0`,
@@ -281,6 +283,20 @@ record.time,record.key,amount,id,café,note,to,items[1].sku,"record.headers.trac
 	for _, list := range []string{"", "a,", "a,,b", "a..b", "a[", "a[x]", "“a”", "record", "record.size"} {
 		if New(Options{}).SetFields(list) == nil {
 			t.Errorf("%q was accepted", list)
+		}
+	}
+}
+
+// Avro and Protobuf omit the trailing zeros of a timestamp, so the order of the texts is not that of the times.
+func TestTwoTimesInTextAreComparedAsTimes(t *testing.T) {
+	record := &kgo.Record{Value: []byte(`{"placed":"2026-03-01T12:00:00Z","paid":"2026-03-01T12:00:00.5Z","day":"2026-03-01"}`)}
+	for _, expression := range []string{
+		`paid > placed`, `paid >= "2026-03-01T12:00:00Z"`, `paid == "2026-03-01T12:00:00.500Z"`,
+		`placed > "2026-03-01T13:00:00+02:00"`, `placed < "2026-03-01 13:00:00"`, `placed in ["2026-03-01T12:00:00.000Z"]`,
+		`day + day == "2026-03-012026-03-01" && day > "2026-03" && day != "2026-03-01x"`,
+	} {
+		if got := outcome(compiled(t, expression, Options{}), record); got != "true" {
+			t.Errorf("%s: %s", expression, got)
 		}
 	}
 }
