@@ -107,7 +107,7 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	defer signal.Stop(broken)
 	marks, err := openBookmark(c.bucket.resume)
 	if err == nil {
-		err = marks.setWindow(c.filter.Window)
+		marks.evaluator, err = c.query.evaluator, marks.setWindow(c.filter.Window)
 	}
 	if err != nil {
 		return err

@@ -392,7 +392,7 @@ func (m *membership) explain(err error) error {
 func (m *membership) commitPrinted() error {
 	offsets := m.reading.printed
 	m.reading.printed = make(map[string]map[int32]kgo.EpochOffset)
-	if m.request.commit == commitNone || len(offsets) == 0 {
+	if m.request.commit == commitNone || len(offsets) == 0 || m.reading.query.evaluator.MayBeMisspelled() {
 		return nil
 	}
 	ctx, stop := context.WithTimeout(context.WithoutCancel(m.client.Ctx), commitTimeout)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/internal/vfs"
+	"github.com/firnlog/firn/internal/where"
 	"github.com/firnlog/firn/tiering/bulk"
 )
 
@@ -25,6 +26,8 @@ type bookmark struct {
 	found bool   // true if the file existed when the command started
 	bookmarkJSON
 	saved time.Time
+
+	evaluator *where.Evaluator // of --where, or nil
 }
 
 // bookmarkJSON is the format of the --resume file.
@@ -118,7 +121,7 @@ func (b *bookmark) saveIfDue(output io.Writer, now time.Time) error {
 // save writes the --resume file. If output is a regular file, save syncs it first, so that the saved positions are not
 // ahead of the output after a power loss.
 func (b *bookmark) save(output io.Writer) error {
-	if b.file == "" {
+	if b.file == "" || b.evaluator.MayBeMisspelled() {
 		return nil
 	}
 	if file, ok := output.(*os.File); ok {

@@ -115,7 +115,7 @@ type Reading struct {
 
 	query   queryFlags
 	follows bool
-	warned  int // the number of the expression's problems that have been printed
+	warned  int // the number of the expression's problems at the last check
 }
 
 // NewReading returns a Reading for the offset ranges in spans, ignoring empty ranges. limit is the maximum number of

@@ -63,7 +63,8 @@ func (c *Request) checkQuery(cmd *cobra.Command) error {
 		return nil
 	}
 	q.evaluator = where.New(where.Options{Decode: c.typedDecoder(cmd)})
-	q.evaluator.SetStrict(c.group != "" || c.bucket.resume != "") // a saved position must not pass a possible match
+	// A saved position must not pass a possible match.
+	q.evaluator.SetStrict(c.group != "" || c.share != "" || c.bucket.resume != "")
 	if given("where") {
 		if err := q.evaluator.SetExpression(c.filters.Where); err != nil {
 			return fmt.Errorf("--where: %w", err)
@@ -164,8 +165,9 @@ func (r *Reading) choose(stored *kgo.Record) (shown *kgo.Record, err error) {
 // warnOfProblems prints the expression's problems whenever there are more of them, because --follow has no end at which
 // to report them.
 func (r *Reading) warnOfProblems() {
-	if problems := r.query.evaluator.Problems(); r.follows && len(problems) > r.warned {
-		r.warned = len(problems)
+	problems := r.query.evaluator.Problems()
+	if r.follows && len(problems) > r.warned {
 		warn(r.stderr, "so far, "+strings.Join(problems, "; "))
 	}
+	r.warned = len(problems) // it falls when a record has a field that was unknown
 }

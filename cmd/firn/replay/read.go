@@ -93,6 +93,11 @@ func (j *job) selects(ctx context.Context, stored *kgo.Record) (selected bool, e
 		if other, found := frame.Instead(failure); found {
 			decoded, failure = j.decoder.Decode(ctx, other)
 		}
+		// --where only implies decoding, and a binary key may look as if it had a schema id.
+		if failure != nil && !j.decode && header == schema.KeyHeader && !errors.Is(failure, schema.ErrUnavailable) &&
+			ctx.Err() == nil {
+			return data
+		}
 		err = cmp.Or(err, failure)
 		return decoded.JSON
 	}
