@@ -97,10 +97,14 @@ func (s *selector) selects(topic string, partition int32, it *record.Iterator) (
 	return s.MatchInto(s.tally, r)
 }
 
-// testWhere reads the first records of a destination's first plan with records, so that a misspelled field fails before
-// the expression is stored. The records of later plans need not have all the fields.
+// renamedRecords is the number of records from which a later plan fails if none of them has a field.
+const renamedRecords = 100
+
+// testWhere reads the first records of a plan, so that a misspelled field fails before the expression is stored, and a
+// renamed one before the export passes the records that would have matched.
 func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) error {
-	if plan.Layout.Where == "" || len(plan.Columns) > 0 {
+	later := len(plan.Columns) > 0
+	if plan.Layout.Where == "" || later && e.Filtering.SkipErrors {
 		return nil
 	}
 	s, err := e.selectors(ctx, plan.Layout, new(where.Tally))()
@@ -117,7 +121,7 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 				return err
 			}
 		}
-		if s.Tested() {
+		if s.Tested() || later && s.Counts().Records >= renamedRecords && s.CheckFields() == nil {
 			return errEnough
 		}
 		return it.Err()
@@ -131,5 +135,12 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 	case err != nil:
 		return err
 	}
-	return s.CheckFields()
+	if err = s.CheckFields(); err == nil || !later {
+		return err
+	}
+	if counts := s.Counts(); counts.Records < renamedRecords || counts.Missing == 0 { // has() marks it as optional
+		return nil
+	}
+	return fmt.Errorf("%w; if producers have renamed it, export to %s; if it is only rare, add --skip-where-errors", err,
+		plan.elsewhere())
 }

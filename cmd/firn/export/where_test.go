@@ -5,6 +5,8 @@ package export
 import (
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestWhereIsRememberedAndStopsBeforeTheCommit(t *testing.T) {
@@ -46,4 +48,19 @@ func TestWhereSeesExcludedFields(t *testing.T) {
 	c.export(`t --to out --schema infer --exclude secret --where secret=="b"`, 0, "1 row")
 	c.produce(c.client, 0, `{"n":3,"secret":"b"}`, `{"n":4,"secret":"c"}`)
 	c.export("t --to out", 0, "1 row")
+}
+
+func TestWhereStopsALaterRunAfterAFieldIsRenamed(t *testing.T) {
+	c := start(t)
+	c.produce(c.client, 0, `{"n":2}`)
+	c.export("t --to out --where n>1", 0, "1 row")
+	c.export("t --to optional --where has(n)&&n>1", 0, "1 row")
+	renamed := make([]*kgo.Record, 100)
+	for i := range renamed {
+		renamed[i] = kgo.StringRecord(`{"number":2}`)
+	}
+	must(t, c.client.ProduceSync(t.Context(), renamed...).FirstErr())
+	c.export("t --to out", 3, "no record has the field n (100 checked)")
+	c.export("t --to out --skip-where-errors", 0, "100 records did not match")
+	c.export("t --to optional", 0, "no new rows")
 }
