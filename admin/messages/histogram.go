@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/search"
@@ -35,7 +36,9 @@ func (s *service) histogram(w http.ResponseWriter, r *http.Request, c *call.Call
 	}
 	withoutWindow := read.query
 	withoutWindow.filter.Window = records.Window{}
-	if parts := read.search.Unskipped(spans); !withoutWindow.filters() && search.Offsets(parts) > maxCountedOffsets {
+	// An estimate counts offsets, most of which have no record after compaction.
+	mustCount := withoutWindow.filters() || strings.Contains(read.topic.Configs["cleanup.policy"], "compact")
+	if parts := read.search.Unskipped(spans); !mustCount && search.Offsets(parts) > maxCountedOffsets {
 		estimate, err := read.search.Estimate(r.Context(), parts, read.filter.Window, s.remoteStretches(read.topic.ID))
 		if err != nil {
 			return err
@@ -44,6 +47,7 @@ func (s *service) histogram(w http.ResponseWriter, r *http.Request, c *call.Call
 		return nil // a write error cannot be reported to the client
 	}
 	counts := &search.Histogram{}
+	read.overdue = read.checkBudget
 	read.between = func(context.Context) error {
 		if read.lineIsDue() {
 			if err := read.sendHistogram(counts, view.HistogramUpdate{}); err != nil {

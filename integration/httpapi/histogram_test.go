@@ -63,3 +63,16 @@ func TestHistogramCountsMatchesAndEstimatesALargeTopicInBothTiers(t *testing.T) 
 		}
 	})
 }
+
+func TestHistogramOfACompactedTopicIsNotEstimatedFromItsOffsets(t *testing.T) {
+	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateTopic("events", 3, map[string]string{
+			"cleanup.policy": "compact", "internal.segment.bytes": "300000", "message.timestamp.after.max.ms": "172800000",
+		})
+		writeNumbered(c, "events", 102_000, 0)
+		if last, total := histogram(c, ""); last.Estimated {
+			c.Errorf("%d records are estimated, whatever compaction has left", total)
+		}
+	})
+}
