@@ -87,6 +87,9 @@ func (j *job) testWhere() error {
 			if errors.Is(err, errTested) {
 				return nil
 			}
+			if where.IsMismatch(err) { // a misspelled field may be why the read came this far
+				return errors.Join(r.evaluator.CheckFields(), err)
+			}
 			if err != nil {
 				return err
 			}
