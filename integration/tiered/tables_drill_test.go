@@ -52,6 +52,8 @@ func TestTablesOfADrillStayPausedUntilTheyAreResumed(t *testing.T) {
 			if status, body := c.HTTP(5, "POST", view.PathErase+"/t?format=offsets", "0:7\n"); status != 200 {
 				t.Fatal(status, body)
 			}
+			// AlterConfigs replaces all dynamic settings, as some management tools do.
+			c.Must(testbed.Try(c.Admin().AlterBrokerConfigsState(c.Ctx(), nil)).OrFail(t)[0].Err)
 			c.Restart(5)
 			c.MoveReplicas("t", 0, 6)
 			c.Sleep(2 * time.Minute)
