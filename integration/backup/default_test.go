@@ -96,6 +96,20 @@ func TestBackupRunsIfOnlyABrokerSetsIt(t *testing.T) {
 	})
 }
 
+func TestBackupIsOnIfTheControllersStartLongBeforeTheBrokers(t *testing.T) {
+	withDefault(t, 1, func(c *testbed.Cluster) {
+		c.ControllersOnly([]int{1}, 2)
+		c.Begin(1)
+		c.Sleep(time.Minute)
+		c.Begin(2)
+		create(c, "t", 1)
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(aPoint)
+		testbed.ExpectEqual(c.T, "has restore points", len(objects(c, "points")) > 0, true)
+		c.ExpectHealth(2)
+	})
+}
+
 // besideAnotherCluster leaves a lost cluster's records in the bucket. The node that creates the next cluster then
 // remembers that for as long as they are there.
 func besideAnotherCluster(c *testbed.Cluster) {

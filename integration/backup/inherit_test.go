@@ -56,7 +56,7 @@ func TestRestoredClusterCollectsTopicsWhoseDeletionIsFinal(t *testing.T) {
 		c.Configure(1, "undoable", "firn.undo.ms=86400000")
 		c.Produce(c.Client(), &kgo.Record{Topic: "undoable", Value: []byte("old"), Timestamp: time.Now().Add(-240 * time.Hour)})
 		deleteTopic(c, "undoable") // the age of its oldest record decides the undo period
-		for range 2 { // the second restore inherits from a cluster that has collected nothing
+		for range 2 {              // the second restore inherits from a cluster that has collected nothing
 			loseAllDisks(c)
 			restore(c, firn.RestoreOptions{})
 		}

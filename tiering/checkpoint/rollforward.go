@@ -35,6 +35,8 @@ type Forward struct {
 	CompactedEnd int64
 	// Damaged lists the objects whose tails are unreadable. Other objects may cover the same offsets.
 	Damaged []Unreadable
+	// Listed is the highest end offset of any segment beyond the edge, even after a gap, or 0.
+	Listed int64
 }
 
 // Unreadable is a segment that is missing, corrupt or archived.
@@ -56,6 +58,10 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 		return nil, err
 	}
 	f := &Forward{Start: -1}
+	for i := range objects {
+		f.Listed = max(f.Listed, objects[i].key.EndOffset)
+	}
+	objects = slices.DeleteFunc(objects, func(o found) bool { return edge.Until > 0 && o.key.EndOffset > edge.Until })
 	overlaps, err := f.follow(ctx, bucket, edge, objects)
 	if err != nil {
 		return nil, err
@@ -66,7 +72,7 @@ func RollForward(ctx context.Context, bucket objectstore.Bucket, edge Edge) (*Fo
 	// Try to get further by starting from an overlapping segment. The log start offset may have moved into the range of an
 	// abandoned upload, and the next leader may have different segment boundaries.
 	for _, at := range slices.Backward(overlaps) {
-		other := &Forward{Start: -1}
+		other := &Forward{Start: -1, Listed: f.Listed}
 		edge.LeaderEpoch = at.epoch
 		if err := other.accept(ctx, bucket, edge, sameBase(at.rest)); err != nil {
 			return nil, err
@@ -201,7 +207,6 @@ func listBeyond(ctx context.Context, bucket objectstore.Bucket, edge Edge) ([]fo
 	if err != nil {
 		return nil, fmt.Errorf("list the segments after offset %d of %s: %w", edge.End, edge.Partition, err)
 	}
-	objects = slices.DeleteFunc(objects, func(o found) bool { return edge.Until > 0 && o.key.EndOffset > edge.Until })
 	slices.SortFunc(objects, func(a, b found) int {
 		return cmp.Or(cmp.Compare(a.key.BaseOffset, b.key.BaseOffset),
 			cmp.Compare(b.key.LeaderEpoch, a.key.LeaderEpoch), cmp.Compare(b.key.EndOffset, a.key.EndOffset),

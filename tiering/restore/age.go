@@ -30,7 +30,7 @@ func (p *planner) noteWatermark(partition *Partition, end int64) {
 func (s *search) noteLaterWrites(p *planner, restored []checkpoint.Group) {
 	plan, listed := p.plan, topicsOf(s.newest)
 	plan.noteCommitted(s.newest)
-	if hasOtherOffsets(s.newest.Groups, restored) && !p.ignoresPoint {
+	if hasLaterOffsets(s.newest.Groups, restored) && !p.ignoresPoint {
 		plan.noteWrite(s.newest.Root.WrittenAt)
 	}
 	passed := s.latest != nil && s.latest.ID != plan.Choice.Point
@@ -54,22 +54,23 @@ func (s *search) noteLaterWrites(p *planner, restored []checkpoint.Group) {
 	}
 }
 
-// hasOtherOffsets reports whether newer has a committed offset that restored lacks.
-func hasOtherOffsets(newer, restored []checkpoint.Group) bool {
-	type commit struct {
+// hasLaterOffsets reports whether newer has a committed offset that restored lacks or is below. A lower offset shows no
+// later write, because a checkpoint that is written ahead of its interval repeats the offsets of the one before.
+func hasLaterOffsets(newer, restored []checkpoint.Group) bool {
+	type position struct {
 		group, topic string
 		partition    int32
-		offset       int64
 	}
-	known := map[commit]bool{}
+	known := map[position]int64{}
 	for _, group := range restored {
 		for _, o := range group.Offsets {
-			known[commit{group.Name, o.Topic, o.Partition, o.Offset}] = true
+			known[position{group.Name, o.Topic, o.Partition}] = o.Offset
 		}
 	}
 	return slices.ContainsFunc(newer, func(group checkpoint.Group) bool {
 		return slices.ContainsFunc(group.Offsets, func(o checkpoint.Offset) bool {
-			return !known[commit{group.Name, o.Topic, o.Partition, o.Offset}]
+			offset, found := known[position{group.Name, o.Topic, o.Partition}]
+			return !found || offset < o.Offset
 		})
 	})
 }

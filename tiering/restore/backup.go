@@ -254,6 +254,8 @@ func (b *Backup) applyEntry(topic *Topic, e *backup.Entry, listedEpoch kafka.Lea
 	switch {
 	case len(p.Damaged) > 0 || p.Incomplete:
 		return "some of its remote segments are missing or corrupt"
+	case p.Unchecked != "":
+		return "its remote segments could not be checked"
 	case uploadedEnd > e.Stable:
 		return "its uploads have overtaken the restore point"
 	case p.Start > e.Start:

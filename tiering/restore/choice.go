@@ -274,7 +274,7 @@ func itemAt(items []command.Item, offset int64) int {
 	return sort.Search(len(items), func(i int) bool { return items[i].Summary().EndOffset > offset })
 }
 
-// givesUp reports whether p lacks records of segments that are readable in newer.
+// givesUp reports whether p lacks records that are readable in newer, in its segments or its restore point.
 func (p *planner) givesUp(newer *planner) bool {
 	ours := maps.Collect(p.plan.partitions())
 	for tp, theirs := range newer.plan.partitions() {
@@ -282,16 +282,24 @@ func (p *planner) givesUp(newer *planner) bool {
 		if n := len(theirs.Unreadable); n > 0 && theirs.Unreadable[n-1].End >= readable {
 			readable = theirs.Unreadable[n-1].Start
 		}
-		if b := p.plan.Backup; b != nil && b.Point != nil {
-			if e := b.Point.Entry(tp); e != nil && e.From <= reached {
-				reached = max(reached, e.End)
-			}
+		if end := newer.plan.endWithBackup(tp, theirs.End); end > theirs.End {
+			readable = end
 		}
-		if reached < readable {
+		if p.plan.endWithBackup(tp, reached) < readable {
 			return true
 		}
 	}
 	return false
+}
+
+// endWithBackup returns the offset up to which the restore point continues a partition whose segments end at end.
+func (p *Plan) endWithBackup(tp kafka.TopicIDPartition, end int64) int64 {
+	if b := p.Backup; b != nil && b.Point != nil {
+		if e := b.Point.Entry(tp); e != nil && e.From <= end {
+			return max(end, e.End)
+		}
+	}
+	return end
 }
 
 func (p *planner) describePassed(root *checkpoint.Root) string {

@@ -176,6 +176,20 @@ func TestGoingBackSelectsOnlyRecordsAndCommittedOffsets(t *testing.T) {
 	})
 }
 
+// A copy of the bucket has a much later segment, but not the segments and checkpoints in between.
+func TestOffsetsOfASegmentBeyondAGapAreNotReused(t *testing.T) {
+	withHistory(t, func(t *testing.T, h *history) {
+		const end = 5 * checkpoint.MinMargin
+		h.level = feature.Watermarks
+		h.checkpointAfter(time.Second)
+		h.upload(h.events, 0, end-10, end, nil)
+		plan := h.expect(restore.Options{}, "1s: [0, 30), unreadable [], passed 0")
+		if plan.SetCeilings(); plan.Topics[0].Partitions[0].Ceiling < end {
+			t.Errorf("new records start at %d, below the segment's end", plan.Topics[0].Partitions[0].Ceiling)
+		}
+	})
+}
+
 func TestGoingBackStopsAtAFinishedErasure(t *testing.T) {
 	withHistory(t, func(t *testing.T, h *history) {
 		erasure := image.Erasure{ID: newID(), TopicID: h.events.ID, Topic: "events", Stage: image.ErasureConfirming}

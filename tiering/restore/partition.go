@@ -109,6 +109,9 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	if err != nil {
 		return err
 	}
+	if len(forward.Damaged) == 0 { // otherwise the partition gets the largest margin
+		to.Seen = forward.Listed
+	}
 	for _, damaged := range forward.Damaged {
 		to.noteUnreadable(damaged.Key, damaged.Err)
 	}

@@ -145,8 +145,8 @@ type Partition struct {
 	// PendingCeiling is the lowest offset for new records, as set after an earlier loss. Ceiling is the same limit as set
 	// by this restore. 0 means no limit.
 	PendingCeiling, Ceiling int64
-	// Seen is the highest offset known from a group's commit, the restore point, or an earlier restore that this one
-	// replaces.
+	// Seen is the highest offset known from a group's commit, the restore point, a segment that is not restored, or an
+	// earlier restore that this one replaces.
 	Seen int64
 	// Replaced lists offsets lost by other clusters: by earlier restores that this one replaces, or by the predecessor if
 	// a restore is repeated. ReplacedMargin is the largest watermark margin of those earlier restores.
