@@ -143,7 +143,8 @@ func (c *laggingCopy) judgeReport(a *actor, l *copiedLog, point *restorePoint, t
 		}
 	}
 	for _, r := range l.Unreadable {
-		for offset, missing := r.Start, true; offset < r.End; {
+		for offset := r.Start; offset < r.End; {
+			var missing bool
 			if offset, missing = l.isMissing(offset); !missing {
 				a.failf("the restore lists %+v of %v as unreadable, but names only %q", r, l.partition, l.Damaged)
 			}

@@ -47,7 +47,7 @@ func laggingCopies(a *actor) {
 	a.work(func(a *actor) {
 		defer history.stop()
 		for len(losses) < 3 && !a.over() {
-			time.Sleep(between(a.random, 2*a.session, oneOf[time.Duration](a.random, 8, 20, 40)*a.session))
+			time.Sleep(between(a.random, 2*a.session, oneOf(a.random, 8*a.session, 20*a.session, 40*a.session)))
 			sleepAlone(time.Millisecond)
 			if a.faults.restoring.Load() || a.faults.setbacks.Load() > 0 {
 				return

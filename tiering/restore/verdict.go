@@ -48,10 +48,11 @@ func (p *Plan) Facts() *verdict.Facts {
 	return facts
 }
 
-// lacksBackup reports whether the checkpoint has the backup enabled, but the bucket has no restore point. That is normal
-// after an earlier restore, whose cluster deletes the old restore points and may not have taken one yet.
+// lacksBackup reports whether the checkpoint has the backup enabled, but the bucket has no restore point. That is
+// normal after an earlier restore, whose cluster deletes the old restore points and may not have taken one yet.
 func (p *Plan) lacksBackup() bool {
-	if p.Backup != nil || !p.wantsBackup || p.Checkpoint.FeatureLevel < feature.Backup || p.selected || p.RepeatsRestore() {
+	if p.Backup != nil || !p.wantsBackup || p.Checkpoint.FeatureLevel < feature.Backup || p.selected ||
+		p.RepeatsRestore() {
 		return false
 	}
 	layers := p.Layers()
