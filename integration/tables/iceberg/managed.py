@@ -61,7 +61,8 @@ def catalog(http, page):
     assert lake.list_namespaces() == []
     sh("firn topic alter flights -c firn.export.interval.ms=1000")
     with open(page, encoding="utf-8") as file:
-        blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", file.read().replace("127.0.0.1:9644", http), re.M | re.S))
+        found = re.findall(r"^```(\w+)\n(.*?)^```", file.read().replace("127.0.0.1:9644", http), re.M | re.S)
+    blocks = dict(reversed(found))  # the first of each language
     sh(blocks["sh"])
     assert wait("flights")["rows"] == 27004
     assert re.search(r"^table web.flights: current, lag .* 27004 rows\n  location: file:", sh("firn topic describe flights"), re.M)
