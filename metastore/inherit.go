@@ -106,10 +106,12 @@ func (scan tierScan) inheritance(img *image.Image) (all command.Inherit, err err
 }
 
 // inherit stores the predecessors and the markers of cmd. A marker's grace period and its wait for checkpoints start
-// again, because the time and the log index of the deletion belong to another metadata log.
+// again, because the time and the log index of the deletion belong to another metadata log. It replaces a marker
+// that keeps the objects, which a quorum recovery leaves when it repeats a deletion.
 func (t *transition) inherit(cmd command.Inherit) {
 	for _, d := range cmd.Deletions {
-		if _, live := t.image.TopicInfoByID(d.ID); live || t.isDeleted(d.ID) {
+		_, live := t.image.TopicInfoByID(d.ID)
+		if _, undoable := t.image.Deleted(d.ID); live || undoable || t.isDeleted(d.ID) && !t.isKept(d.ID) {
 			continue // for example, the restore has gone back to a checkpoint from before the deletion
 		}
 		t.batch.Set(state.SpaceTier, topicKey(keyDeletedTopic, d.ID), encodeDeletedTopic(command.DeletedTopic{

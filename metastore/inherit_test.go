@@ -27,6 +27,29 @@ func TestAnInheritedDeletionSparesTopicsThatExistOrCanComeBack(t *testing.T) {
 	}
 }
 
+// A quorum recovery keeps the objects of a topic whose deletion it repeats, until it learns that it was final.
+func TestAnInheritedDeletionReleasesTheObjectsThatARecoveryHasKept(t *testing.T) {
+	m, db, _ := deletedMachine(t)
+	topic, scan := newTopic("outdated", 1), tierScan(db.Space(state.SpaceTier).Scan)
+	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
+	mustApply(t, m, command.RestoreTopics{Topics: []command.RestoredTopic{{
+		ID: topic.ID, Name: topic.Name, Origins: []kafka.UUID{m.image.ClusterID},
+		Partitions: []command.RestoredPartition{{
+			Replicas: topic.Partitions[0].Replicas, Directories: topic.Partitions[0].Directories, Tiered: true, Version: 1,
+		}},
+	}}})
+	expect := func(kept bool) {
+		t.Helper()
+		if markers, err := scan.deletedTopics(); err != nil || markers[0].ID != topic.ID || markers[0].Kept != kept {
+			t.Fatalf("the markers are %+v, want the first with Kept=%v: %v", markers, kept, err)
+		}
+	}
+	mustApply(t, m, command.DeleteTopic{ID: topic.ID, Keep: true})
+	expect(true)
+	mustApply(t, m, command.Inherit{Deletions: []command.FinalDeletion{{ID: topic.ID, Name: topic.Name, Partitions: 1}}})
+	expect(false)
+}
+
 func TestPredecessorsAreStoredFromLevel11(t *testing.T) {
 	m, db, _ := deletedMachine(t)
 	scan, topic := tierScan(db.Space(state.SpaceTier).Scan), newTopic("restored", 1)
