@@ -80,7 +80,7 @@ func (j *judge) deletions() {
 		"Objects could not be deleted from the bucket for "+span(first.Bucket.DeletionsFailing)+
 			because(j.unlessHidden(first.Bucket.DeletionError))+". Deleted and expired records stay there, and are billed.",
 		"Allow the nodes to delete objects, and check the bucket's policy and locks. `firn tier gc` shows the last error. "+
-			"The controller retries at least every 5 minutes.")
+			"The controller retries at least every 2 minutes.")
 }
 
 func (j *judge) uploads() {

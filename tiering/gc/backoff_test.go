@@ -57,9 +57,9 @@ func TestADeletedTopicIsDroppedOnTimeWhileTheBucketFails(t *testing.T) {
 		if late < 0 || late > 30*time.Second {
 			t.Errorf("the topic was dropped %v after its due time, want at most 30s", late)
 		}
-		// The backoff doubles from 1 s to 256 s, and then stays at five minutes.
-		if listings := bucket.listings.Load(); listings != 14 {
-			t.Errorf("the bucket was listed %d times, want 14", listings)
+		// The backoff doubles from 1 s to 64 s, and then stays at two minutes.
+		if listings := bucket.listings.Load(); listings != 21 {
+			t.Errorf("the bucket was listed %d times, want 21", listings)
 		}
 	})
 }

@@ -143,10 +143,10 @@ func (c *Collector) Wake() {
 	retry.Wake(c.wake)
 }
 
-// Bounds for the backoff after a failed round.
+// Bounds for the backoff after a failed round. Health reports the failure until the next round has succeeded.
 const (
 	retryMin = time.Second
-	retryMax = 5 * time.Minute
+	retryMax = 2 * time.Minute
 )
 
 // Run collects until ctx ends.
