@@ -196,12 +196,13 @@ func (e *episode) expectUploadsBack(saved *checkpoint.Checkpoint, h *history, p 
 }
 
 // expectLossListed fails the run if the report omits a lost record that was committed before the partition's last report.
+// Deleted records do not count as lost.
 func (e *episode) expectLossListed(h *history, p firn.RestoredPartition) {
 	until, err := time.Parse(time.RFC3339, p.ReportedAt)
 	if err != nil {
 		return // the report says that it does not know
 	}
-	for _, f := range h.factsIn(p.End, anyOffset) {
+	for _, f := range h.factsIn(max(p.End, h.removable), anyOffset) {
 		if !f.noted.Before(until) || h.lost(f.offset, f.at) {
 			continue
 		}
