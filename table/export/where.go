@@ -138,9 +138,14 @@ func (e *Export) testWhere(ctx context.Context, plan *Plan, ranges []Range) erro
 	if err = s.CheckFields(); err == nil || !later {
 		return err
 	}
-	if counts := s.Counts(); counts.Records < renamedRecords || counts.Missing == 0 { // has() marks it as optional
+	return plan.renamedField(err, s.Counts())
+}
+
+// renamedField returns the error of a later plan whose records all lack a field, or nil if that may be chance.
+func (p *Plan) renamedField(err error, counts where.Counts) error {
+	if counts.Records < renamedRecords || counts.Missing == 0 { // has() marks it as optional
 		return nil
 	}
 	return fmt.Errorf("%w; if producers have renamed it, export to %s; if it is only rare, add --skip-where-errors", err,
-		plan.elsewhere())
+		p.elsewhere())
 }

@@ -140,16 +140,21 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 			to.Producers, to.SharedProducerIDs = producersOf(last, from.LeaderEpoch), hasSharedIDs(last.ProducerSnapshot)
 		}
 	}
-	for _, item := range to.Items {
-		to.LeaderEpoch = max(to.LeaderEpoch, item.Summary().LeaderEpoch)
+	to.deriveEpochs(last)
+	return p.findLost(ctx, topic, tp, to)
+}
+
+// deriveEpochs sets the highest leader epoch, and that of the last record. last is the tail that p.Epochs came from.
+func (p *Partition) deriveEpochs(last *segment.Tail) {
+	for _, item := range p.Items {
+		p.LeaderEpoch = max(p.LeaderEpoch, item.Summary().LeaderEpoch)
 	}
-	for _, start := range to.Epochs {
-		to.LeaderEpoch = max(to.LeaderEpoch, start.Epoch)
-		if last.EndOffset == to.End && start.StartOffset < to.End {
-			to.EndEpoch = start.Epoch
+	for _, start := range p.Epochs {
+		p.LeaderEpoch = max(p.LeaderEpoch, start.Epoch)
+		if last.EndOffset == p.End && start.StartOffset < p.End {
+			p.EndEpoch = start.Epoch
 		}
 	}
-	return p.findLost(ctx, topic, tp, to)
 }
 
 // rollForward finds a partition's segments that are newer than the checkpoint. It skips a partition emptied by
