@@ -202,7 +202,7 @@ func checkRestore(c *Cluster) {
 	restored.Equip = func(d *firn.Dependencies) { d.Bucket = store }
 	c.Store.TakeUsage()
 	begun := time.Now()
-	restored.Restore(cluster)
+	restored.RestoreWith(firn.RestoreOptions{Cluster: cluster, AllowDamaged: true}) // for the same objects
 	defer restored.Stop()
 	awaitRecord(c, restored, "the first record after a restore", begun)
 }
