@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +52,10 @@ func isFenced(err error) bool {
 func isUnavailable(err error) bool {
 	if isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID) { // kgo has already refreshed its metadata
 		return false
+	}
+	// A failed broker leaves the metadata. kgo does not export its error for a request to such a broker.
+	if err != nil && strings.HasSuffix(err.Error(), "unknown broker") {
+		return true
 	}
 	return kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.As(err, new(*net.OpError)) ||
 		isAny(err, io.EOF, io.ErrUnexpectedEOF, kgo.ErrRecordRetries, kerr.ConcurrentTransactions,
