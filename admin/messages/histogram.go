@@ -14,6 +14,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 const (
@@ -36,8 +37,7 @@ func (s *service) histogram(w http.ResponseWriter, r *http.Request, c *call.Call
 	}
 	withoutWindow := read.query
 	withoutWindow.filter.Window = records.Window{}
-	// An estimate counts offsets, most of which have no record after compaction.
-	mustCount := withoutWindow.filters() || strings.Contains(read.topic.Configs["cleanup.policy"], "compact")
+	mustCount := withoutWindow.filters() || hasOffsetGaps(read.topic)
 	if parts := read.search.Unskipped(spans); !mustCount && search.Offsets(parts) > maxCountedOffsets {
 		estimate, err := read.search.Estimate(r.Context(), parts, read.filter.Window, s.remoteStretches(read.topic.ID))
 		if err != nil {
@@ -68,6 +68,12 @@ func (s *service) histogram(w http.ResponseWriter, r *http.Request, c *call.Call
 	}
 	_ = read.sendHistogram(counts, last) // a write error cannot be reported to the client
 	return nil
+}
+
+// hasOffsetGaps reports whether most offsets of a topic may have no record, which an estimate would count. Compaction
+// leaves such gaps, and a restore skips a million offsets or more in each partition.
+func hasOffsetGaps(topic *image.Topic) bool {
+	return strings.Contains(topic.Configs["cleanup.policy"], "compact") || len(topic.Origins) > 1
 }
 
 func (r *reading) sendHistogram(counts *search.Histogram, line view.HistogramUpdate) error {

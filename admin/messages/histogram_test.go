@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/admin/search"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 // The manifest has one node of 1,000 leaves of 100 segments. A segment has 10 offsets.
@@ -34,6 +36,15 @@ func TestHistogramReadsManifestsOnlyAsDeeplyAsItsSpanNeeds(t *testing.T) {
 		items, err := refine(t.Context(), []command.Item{reference(2, 0, 1_000_000)}, c.span, open)
 		if err != nil || opened != c.opened || len(items) != c.items {
 			t.Errorf("%v: %d items from %d objects, want %d from %d: %v", c.span, len(items), opened, c.items, c.opened, err)
+		}
+	}
+}
+
+func TestHistogramOfARestoredTopicIsNotEstimated(t *testing.T) {
+	var topic image.Topic
+	for clusters, want := range []bool{false, false, true} { // its own objects, an attached cluster's, a restore
+		if topic.Origins = make([]kafka.UUID, clusters); hasOffsetGaps(&topic) != want {
+			t.Errorf("with objects of %d clusters, want gaps=%v", clusters, want)
 		}
 	}
 }
