@@ -2,5 +2,5 @@
 // metadata, the quorum, and a Report from each node.
 //
 // admin/overview collects the facts; the HTTP API and `firn cluster health` show the result. The package sends no
-// requests, reads no clock and changes nothing. docs/guides/monitoring.md lists the checks.
+// requests, reads no clock and changes nothing. docs/reference/health-checks.md lists the checks.
 package health

@@ -24,8 +24,8 @@ const (
 	// Three nodes may together hold so many more goroutines or descriptors than before the first fault: each keeps spare
 	// connections to the others.
 	goroutineSlack, descriptorSlack = 30, 30
-	// maxHeapGrowthMB is what the memtables and caches of a node's two metadata databases may take, as docs/guides/sizing.md
-	// says. Nothing else may grow with the number of faults.
+	// maxHeapGrowthMB is what the memtables and caches of a node's two metadata databases may take, as
+	// docs/reference/resources.md says. Nothing else may grow with the number of faults.
 	maxHeapGrowthMB = nodeCount * 24
 )
 

@@ -15,7 +15,7 @@ func monthly(writesAndListings, reads int64, period time.Duration) float64 {
 	return (float64(writesAndListings)*0.005 + float64(reads)*0.0004) / 1000 * float64(730*time.Hour) / float64(period)
 }
 
-// checkBill compares the requests of a period with the table in docs/guides/sizing.md.
+// checkBill compares the requests of a period with the table in docs/reference/resources.md.
 func checkBill(c *Cluster, period time.Duration, checkpoints, uploads int64) {
 	usage := c.Store.TakeUsage()
 	var dear, cheap int64

@@ -109,15 +109,15 @@ func (s *scenario) run(t *testing.T) {
 	}
 }
 
-// documentedChecks returns the checks that the guide lists with a severity.
+// documentedChecks returns the checks that the reference lists with a severity.
 func documentedChecks(t *testing.T, severity string) (checks []string) {
 	t.Helper()
 	row := regexp.MustCompile("(?m)^\\| `(\\w+)`[ *]*\\| [\\w, ]*" + severity)
-	for _, match := range row.FindAllSubmatch(read(t, "..", "..", "..", "docs", "guides", "monitoring.md"), -1) {
+	for _, match := range row.FindAllSubmatch(read(t, "..", "..", "..", "docs", "reference", "health-checks.md"), -1) {
 		checks = append(checks, string(match[1]))
 	}
 	if len(checks) < 10 {
-		t.Fatalf("the guide lists only %q as %s", checks, severity)
+		t.Fatalf("the reference lists only %q as %s", checks, severity)
 	}
 	return checks
 }
