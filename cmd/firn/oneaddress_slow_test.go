@@ -25,7 +25,8 @@ func TestOneAddressIsEnough(t *testing.T) {
 		len(compacted.Partitions) != 3 || compacted.Partitions[1].RecordsKept != 1 {
 		t.Errorf("%+v, %v", compacted, err)
 	}
-	if text := s.ok(t, "", "topic describe keys"); !strings.Contains(text, "LAG") || strings.Count(text, "3:0") != 2 {
+	text := s.ok(t, "", "topic describe keys")
+	if _, rows, _ := strings.Cut(text, "LAG\n"); strings.Count(rows, "3:0") != 2 { // a time such as 13:05 precedes them
 		t.Errorf("broker 3 follows two partitions without lag:\n%s", text)
 	}
 
