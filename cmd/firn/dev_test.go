@@ -20,7 +20,14 @@ import (
 func freeRange(t *testing.T, count int) int {
 	t.Helper()
 	free := func(port int) bool {
-		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		// As in launch.FreePorts, a UDP socket keeps the port from other tests, also while its node is down.
+		address := fmt.Sprint("127.0.0.1:", port)
+		reservation, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", address)
+		if err != nil {
+			return false
+		}
+		t.Cleanup(func() { _ = reservation.Close() })
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
 		return err == nil && listener.Close() == nil
 	}
 	for range 100 {

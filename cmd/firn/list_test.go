@@ -38,8 +38,9 @@ func TestListsShowDetailsAndLagOnlyOnRequest(t *testing.T) {
 	s.ok(t, "", "group seek sharing tiered:0 --to start --share --execute")
 	expect(t, 0, "group list --lag"+b, "COORDINATOR LAG behind", "1 4 current", "1 0 sharing", "Empty 1 3")
 	expect(t, 0, "group list --lag -f json"+b, `"lag": 4`, `"lag": 0`)
+	extra := regexp.MustCompile(`(?i)(lag|details|tiering)(\s|\w*":)`) // a column or a field, not a part of a random id
 	for _, line := range []string{"topic list", "topic list -f json", "group list", "group list -f json"} {
-		if got := s.ok(t, "", line); regexp.MustCompile(`(?i)lag|details|tiering`).MatchString(got) {
+		if got := s.ok(t, "", line); extra.MatchString(got) {
 			t.Errorf("firn %s prints %s", line, got)
 		}
 	}
