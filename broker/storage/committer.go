@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 // flushWorkers limits concurrent flushes in one log directory. The file system and the disk batch concurrent fsyncs,
@@ -25,6 +26,7 @@ type committer struct {
 	work  chan struct{} // signals that ready is not empty
 	alarm chan struct{} // signals that the earliest deadline has changed
 	idle  atomic.Int32  // number of workers waiting on work
+	steps chan struct{} // holds a token for each running step of writeBack
 
 	mu    sync.Mutex   // guards the fields below and the queuePlace of all logs of the directory
 	ready []*residence // logs to flush now, in request order
@@ -42,7 +44,24 @@ type queuePlace struct {
 }
 
 func newCommitter() *committer {
-	return &committer{work: make(chan struct{}, 1), alarm: make(chan struct{}, 1)}
+	return &committer{
+		work: make(chan struct{}, 1), alarm: make(chan struct{}, 1), steps: make(chan struct{}, writeBackSteps),
+	}
+}
+
+// writeBackSteps limits the concurrent steps of writeBack. With two, the disk has work while a step begins.
+const writeBackSteps = 2
+
+// writeBack writes a range of a file to the disk in steps, which all logs of the directory take in turn. That keeps the
+// disk's queue short. ext4 reads block bitmaps while it holds the lock of the file that it flushes, so appends to that
+// file wait as long as the queue is. An error counts as a failed sync.
+func (c *committer) writeBack(file vfs.File, from, to int64) (err error) {
+	for at := from; at < to && err == nil; at += soonFlushBytes {
+		c.steps <- struct{}{}
+		err = vfs.WriteBack(file, at, min(to-at, soonFlushBytes))
+		<-c.steps
+	}
+	return err
 }
 
 // request queues a log to be flushed as soon as possible.

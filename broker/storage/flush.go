@@ -17,9 +17,8 @@ const (
 	soonFlushDelay  = time.Second
 )
 
-// soonFlushBytes is the amount of unflushed data that triggers an early flush under FlushSoon. If all busy logs flushed
-// a second's data at once, the disk's queue would be about a second long. That can block appends: ext4 reads block
-// bitmaps while it holds the lock of the file that it flushes.
+// soonFlushBytes is the amount of unflushed data that triggers an early flush under FlushSoon. It is also the step of
+// committer.writeBack, which explains why the disk's queue must stay short.
 const soonFlushBytes = 4 << 20
 
 // minIndexWrite is how many bytes of index entries the active segment accumulates before a flush writes them. The
@@ -125,11 +124,13 @@ type flushWork struct {
 	syncParent       bool // sync the log directory too, for a new log
 	endOffset        int64
 	states           []pendingState
+	paced            int64 // the last bytes of each segment that committer.writeBack writes before the sync
 }
 
 type flushSegment struct {
 	segment *segment
 	file    vfs.File // nil if the segment's batches are already flushed
+	size    int64
 	sealed  bool
 	indexes memoryIndexes // snapshot of the indexes to write, if any
 	writes  bool
@@ -156,11 +157,15 @@ func (l *Log) planFlush() (flushWork, error) {
 		work.segments = append(work.segments, flushSegment{
 			segment: segment,
 			file:    segment.file,
+			size:    segment.state.Size,
 			sealed:  segment.state.Sealed,
 			indexes: *segment.indexes,
 			writes: segment.state.Sealed || segment.indexes.unwritten() >= minIndexWrite ||
 				l.closing && segment.indexes.unwritten() > 0,
 		})
+	}
+	if l.Policy() == FlushSoon && l.unflushedBytes >= soonFlushBytes {
+		work.paced = l.unflushedBytes
 	}
 	l.partitionDirUnsynced, l.parentUnsynced, l.flushScheduled = false, false, false
 	l.unflushedMessages, l.unflushedBytes = 0, 0
@@ -182,6 +187,9 @@ func (w *flushWork) run(l *Log) error {
 	for _, part := range w.segments {
 		if part.file != nil { // nil if the batches are already flushed
 			if err := part.segment.writeAgain(part.file); err != nil {
+				return err
+			}
+			if err := l.dir().committer.writeBack(part.file, max(part.size-w.paced, 0), part.size); err != nil {
 				return err
 			}
 			if err := part.file.SyncData(); err != nil {

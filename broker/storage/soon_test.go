@@ -32,3 +32,39 @@ func TestSoonPolicyFlushesAfterASecondOrEnoughBytes(t *testing.T) {
 		}
 	})
 }
+
+func TestSoonPolicyTakesTurnsAtTheDiskOnlyForLargeFlushes(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy FlushPolicy
+		bytes  int
+		waits  bool
+	}{
+		"large":                   {FlushSoon, soonFlushBytes, true},
+		"small":                   {FlushSoon, soonFlushBytes / 2, false},
+		"awaited by the producer": {FlushGroup, soonFlushBytes, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m, l := newDisk().open(t, Config{})
+				l.SetPolicy(c.policy)
+				for range c.bytes / (512 << 10) {
+					appendBatch(t, l, batchOfBytes(600<<10), 0, 1)
+				}
+				steps := l.dir().committer.steps
+				for range writeBackSteps { // other logs occupy the disk
+					steps <- struct{}{}
+				}
+				defer runManager(t, m)()
+				time.Sleep(2 * soonFlushDelay)
+				if waits := l.FlushedOffset() < l.EndOffset(); waits != c.waits {
+					t.Errorf("the flush waits: %t, want %t", waits, c.waits)
+				}
+				<-steps
+				synctest.Wait()
+				if l.FlushedOffset() != l.EndOffset() {
+					t.Error("the log is not flushed although a step is free")
+				}
+			})
+		})
+	}
+}
