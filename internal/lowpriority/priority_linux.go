@@ -3,6 +3,7 @@ package lowpriority
 import (
 	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,16 +22,20 @@ const (
 // is already lower.
 func lowerPriority() { lower(0) }
 
-// Process permanently lowers the priority of all threads of this process. New threads inherit it.
-func Process() {
-	lowered := map[int]bool{}
-	for before := -1; before < len(lowered); { // repeat, because new threads may have started
-		before = len(lowered)
+// Process permanently lowers the priority of the threads of this process. New threads inherit it.
+func Process() { lowerProcess.Do(lowerThreads) }
+
+var lowerProcess sync.Once
+
+func lowerThreads() {
+	seen := startWakers()                   // they keep their priority, or they would wait for the threads that they must interrupt
+	for before := -1; before < len(seen); { // repeat, because new threads may have started
+		before = len(seen)
 		threads, _ := os.ReadDir("/proc/self/task") // on failure, the priority stays unchanged
 		for _, thread := range threads {
-			if id, err := strconv.Atoi(thread.Name()); err == nil {
+			if id, err := strconv.Atoi(thread.Name()); err == nil && !seen[id] {
 				lower(id)
-				lowered[id] = true
+				seen[id] = true
 			}
 		}
 	}
@@ -40,7 +45,12 @@ func lower(thread int) {
 	if inverted, err := unix.Getpriority(unix.PRIO_PROCESS, thread); err == nil && 20-inverted > niceness {
 		return
 	}
+	schedule(thread, niceness)
+}
+
+// schedule gives a thread a nice value and the short slice.
+func schedule(thread, nice int) {
 	_ = unix.SchedSetAttr(thread, &unix.SchedAttr{
-		Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: niceness, Runtime: uint64(slice),
+		Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: int32(nice), Runtime: uint64(slice),
 	}, 0)
 }

@@ -43,14 +43,22 @@ func TestOnlyTheWorkHasLowPriority(t *testing.T) {
 	}
 }
 
-func TestAProcessHasLowPriorityInAllItsThreads(t *testing.T) {
+// ranInChild runs the test in a process of its own, for a change that cannot be undone. There, it returns false.
+func ranInChild(t *testing.T) bool {
 	const inChild = "LOWPRIORITY_CHILD"
-	if os.Getenv(inChild) == "" { // it cannot be undone
-		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		child.Env = append(os.Environ(), inChild+"=1")
-		if said, err := child.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, said)
-		}
+	if os.Getenv(inChild) != "" {
+		return false
+	}
+	child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=1m")
+	child.Env = append(os.Environ(), inChild+"=1")
+	if said, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	return true
+}
+
+func TestAProcessHasLowPriorityInAllItsThreads(t *testing.T) {
+	if ranInChild(t) {
 		return
 	}
 	want := max(nicenessHere(t), niceness)
