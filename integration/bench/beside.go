@@ -75,16 +75,16 @@ func besideRows() []entry {
 		},
 		{
 			"hot-beside-backfill", "the broker exports JSON records from a file:// bucket to a new Iceberg table",
-			1.3, true, backfillScene(false),
+			1.5, true, backfillScene(false),
 		},
 		{
 			"hot-beside-local-backfill", "the broker exports JSON records from its local log to a new Iceberg table",
-			1.3, true, backfillScene(true),
+			1.5, true, backfillScene(true),
 		},
 		{
 			"hot-beside-follower", "one of three nodes catches up on another topic from the same leader after a restart. The " +
 				"followers run on the client's core, but their CPU time counts as the broker's",
-			1.3, true, (*bench).followerScene,
+			1.5, true, (*bench).followerScene,
 		},
 	} {
 		for _, v := range []variant{

@@ -36,12 +36,17 @@ func deepRows() []entry {
 	}
 	return []entry{
 		distantEntry(report.Row{
-			Name: "s3-replay", Seconds: 70, Goals: goals,
+			Name: "s3-replay", Seconds: 70,
+			Goals:   []report.Goal{{Metric: report.CPUPerGB, Absolute: true, AtMost: true, Value: 1.7}},
 			What:    "One consumer reads " + partitionIs + ", in 1 MiB fetches. The base reads it through a proxy",
 			Metrics: []report.Metric{report.Rate, report.CPUPerGB, report.Busy, report.Resident, report.Downloaded},
 		}, (*bench).deepReplayRow),
 		distantEntry(report.Row{
-			Name: "s3-from-bucket", Seconds: 70, Goals: goals,
+			Name: "s3-from-bucket", Seconds: 70,
+			Goals: []report.Goal{
+				{Metric: report.Rate, Value: 0.45},
+				{Metric: report.Downloaded, Absolute: true, AtMost: true, Value: 1.06 * deepBytes / 1e6},
+			},
 			What:    "`firn consume --from-bucket` prints " + partitionIs + " to /dev/null. The whole command is timed",
 			Metrics: []report.Metric{report.Rate, report.Downloaded},
 		}, (*bench).fromBucketRow),

@@ -9,6 +9,9 @@ func headlines() []report.Headline {
 	line := func(row string, metric report.Metric, unit, title string) report.Headline {
 		return report.Headline{Row: row, Metric: metric, Unit: unit, Title: title}
 	}
+	cpu := func(row, title string) report.Headline {
+		return line(row, report.CPUPerGB, "s/GB", title+": CPU time of the broker")
+	}
 	const small = "produce-1KiB-16KiB-p1-acks1-none"
 	return []report.Headline{
 		line(small, report.Rate, "MB/s", "Produce, `acks=1`, 16 KiB requests"),
@@ -16,11 +19,11 @@ func headlines() []report.Headline {
 		line("produce-1KiB-1MiB-p1-acks1-none", report.Rate, "MB/s", "Produce, `acks=1`, 1 MiB requests"),
 		line("steady-1MiB-lz4", report.Rate, "MB/s", "The same with lz4, while retention deletes segments"),
 		line("replicated-1MiB", report.Rate, "MB/s", "Three nodes: produce, `acks=all`, 1 MiB requests"),
-		line("rdkafka-producer-perf", report.Rate, "MB/s", "librdkafka producer, `acks=1`, one partition"),
-		line("rdkafka-producer-tls", report.Rate, "MB/s", "librdkafka producer, `acks=1`, one partition, TLS"),
-		line("rdkafka-producer-p500", report.Rate, "MB/s", "librdkafka producer, `acks=1`, 500 partitions"),
-		line("kafka-producer-transactions", report.Rate, "MB/s", "Java producer, transactions of 10 ms, 16 partitions"),
-		line("kafka-producer-transactions", report.CPUPerGB, "s/GB", "The same, CPU time of the broker"),
+		// These clients fill their own core, so their rate says nothing about the broker.
+		cpu("rdkafka-producer-perf", "librdkafka producer, `acks=1`, one partition"),
+		cpu("rdkafka-producer-tls", "librdkafka producer, `acks=1`, one partition, TLS"),
+		cpu("rdkafka-producer-p500", "librdkafka producer, `acks=1`, 500 partitions"),
+		cpu("kafka-producer-transactions", "Java producer, transactions of 10 ms, 16 partitions"),
 		line("transactions", report.Transactions, "commits/s", "Eight franz-go producers, transactions of one record"),
 		line("consume-hot-1", report.Rate, "MB/s", "One consumer, from the page cache"),
 		line("consume-hot-8", report.Rate, "MB/s", "Eight consumers, from the page cache"),

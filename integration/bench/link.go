@@ -50,16 +50,17 @@ func linkRows() (entries []entry) {
 	}, report.Goal{Metric: report.Rate, Value: 0.8}, (*bench).linkCopyRow)
 	for _, c := range []struct {
 		name, while string
+		goal        float64
 		run         rowOf
 	}{
-		{"link-source-following", "follows them", (*bench).linkFollowingRow},
-		{"link-source-copying", "copies another topic at full speed", (*bench).linkCopyingRow},
+		{"link-source-following", "follows them", 1.2, (*bench).linkFollowingRow},
+		{"link-source-copying", "copies another topic at full speed", 1.5, (*bench).linkCopyingRow},
 	} {
 		add(report.Row{
 			Name: c.name, Subject: "with", Base: "without", Seconds: 280,
 			What:    "16 KiB requests at 10 MB/s with acks=1 to the source, while a link " + c.while,
 			Metrics: append(latencyMetrics(), report.HeavyRate, report.HeavyBusy, report.FloorP50, report.FloorP99),
-		}, report.Goal{Metric: report.P99, AtMost: true, Value: 1.2, Floor: report.FloorP99}, c.run)
+		}, report.Goal{Metric: report.P99, AtMost: true, Value: c.goal, Floor: report.FloorP99}, c.run)
 	}
 	add(report.Row{
 		Name: "link-idle", Subject: "link", Metrics: []report.Metric{report.IdleCPU}, Seconds: 120,

@@ -26,7 +26,7 @@ func replicatedRows() []entry {
 				Goals: []report.Goal{
 					{Metric: report.Rate, Value: 1.2}, {Metric: report.P99, AtMost: true, Value: 0.7},
 					{Metric: report.Max, Absolute: true, AtMost: true, EachRun: true, Value: 1000},
-					{Metric: report.CPUPerGB, AtMost: true, Value: 0.6},
+					{Metric: report.CPUPerGB, AtMost: true, Value: 0.5},
 				},
 				ByName: true, Seconds: 300,
 			},
