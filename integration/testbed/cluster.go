@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -51,7 +52,7 @@ func InCluster(t *testing.T, seed uint64, voters int, settings []string, body fu
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("to repeat it, run in its directory: FIRN_SEED=%d go test -tags integration -run '%s'",
+			fmt.Fprintf(t.Output(), "to repeat it, run in its directory: FIRN_SEED=%d go test -tags integration -run '%s'\n",
 				seed, anchored(t.Name()))
 		}
 	})
