@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -232,7 +233,10 @@ func TestInterruptedTruncationKeepsTheLogOfflineUntilItsSegmentsAreRemoved(t *te
 
 // The file of an interrupted replacement stays in a log that opens again after a restart.
 func TestInterruptedReplacementIsForgottenAfterAnUncleanElection(t *testing.T) {
-	t.Skip("open defect: the saved high watermark outlives a truncation, so the later corrupt log is kept needlessly")
+	if defect.Expect(t, "the saved high watermark outlives a truncation, so the later corrupt log is kept needlessly",
+		`but counts as lacking some`) {
+		return
+	}
 	d, m := failReplacement(t)
 	_ = m.Close()
 	m, l := d.open(t, Config{})

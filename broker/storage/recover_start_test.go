@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -162,7 +163,10 @@ func TestRecoveryLetsAKilledRestoreBeRepeatedWithOtherOffsets(t *testing.T) {
 }
 
 func TestRecoveryFindsAMissingLastSegmentAboveTheSavedFlushedOffset(t *testing.T) {
-	t.Skip("open defect: a power loss before the segment's first flush leaves the same files and saved state")
+	if defect.Expect(t, "a power loss before the segment's first flush leaves the same files and saved state",
+		`the loss is not reported`) {
+		return
+	}
 	mem, store := vfs.NewMem(), newMemoryStore()
 	m, l := (&disk{fs: mem, store: store}).open(t, Config{})
 	defer closeManager(t, m)

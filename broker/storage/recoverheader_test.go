@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 )
@@ -101,7 +102,10 @@ func TestRecoveryFindsAFlippedBaseOffsetOrLeaderEpoch(t *testing.T) {
 }
 
 func TestRecoveryFindsAFlippedBaseOffsetInTheLastUnflushedBatch(t *testing.T) {
-	t.Skip("open defect: neither a later batch nor the saved state can tell that flip from a compaction gap")
+	if defect.Expect(t, "neither a later batch nor the saved state can tell that flip from a compaction gap",
+		`the log does not end before that batch: <nil>`) {
+		return
+	}
 	headerFlip{flushed: 2, batch: 3, bit: 6 * 8}.expectFound(t)
 }
 
@@ -111,7 +115,10 @@ func TestRecoveryKeepsABatchAfterAGapIfTheNextHeaderIsTorn(t *testing.T) {
 }
 
 func TestRecoveryKeepsABatchBetweenTwoGapsIfTheNextHeaderIsTorn(t *testing.T) {
-	t.Skip("open defect: a flipped bit in the first batch of a log without gaps leaves the same bytes")
+	if defect.Expect(t, "a flipped bit in the first batch of a log without gaps leaves the same bytes",
+		`the log ends at 0$`) {
+		return
+	}
 	expectKeptBeforeTornHeader(t, 0x10)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
@@ -90,7 +91,10 @@ func TestEvictionFreesADiskWithoutAFreeByte(t *testing.T) {
 	for name, segments := range map[string]string{"sealed": "internal.segment.bytes=20000", "active": "segment.bytes=1073741824"} {
 		t.Run(name, func(t *testing.T) {
 			if name == "active" {
-				t.Skip("open defect: sealing a segment needs room for its indexes")
+				if defect.Expect(t, "sealing a segment needs room for its indexes",
+					`none of \d+ bytes is evicted.* disks_full`) {
+					return
+				}
 			}
 			inCluster(t, 1, nil, func(c *testbed.Cluster) {
 				create(c, "t", 1, segments)

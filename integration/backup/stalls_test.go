@@ -13,12 +13,16 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 func TestPointsContinueBesideABrokerWhoseStoreHangs(t *testing.T) {
-	t.Skip("open defect: every attempt of that broker holds a round up until its upload times out")
+	if defect.Expect(t, "every attempt of that broker holds a round up until its upload times out",
+		`the other brokers get no point for [23]\d[.\d]*s`) {
+		return
+	}
 	inCluster(t, 3, nil, func(c *testbed.Cluster) {
 		controller := c.Controller()
 		hung := c.Others(controller)[0]

@@ -7,12 +7,16 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/defect"
 )
 
 func TestGapIsTheSameOnAFormerLeaderThatReturnsLate(t *testing.T) { failOverBeforeAGap(t, "1") }
 
 func TestGapIsTheSameOnAFormerLeaderThatIsNeededToCommit(t *testing.T) {
-	t.Skip("open defect: an eligible replica keeps records that its new leader has skipped (docs/internals/links.md)")
+	if defect.Expect(t, "an eligible replica keeps records that its new leader has skipped (docs/internals/links.md)",
+		`records: got 0:a 1:b 2:c 3:d 4:e, want 0:a 1:b 4:e`) {
+		return
+	}
 	failOverBeforeAGap(t, "2")
 }
 

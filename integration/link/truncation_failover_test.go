@@ -8,6 +8,7 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 )
 
 // failOverAfterTruncation lets a leader replace "c d", which its source has lost, with "x y z". It then elects a follower
@@ -49,7 +50,10 @@ func TestANewLeaderRepeatsATruncationThatItHasMissed(t *testing.T) {
 }
 
 func TestTruncatedRecordsDoNotReturnAfterAFailover(t *testing.T) {
-	t.Skip("open defect: a new leader learns of a truncation only from the source (docs/internals/links.md)")
+	if defect.Expect(t, "a new leader learns of a truncation only from the source (docs/internals/links.md)",
+		`records: got 0:a 1:b 2:c 3:d, want 0:a 1:b$`) {
+		return
+	}
 	failOverAfterTruncation(t, func(w *world, _, successor *testbed.Host, heal func()) {
 		w.Equal("records", successor.Read("t"), "0:a 1:b")
 		heal()

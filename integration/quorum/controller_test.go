@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 )
 
 // Controller and hung disk: elections continue for the other brokers.
@@ -153,7 +154,10 @@ func TestControllerInIsolationDoesNotDecideHTTPRequests(t *testing.T) {
 }
 
 func TestRegistryLeaderInIsolationDoesNotAcknowledgeDeletedSchema(t *testing.T) {
-	t.Skip("open defect: a repeated registration does not ask the controller, so that producers start without one")
+	if defect.Expect(t, "a repeated registration does not ask the controller, so that producers start without one",
+		`the registration returned id 1, but the subject stays deleted`) {
+		return
+	}
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.ServeRegistry(1, 2, 3)
 		c.BeginAt(testbed.NewestLevel, 1, 2, 3)

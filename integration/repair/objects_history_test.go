@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -151,7 +152,10 @@ func TestObjectRepairPrecedesAReassignment(t *testing.T) {
 }
 
 func TestObjectRepairFollowsTheUndoOfADeletion(t *testing.T) {
-	t.Skip("open defect: deleting a topic removes its local segments without confirming their objects")
+	if defect.Expect(t, "deleting a topic removes its local segments without confirming their objects",
+		`objects_damaged: .*no in-sync replica has all the records|^context deadline exceeded$`) {
+		return
+	}
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
 		c.damage(c.Segments()[1], "missing")
 		c.DeleteTopic("t")

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )
@@ -138,7 +139,10 @@ func TestARowFromBeforeAllRememberedRemovalsCausesAWarning(t *testing.T) {
 }
 
 func TestARemovalOutlastsTheErasureOfAnotherKey(t *testing.T) {
-	t.Skip("open defect: an erasure cannot select among the hashes of removed keys, so it deletes all of them")
+	if defect.Expect(t, "an erasure cannot select among the hashes of removed keys, so it deletes all of them",
+		`the table has map\[k:older stays:v\], want map\[stays:v\]`) {
+		return
+	}
 	w := newKeyedWorld(t, 2)
 	w.clock = 100
 	w.put(0, "k", "")

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
@@ -94,7 +95,10 @@ func wideRecord(count int, kind string, each any) (schema string, value fields) 
 }
 
 func TestWideSchemasWithMapsGetAColumnForEachField(t *testing.T) {
-	t.Skip("the limit of 5,000 counts a map as two columns, and further fields go to the column other")
+	if defect.Expect(t, "the limit of 5,000 counts a map as two columns, and further fields go to the column other",
+		`the table counts \[{Field:f2500 [^}]*}\], want 0 values`) {
+		return
+	}
 	w := newTableWorld(t, 1)
 	schema, value := wideRecord(2501, `{"type":"map","values":"int"}`, map[string]any{"a": 1})
 	w.add(0, w.useRegistry().Avro("events-value", schema)(value))
@@ -103,7 +107,10 @@ func TestWideSchemasWithMapsGetAColumnForEachField(t *testing.T) {
 }
 
 func TestMaintenanceAfterAppendsReadsOldManifestsAtMostHourly(t *testing.T) {
-	t.Skip("each expiry reads all live manifests, so that it never deletes a live file (decision 92)")
+	if defect.Expect(t, "each expiry reads all live manifests, so that it never deletes a live file (decision 92)",
+		`read an unchanged manifest \d times`) {
+		return
+	}
 	synctest.Test(t, func(t *testing.T) {
 		w := inferredTable(t, Layout{Properties: map[string]string{"history.expire.max-snapshot-age-ms": "600000"}}, `{"n":1}`)
 		large, err := iceberg.Update(t.Context(), catalogOf(w.bucket), func(table *iceberg.Table) (*iceberg.Change, error) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/defect"
 )
 
 // manyRows returns more rows than the survey reads.
@@ -217,7 +219,10 @@ func TestRepairedKeysFileRepeatsNoRow(t *testing.T) {
 }
 
 func TestRepairedCSVKeepsTheOrder(t *testing.T) {
-	t.Skip("open defect: a cut-off last row of CSV is rejected, as a footer is, so later files are imported before its repair")
+	if defect.Expect(t, "a cut-off last row of CSV is rejected, as a footer is, so later files are imported before its repair",
+		`want 8: 1 4 2 3 +want 1 2 3 4`) {
+		return
+	}
 	u := newUser(t)
 	save(t, "d/1.csv", "k,v,w\na,1,x\na,2")
 	save(t, "d/2.csv", "k,v,w\na,4,x\n")
