@@ -126,22 +126,47 @@ func TestALookupWithNormalizeNeverSwapsMessages(t *testing.T) {
 	})
 }
 
+// afterDeletion looks up the id 5 for the topic refunds, after the permanent deletion of the version of subject that
+// had it. Compaction has removed that version, and also its tombstone if subject is "".
+func afterDeletion(t *testing.T, subject string, remaining map[string]int, context string) (schema.Stored, error) {
+	state := registry.NewState()
+	storeVersion(state, "orders-value", 1, body(`"int"`, `"id":5`))
+	for subject, id := range remaining {
+		storeVersion(state, subject, 1, body(`"int"`, fmt.Sprint(`"id":`, id)))
+	}
+	if subject != "" {
+		state.Apply(registry.Record{Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, subject)})
+	}
+	if context != "" {
+		_, err := state.Resolve(registry.Lookup{ID: 5, Topic: "refunds", Subject: context})
+		return schema.Stored{}, err
+	}
+	return source{&Reader{store: memoryStore{state}, topic: "refunds"}}.Schema(t.Context(), schema.ID{Number: 5})
+}
+
 func TestADeletedSchemaIsNeverReplacedByThatOfAnotherContext(t *testing.T) {
-	t.Skip("open defect: after compaction, nothing in _schemas shows which id a permanently deleted version had")
-	for name, remaining := range map[string]map[string]int{
-		"its context has no higher id":         {":.eu:other-value": 4},
-		"its topic has a subject in the other": {":.eu:other-value": 6, "refunds-key": 7},
+	const own = ":.eu:refunds-value"
+	for name, c := range map[string]struct {
+		deleted   string
+		remaining map[string]int
+		want      error
+	}{
+		"its context has no higher id":         {own, map[string]int{":.eu:other-value": 4}, schema.ErrAmbiguous},
+		"its topic has a subject in the other": {own, map[string]int{":.eu:other-value": 6, "refunds-key": 7}, schema.ErrAmbiguous},
+		"that subject has the id":              {own, map[string]int{"refunds-value": 5}, schema.ErrAmbiguous},
+		"its context is now empty":             {own, nil, schema.ErrAmbiguous},
+		"any topic may use its subject":        {":.eu:shop.Refund", map[string]int{"refunds-key": 7}, schema.ErrAmbiguous},
+		"the topic has no subject":             {":.eu:other-value", nil, schema.ErrAmbiguous},
+		"another topic's schema was deleted":   {":.eu:other-value", map[string]int{"refunds-key": 7}, nil},
+		"the topic's subject has the id":       {":.eu:shop.Refund", map[string]int{"refunds-value": 5}, nil},
+		"both contexts agree on the id":        {own, map[string]int{":.eu:other-value": 5}, nil},
+		"there is only one context":            {"refunds-value", nil, nil},
 	} {
-		state := registry.NewState()
-		storeVersion(state, "orders-value", 1, body(`"int"`, `"id":5`))
-		for subject, id := range remaining {
-			storeVersion(state, subject, 1, body(`"string"`, fmt.Sprint(`"id":`, id)))
+		if got, err := afterDeletion(t, c.deleted, c.remaining, ""); !errors.Is(err, c.want) {
+			t.Errorf("%s: got the schema of %q and %v, want %v", name, got.Subject, err, c.want)
 		}
-		// This version had the id 5.
-		state.Apply(registry.Record{Key: []byte(`{"keytype":"SCHEMA","subject":":.eu:refunds-value","version":1}`)})
-		schemas := source{&Reader{store: memoryStore{state}, topic: "refunds"}}
-		if got, err := schemas.Schema(t.Context(), schema.ID{Number: 5}); err == nil {
-			t.Errorf("%s: got the schema of %s", name, got.Subject)
+		if _, err := afterDeletion(t, c.deleted, c.remaining, ":.:"); err != nil {
+			t.Errorf("%s, with the context named: %v", name, err)
 		}
 	}
 }

@@ -71,6 +71,34 @@ func (s *State) mayBeDeleted(id int32, holders []*Version) bool {
 	})
 }
 
+// purges holds the topics whose subjects in one context have permanently deleted versions. "" stands for the subjects
+// that are not named after a topic. The ids are not kept, because compaction leaves only tombstones, which lack them.
+type purges map[string]bool
+
+// notePurge records that a version of subject was deleted permanently. The caller must hold mu.
+func (s *State) notePurge(subject string) {
+	context, _ := subjectname.Split(subject)
+	if s.purged[context] == nil {
+		s.purged[context] = purges{}
+	}
+	s.purged[context][subjectname.Topic(subject)] = true
+}
+
+// purgedFor returns the contexts with a permanently deleted version that could have matched a topic's lookup at least
+// as well as best does.
+func (s *State) purgedFor(l Lookup, best *Version) (contexts []string) {
+	borrowed := !l.owns(best)
+	anySubject := borrowed && len(s.contextsOf(l.Topic)) == 0
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for context, topics := range s.purged {
+		if context != best.context && (topics[l.Topic] || borrowed && topics[""] || anySubject) {
+			contexts = append(contexts, context)
+		}
+	}
+	return contexts
+}
+
 // contextsOf returns the contexts that have a subject for a topic's keys or values.
 func (s *State) contextsOf(topic string) []string {
 	return slices.DeleteFunc(s.Contexts(), func(context string) bool {

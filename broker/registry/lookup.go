@@ -58,7 +58,25 @@ func (s *State) Resolve(l Lookup) (Match, error) {
 		return Match{}, Errorf(AmbiguousID, "The topic has no subject, and the id %s may stand for a deleted schema of "+
 			"another context: append /contexts/NAME to the registry's URL, or register the topic's schema.", l)
 	}
+	if err := s.checkPurges(l, first, all); err != nil {
+		return Match{}, err
+	}
 	return Match{slices.DeleteFunc(inContext(all, first.context), differs), final, s.provisional(l, first)}, nil
+}
+
+// checkPurges fails with AmbiguousID if a topic's record may have been written with a permanently deleted schema of
+// another context than best's. holders are the versions with the id in all contexts.
+func (s *State) checkPurges(l Lookup, best *Version, holders []*Version) error {
+	if _, name := subjectname.Split(l.Subject); l.Topic == "" || l.GUID != "" || name != l.Subject {
+		return nil
+	}
+	for _, context := range s.purgedFor(l, best) {
+		if !slices.ContainsFunc(inContext(holders, context), func(v *Version) bool { return s.sameMeaning(best, v) }) {
+			return Errorf(AmbiguousID, "The id %s may stand for a permanently deleted schema of another context: append "+
+				"/contexts/NAME to the registry's URL.", l)
+		}
+	}
+	return nil
 }
 
 // provisional reports whether a context that a link has yet to copy could hold a better match than best. It is false

@@ -27,6 +27,7 @@ type State struct {
 	spellings map[key][]string  // encodings of a key in the log that differ from key.bytes
 	contexts  map[string]int    // the number of versions in each context except the default
 	reached   map[idRange]int32 // the highest schema id ever applied in each range, including deleted ones
+	purged    map[string]purges // by context
 	drafts    map[*Draft]bool   // the drafts of registrations that are not closed yet
 	sequence  sequence
 	stats     Stats
@@ -61,7 +62,7 @@ func NewState() *State {
 		subjects: map[string][]*Version{}, byID: index[int32]{}, byGUID: index[string]{}, byDigest: index[digest]{},
 		referrers: index[key]{}, configs: map[string]Config{}, modes: map[string]string{}, spellings: map[key][]string{},
 		largeParses: make(chan struct{}, maxLargeParses), contexts: map[string]int{}, drafts: map[*Draft]bool{},
-		reached: map[idRange]int32{},
+		reached: map[idRange]int32{}, purged: map[string]purges{},
 	}
 }
 
@@ -201,6 +202,7 @@ func (s *State) put(v *Version) {
 }
 
 func (s *State) remove(subject string, number int32) {
+	s.notePurge(subject)
 	versions := s.subjects[subject]
 	i, found := search(versions, number)
 	if !found {
