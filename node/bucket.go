@@ -83,7 +83,8 @@ func (h *history) openOwnBucket(ctx context.Context, parts *lifecycle.Parts, b *
 		Logger: b.Logger, Writer: WriterName(b.Config.NodeID), Bucket: bucket, Metadata: b.Meta, Quorum: b.Meta,
 		Notes: notes, SyncNotes: b.State.Flush, Shared: h.proof.Shared, Interval: b.Config.Tier.CheckpointInterval,
 		Now: b.Now, Moved: moved, Doubted: h.verifySoon, DiscardBackup: h.discardBackup(b, bucket),
-		Crashed: b.Crashed, LogEnd: func(tp kafka.TopicPartition) (int64, bool) { return flushedEnd(b, tp) },
+		Crashed: b.Crashed, LogEnd: func(tp kafka.TopicPartition) (int64, bool) { return comparedEnd(b, tp) },
+		Uploads:  uploadsOfOthers(b),
 		Replaced: func() bool { return store != nil && store.Replaced() },
 		Lost: func() {
 			if h.checkpoints != nil { // If the checkpoint writer does not exist yet, it will write a checkpoint when it starts.
@@ -129,15 +130,24 @@ func (h *history) verifySoon() {
 
 func (h *history) disowned() bool { return h.guard.Stopped() != nil }
 
-// flushedEnd returns the end offset of a log on a single node, for comparison with the bucket. It returns false if the
-// log is unavailable, in a multi-node cluster, and with firn.log.flush.policy=os, where a power loss can remove records
-// that were already uploaded.
-func flushedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {
+// comparedEnd returns the end offset of a log, for comparison with the bucket. In a cluster, it is 0 if this node lacks
+// the log. A single node compares neither an unavailable log, nor any with firn.log.flush.policy=os, where a power loss
+// can remove records that were already uploaded.
+func comparedEnd(b *base.Base, tp kafka.TopicPartition) (int64, bool) {
+	inCluster := !isSingle(b.Meta.Image())
 	log, err := b.Logs.Log(tp)
-	if err != nil || !isSingle(b.Meta.Image()) || b.Config.Log.FlushPolicy == config.FlushOS {
-		return 0, false
+	if err != nil {
+		return 0, inCluster
 	}
-	return log.EndOffset(), true
+	return log.EndOffset(), inCluster || b.Config.Log.FlushPolicy != config.FlushOS
+}
+
+// uploadsOfOthers returns owner.Options.Uploads.
+func uploadsOfOthers(b *base.Base) owner.Uploads {
+	if isSingle(b.Meta.Image()) {
+		return nil
+	}
+	return b.Meta
 }
 
 // startCheckTimeout is how long a single node waits for its first ownership check. An unreachable store must not keep

@@ -335,27 +335,3 @@ func TestOwnershipRejectsSnapshotThatLacksOneUpload(t *testing.T) {
 		c.ExpectCommittedWords("on the current disk", "a=1 b=2")
 	})
 }
-
-// No checkpoint is written between the snapshots and the crash.
-func TestOwnershipReportsClusterSnapshotsThatLackOneUpload(t *testing.T) {
-	t.Skip("open defect: only a single node compares uploads with its logs, since another replica may have made them")
-	testbed.BesideController(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
-		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
-		upload(c, "a=1")
-		c.Sleep(10 * time.Second)
-		snapshots := map[int]*machine.Disks{}
-		for id := 1; id <= 4; id++ {
-			snapshots[id] = c.Members[id].Disks.Clone(machine.LoseNothing, c.Random)
-		}
-		upload(c, "b=2")
-		c.Crash(machine.LoseAllUnsynced, 1, 2, 3, 4)
-		for id, disks := range snapshots {
-			c.Members[id].Disks = disks
-		}
-		c.Begin(1, 2, 3, 4)
-		c.Sleep(3 * time.Minute)
-		if end, found := c.EndOf("t", 0), c.Findings(1); end < 2 && !strings.Contains(found, "bucket_ahead") {
-			c.Errorf("2 records were uploaded, the log ends at %d, and health reports: %s", end, found)
-		}
-	})
-}

@@ -77,7 +77,7 @@ func PlanAdoption(ctx context.Context, bucket objectstore.Bucket, metadata Metad
 	c := offline(bucket, metadata)
 	c.moved, c.suspect, c.unproved = true, newestOf(record.Checkpoints), newestOf(record.Checkpoints)
 	c.suspect.Index = max(c.suspect.Index, 1)
-	c.logEnds = logEndsOf(metadata.Image(), func(kafka.TopicPartition) (int64, bool) { return 0, true })
+	c.logEnds = logEndsOf(metadata.Image(), noLogs)
 	v, err := c.check(ctx)
 	if err != nil {
 		return nil, err

@@ -40,9 +40,10 @@ type checker struct {
 	moved    bool
 	unproved command.CheckpointID
 	// logEnds holds the end offsets beyond which checkUploads expects no records in the bucket; nil skips that test. A
-	// Guard sets it when a single node starts after a crash, and clears it once a check has passed. PlanAdoption sets it
-	// to the remote ends.
+	// Guard sets it when a node starts after a crash, and clears it once a check has passed. PlanAdoption sets it to the
+	// remote ends.
 	logEnds map[kafka.TopicIDPartition]int64
+	uploads Uploads // see Options.Uploads
 	// missing is the key of the segment whose absence last showed that the store is wrong, or "". Checks keep looking for
 	// it even after retention removes it from the log: deletions are blocked in the meantime, so the right store must
 	// still contain it.

@@ -28,7 +28,7 @@ type Notes interface {
 	Set(key, value []byte) error
 }
 
-// Options are the dependencies of a Guard. All but Doubted and DiscardBackup are required.
+// Options are the dependencies of a Guard. All but Uploads, Doubted and DiscardBackup are required.
 type Options struct {
 	Logger *slog.Logger
 	// Writer identifies this node in the generations that it writes, so that a clone's error can name the owner.
@@ -45,9 +45,11 @@ type Options struct {
 	Moved bool
 	// Crashed is true if the node was not shut down cleanly. A disk snapshot of a running node looks the same.
 	Crashed bool
-	// LogEnd returns a local log's end offset. known is true only if the log is guaranteed to reach the end of the node's
-	// uploads, even after a crash.
+	// LogEnd returns a local log's end offset. On a single node, known is true only if the log is guaranteed to reach the
+	// end of the node's uploads, even after a crash.
 	LogEnd func(kafka.TopicPartition) (end int64, known bool)
+	// Uploads is nil on a single node. In a cluster, segments beyond a local log are normal if the metadata knows them.
+	Uploads Uploads
 	// Replaced reports whether an operator has declared the objects of a directory store lost.
 	Replaced func() bool
 	// Lost is called when a check first finds that writes must wait for a new checkpoint. It must not block.
@@ -106,7 +108,7 @@ type result struct {
 func NewGuard(options Options) (*Guard, error) {
 	g := &Guard{options: options, turn: make(chan struct{}, 1), checker: checker{
 		bucket: options.Bucket, cluster: options.Metadata.Image().ClusterID, metadata: options.Metadata,
-		catchUp: options.Quorum.WaitReady,
+		catchUp: options.Quorum.WaitReady, uploads: options.Uploads,
 	}}
 	var noted note
 	data, err := options.Notes.Get(noteKey)
@@ -118,8 +120,13 @@ func NewGuard(options Options) (*Guard, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the result of the last ownership check: %w", err)
 	}
+	logEnd := options.LogEnd
+	if options.Uploads != nil && !noted.Owned {
+		// Unlike a single node, a broker accepts writes after a failed check, so its logs may have reused the offsets.
+		logEnd = noLogs
+	}
 	if options.Crashed || noted.Crashed {
-		g.checker.logEnds = logEndsOf(options.Metadata.Image(), options.LogEnd)
+		g.checker.logEnds = logEndsOf(options.Metadata.Image(), logEnd)
 	}
 	if len(g.checker.logEnds) == 0 {
 		g.checker.logEnds = nil
