@@ -93,7 +93,7 @@ func TestOrderIsTheDefaultWithRepartition(t *testing.T) {
 	for _, flags := range []string{"--in-order", "--speed 10x", "--pace-group g", "--in-order --dry-run"} {
 		s.firn("replay t --to v --create "+flags+missing, 1, "needs scratch space", "--scratch")
 	}
-	s.has("v", nil)
+	s.firn("topic create v", 0) // the rejected runs have not created it
 	for _, flags := range []string{
 		"--speed 0", "--speed NaN", "--speed fast", "--lead 5m", "--pace-group=", "--pace-group g --lead 0s",
 		"--speed 2x --in-order=false",

@@ -32,13 +32,27 @@ func (j *job) findScratch() (*scratch, error) {
 	found, warning, err := scratchIn(vfs.OS(), j.source.ScratchDir(), partitions)
 	switch {
 	case err != nil && required:
-		return nil, fmt.Errorf("ordering records by time needs scratch space: %w", err)
+		return nil, fmt.Errorf(needsScratch, err)
 	case err != nil:
 		j.note("the records are not ordered by time, so a job with windows may drop many as late: " + err.Error())
 	case warning != "":
 		j.note(warning)
 	}
 	return found, nil
+}
+
+const needsScratch = "ordering records by time needs scratch space: %w"
+
+// checkScratchDir fails if the replay requires scratch space, and cannot have any. Unlike findScratch, it needs no
+// plan.
+func (j *job) checkScratchDir() error {
+	if !j.inOrder && !j.paced() {
+		return nil
+	}
+	if _, _, err := scratchIn(vfs.OS(), j.source.ScratchDir(), 1); err != nil {
+		return fmt.Errorf(needsScratch, err)
+	}
+	return nil
 }
 
 // scratchIn returns the space for merging a number of partitions. It uses at most half of what is free in dir, and

@@ -58,6 +58,9 @@ func (j *job) findTarget() error {
 }
 
 func (j *job) createTarget(client *cli.Session) error {
+	if err := j.checkScratchDir(); err != nil {
+		return err
+	}
 	const maxBytes, defaultMaxBytes = "max.message.bytes", 1048588
 	configs := importer.HistoryConfigs(!j.newTimestamps, j.configs)
 	if source := j.source.Client; source != nil && configs[maxBytes] == "" {
