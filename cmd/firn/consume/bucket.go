@@ -24,8 +24,8 @@ import (
 // for the topic.
 const StoreOfBroker = "the broker's"
 
-// DefaultPinLease is the default for --lease: how long a pin protects objects from deletion if the command does not
-// release it.
+// DefaultPinLease is the default for --lease: how long a pin protects objects from deletion if the command neither
+// renews nor releases it.
 const DefaultPinLease = 6 * time.Hour
 
 // bucketFlags are --from-bucket and its related flags.
@@ -48,7 +48,7 @@ func (b *bucketFlags) addFlags(cmd *cobra.Command) {
 	flags.StringVar(&b.cluster, "cluster", "",
 		"no-broker: cluster `ID`, as in the bucket's keys (default the only cluster that no restore has taken over)")
 	flags.DurationVar(&b.lease, "lease", DefaultPinLease,
-		"from-bucket: maximum time for which the objects are pinned; the command releases them when it exits")
+		"from-bucket: how long the objects stay pinned without progress; the command releases them when it exits")
 	flags.StringVar(&b.resume, "resume", "",
 		"from-bucket: save the output position in this `FILE`, and resume from it if it exists")
 	b.server = cli.AddHTTPFlag(cmd)

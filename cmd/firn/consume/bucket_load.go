@@ -86,7 +86,11 @@ func (l *bucketLoad) read(ctx context.Context) error {
 			ranges = append(ranges, bulk.Range{Partition: r.Partition, From: from, To: to})
 		}
 	}
-	return bulk.Read(ctx, reader, ranges, chunkDecoder(l.source.snapshot), l.print)
+	return bulk.Read(ctx, reader, ranges, chunkDecoder(l.source.snapshot),
+		func(at bulk.Delivered, fetched *kgo.FetchPartition) error {
+			l.source.keepPin(ctx, l.notes)
+			return l.print(at, fetched)
+		})
 }
 
 // chunkDecoder returns a function that decodes the snapshot's chunks into records.

@@ -32,6 +32,37 @@ type bucketSource struct {
 	renew func(ctx context.Context) (*bulk.Snapshot, error)
 	// unpin releases the pin. It is nil if there is no pin.
 	unpin func(ctx context.Context) error
+	// extend gives the pin a new lease, which is next due at extendAt. It is nil if there is no pin.
+	extend       func(ctx context.Context) error
+	lease        time.Duration
+	extendAt     time.Time
+	extendFailed bool
+}
+
+const (
+	// RenewalsPerLease is how often a pin is renewed during its lease, so that it survives failed renewals.
+	RenewalsPerLease = 4
+	// RenewalRetry is the longest wait after a failed renewal.
+	RenewalRetry = time.Minute
+	// renewalTimeout limits how long a renewal can delay the output.
+	renewalTimeout = 15 * time.Second
+)
+
+// keepPin renews the pin's lease if that is due. Call it only on progress, because a pin delays erasures. A failure is
+// only a warning: the read fails if it later misses an object.
+func (s *bucketSource) keepPin(ctx context.Context, notes io.Writer) {
+	if s.extend == nil || time.Now().Before(s.extendAt) {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, renewalTimeout)
+	defer cancel()
+	err, wait := s.extend(limited), s.lease/RenewalsPerLease
+	if err != nil {
+		if wait = min(wait, RenewalRetry); !s.extendFailed && ctx.Err() == nil {
+			fmt.Fprintf(notes, "firn: failed to renew the pin: %s\n", cli.ErrorLine(ctx, err))
+		}
+	}
+	s.extendAt, s.extendFailed = time.Now().Add(wait), err != nil
 }
 
 // openBucketSource opens the object store and takes a snapshot of the topic.
@@ -95,6 +126,11 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 		var ended view.PinStatus
 		return c.bucket.server.Delete(ctx, view.PathPins+"/"+pin.ID, &ended)
 	}
+	source.lease, source.extendAt = c.bucket.lease, time.Now().Add(c.bucket.lease/RenewalsPerLease)
+	source.extend = func(ctx context.Context) error {
+		path := fmt.Sprintf("%s/%s?lease.ms=%d", view.PathPins, pin.ID, request.LeaseMs)
+		return c.bucket.server.Post(ctx, path, &view.PinStatus{})
+	}
 	var err error
 	if source.snapshot, err = PinnedSnapshot(&pin); err != nil {
 		return fmt.Errorf("parse the broker's response: %w", err)
@@ -113,7 +149,7 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 			_ = source.unpin(ctx) // if this fails, the old pin expires with its lease
 			newer := &bucketSource{bucket: source.bucket, logEnds: map[int32]int64{}}
 			err := c.pin(ctx, newer, topic)
-			source.unpin = newer.unpin
+			source.unpin, source.extend = newer.unpin, newer.extend
 			return newer.snapshot, err
 		}
 	}

@@ -5,6 +5,7 @@ package consume
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -158,7 +159,25 @@ func load(t *testing.T, source *bucketSource) *loaded {
 func TestALoadGoesOnWithANewerSnapshot(t *testing.T) {
 	h := writeHistory(t)
 	t.Run("another object in the place of one that is gone", h.testRenewed)
+	t.Run("a pin whose lease is running out", h.testPinRenewed)
 	t.Run("offsets that are gone", h.testSkipped) // the last one: it deletes records
+}
+
+func (h history) testPinRenewed(t *testing.T) {
+	for _, c := range []struct {
+		lease        time.Duration
+		err          error
+		many         bool
+		wantWarnings int
+	}{{time.Hour, nil, false, 0}, {0, nil, true, 0}, {0, errors.New("refused"), true, 1}} {
+		source, renewals := h.source(t), 0
+		source.lease, source.extend = c.lease, func(context.Context) error { renewals++; return c.err }
+		got := load(t, source)
+		if got.err != nil || renewals == 0 || renewals > 1 != c.many ||
+			strings.Count(got.notes.String(), "failed to renew the pin") != c.wantWarnings {
+			t.Errorf("%+v: %d renewals, %v, and the notes %q", c, renewals, got.err, &got.notes)
+		}
+	}
 }
 
 func (h history) testRenewed(t *testing.T) {

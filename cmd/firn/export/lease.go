@@ -9,21 +9,15 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/cmd/firn/consume"
 	"github.com/firnlog/firn/cmd/firn/httpapi"
 )
 
 // ErrPinExpired means that a pin has expired or was removed, so its objects may be deleted.
 var ErrPinExpired = errors.New("the pin has expired or was removed")
 
-const (
-	// renewalsPerLease is how often a pin is renewed during its lease, so that it survives failed renewals.
-	renewalsPerLease = 4
-	// renewalRetry is the longest wait after a failed renewal.
-	renewalRetry = time.Minute
-)
-
 func (s *session) renewalInterval() time.Duration {
-	return time.Duration(max(s.pin.LeaseMs, 1)) * time.Millisecond / renewalsPerLease
+	return time.Duration(max(s.pin.LeaseMs, 1)) * time.Millisecond / consume.RenewalsPerLease
 }
 
 // renewPin renews the pin's lease if that is due. Its only error is ErrPinExpired. After any other failure the pin
@@ -49,7 +43,7 @@ func (s *session) renewPin(ctx context.Context) error {
 		if !s.renewalFailed {
 			s.note("failed to renew the pin, and will try again: %s", cli.ErrorLine(ctx, err))
 		}
-		s.renewAt, s.renewalFailed = time.Now().Add(min(s.renewalInterval(), renewalRetry)), true
+		s.renewAt, s.renewalFailed = time.Now().Add(min(s.renewalInterval(), consume.RenewalRetry)), true
 	}
 	return nil
 }
@@ -85,7 +79,7 @@ func (s *session) keepPinWhileReading(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(s.renewalInterval(), renewalRetry)):
+		case <-time.After(min(s.renewalInterval(), consume.RenewalRetry)):
 		}
 		read := s.source.BucketBytes.Load() + s.source.BrokerBytes.Load()
 		if read != before && !s.keepPin(ctx) {
