@@ -122,3 +122,18 @@ func (s *Store) UndoEnds(topic kafka.TopicID) (atMs int64, offsets []int64, err 
 	}
 	return ends.atMs, ends.offsets, nil
 }
+
+// EachUndoEnds visits the result of UndoEnds for each topic that has one, in the order of the topic ids.
+func (s *Store) EachUndoEnds(visit func(topic kafka.TopicID, atMs int64, offsets []int64)) error {
+	err := s.scanTier([]byte{keyUndoEnds}, func(key, value []byte) error {
+		ends, err := parseUndoEnds(value)
+		if err == nil {
+			visit(kafka.TopicID(key[1:topicKeySize]), ends.atMs, ends.offsets)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("read the end offsets of topics at their undo: %w", err)
+	}
+	return nil
+}

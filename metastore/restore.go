@@ -3,6 +3,7 @@ package metastore
 import (
 	"fmt"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -30,7 +31,7 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 		p := &restored.Partitions[i]
 		err := t.checkReplicas([]command.NewPartition{{Replicas: p.Replicas, Directories: p.Directories}})
 		if err == nil {
-			err = checkRestored(p, len(topic.Origins))
+			err = checkRestored(t.asListed(p), len(topic.Origins))
 		}
 		if err != nil {
 			return fmt.Errorf("partition %d of topic %q: %w", int(restored.First)+i, restored.Name, err)
@@ -46,7 +47,15 @@ func (t *transition) restoreTopic(restored *command.RestoredTopic) error {
 		return partitions
 	})
 	for i := range restored.Partitions {
-		t.setRestored(next, int(restored.First)+i, restored.Partitions[i].Items)
+		p, number := &restored.Partitions[i], int(restored.First)+i
+		items := p.Items
+		if t.isEmptied(p) {
+			for _, item := range items {
+				t.discard(kafka.TopicIDPartition{ID: next.ID, Partition: int32(number)}, expired(item), t.image.ElapsedMs)
+			}
+			items = nil
+		}
+		t.setRestored(next, number, items)
 	}
 	t.setTopic(next)
 	if restored.First == 0 {
@@ -89,6 +98,23 @@ func (t *transition) restoredTopic(restored *command.RestoredTopic) (*image.Topi
 		ID: restored.ID, Name: restored.Name, Internal: restored.Internal, Configs: restored.Configs,
 		Origins: restored.Origins, ReplicationFactor: restored.ReplicationFactor,
 	}, nil
+}
+
+// isEmptied reports whether a restored partition is empty, and lists only segments that were removed from it.
+func (t *transition) isEmptied(p *command.RestoredPartition) bool {
+	return t.image.Supports(feature.RemovalsInPoints) && p.Tiered && p.Start == p.End && p.Segments == 0 &&
+		p.Bytes == 0 && len(p.Items) > 0 && p.Items[len(p.Items)-1].Summary().EndOffset <= p.Start
+}
+
+// asListed returns p or, if p is emptied, the partition that its removed segments would form.
+func (t *transition) asListed(p *command.RestoredPartition) *command.RestoredPartition {
+	if !t.isEmptied(p) {
+		return p
+	}
+	before := *p
+	before.Start, before.End = p.Items[0].Summary().BaseOffset, p.Items[len(p.Items)-1].Summary().EndOffset
+	before.Segments, before.Bytes = totals(p.Items, command.Below{})
+	return &before
 }
 
 // checkRestored checks that a restored partition's manifest items are valid and contiguous, and match its offsets and

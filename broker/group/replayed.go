@@ -12,10 +12,12 @@ type view interface {
 	Scan(prefix []byte, visit func(key []byte, entry coordinator.Entry) error) error
 }
 
-// Replayed returns the committed offsets and share group states of a journal that is replayed from a backup.
-func Replayed(replay *coordinator.Replay) (offsets []Committed, err error) {
+// Replayed returns the committed offsets and share group states of a journal that is replayed from a backup. It
+// caps the offsets at ends, which is indexed by topic name.
+func Replayed(replay *coordinator.Replay, ends map[string]Ends) (offsets []Committed, err error) {
 	err = eachOffset(replay, records.Prefix(records.OffsetCommit),
 		func(key records.Key, _ []byte, value *kmsg.OffsetCommitValue) error {
+			ends[key.Topic].apply(key, value)
 			offsets = append(offsets, committedOf(key, value))
 			return nil
 		})

@@ -72,10 +72,15 @@ func (c *Coordinator) endsOf(topic string) Ends {
 func (c *Coordinator) clamp(key records.Key, value *kmsg.OffsetCommitValue) *kmsg.OffsetCommitValue {
 	c.dropEpochAhead(key, value)
 	c.linked(key.Topic, key.Partition).cutOffset(key.Group, value)
-	if ends := c.endsOf(key.Topic); ends.caps(key, value) {
-		value.Offset, value.LeaderEpoch = ends.Offsets[key.Partition], int32(kafka.NoLeaderEpoch)
-	}
+	c.endsOf(key.Topic).apply(key, value)
 	return value
+}
+
+// apply caps a stored offset in place.
+func (e Ends) apply(key records.Key, value *kmsg.OffsetCommitValue) {
+	if e.caps(key, value) {
+		value.Offset, value.LeaderEpoch = e.Offsets[key.Partition], int32(kafka.NoLeaderEpoch)
+	}
 }
 
 // caps reports whether a stored offset is from before the undo, and beyond the end of its partition.
@@ -86,7 +91,7 @@ func (e Ends) caps(key records.Key, value *kmsg.OffsetCommitValue) bool {
 }
 
 // storeCaps rewrites a journal's offsets that an undo or a quorum recovery has capped. A restore from the backup reads
-// the journal, and does not know the caps.
+// the journal, and knows the caps only from feature level 11.
 func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 	if c.options.Undo == nil || len(c.options.Undo.Returned().Ends) == 0 {
 		return nil

@@ -221,7 +221,7 @@ func (h *harness) expectReplayed(want ...int64) {
 	if err := errors.Join(readErr, err, replay.Apply(batches)); err != nil {
 		h.t.Fatal(err)
 	}
-	offsets, err := Replayed(replay)
+	offsets, err := Replayed(replay, nil)
 	var got []int64
 	for _, one := range offsets {
 		got = append(got, one.Offset)

@@ -68,15 +68,18 @@ func TestErasureReachesTheSegmentsOfAnEmptiedPartitionAfterARestore(t *testing.T
 }
 
 func TestRestoreStartsAtThePointIfAllRecordsWereRemovedAfterTheCheckpoint(t *testing.T) {
-	t.Skip("open defect: a restore point does not tell removed records from hidden ones whose object is lost")
 	for _, undo := range []bool{false, true} {
 		afterRemoval(t, undo, func(c *testbed.Cluster) {
-			report := restore(c, firn.RestoreOptions{})
-			expectExact(c, report)
-			if p := report.Topics[0].Partitions[0]; p.Start != 2 || p.End != 2 || len(p.Lost) > 0 {
-				c.Errorf("the partition comes back with [%d, %d), and has lost %v", p.Start, p.End, p.Lost)
+			for range 2 {
+				report := restore(c, firn.RestoreOptions{})
+				expectExact(c, report)
+				if p := report.Topics[0].Partitions[0]; p.Start != 2 || p.End != 2 || len(p.Lost) > 0 {
+					c.Errorf("the partition comes back with [%d, %d), and has lost %v", p.Start, p.End, p.Lost)
+				}
+				c.ExpectOffset("g", "t", 2)
+				c.Sleep(3 * aPoint)
+				loseAllDisks(c)
 			}
-			c.ExpectOffset("g", "t", 2)
 		})
 	}
 }

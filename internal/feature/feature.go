@@ -100,4 +100,8 @@ const (
 	Index = 11
 	// A restore stores its choice and its result in the bucket.
 	RestoreRecord = 11
+	// Restore points record which records were removed for good, and a restore turns their segments into garbage.
+	RemovalsInPoints = 11
+	// Restore points record the offsets at which an undo or a quorum recovery has capped committed offsets.
+	CapsInPoints = 11
 )

@@ -42,8 +42,9 @@ type RestoredPartition struct {
 	Version     int64
 	Bytes       int64 // size of the live segments; Items may also list segments below Start
 	Segments    int64
-	Items       []Item
-	Undo        Undo // the hidden record ranges, with times relative to the restore; requires feature level 3
+	// Items is the manifest. From feature level 11, an empty partition may list removed segments, which become garbage.
+	Items []Item
+	Undo  Undo // the hidden record ranges, with times relative to the restore; requires feature level 3
 	// The lowest offset for a new record; requires feature level 9, and starts tiering even if Tiered is false.
 	Ceiling int64
 }

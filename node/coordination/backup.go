@@ -70,13 +70,18 @@ func (r *Replay) Apply(partition int32, batches []byte) error {
 }
 
 // Groups implements restore.Replay.
-func (r *Replay) Groups(partition int32, committing []backup.Producer) ([]checkpoint.Group, error) {
+func (r *Replay) Groups(partition int32, committing []backup.Producer, caps []backup.Cap,
+) ([]checkpoint.Group, error) {
 	for _, producer := range committing {
 		if err := r.journals[partition].Commit(producer.ID); err != nil {
 			return nil, err
 		}
 	}
-	offsets, err := group.Replayed(r.journals[partition])
+	ends := make(map[string]group.Ends, len(caps))
+	for _, one := range caps {
+		ends[one.Topic] = group.Ends(one)
+	}
+	offsets, err := group.Replayed(r.journals[partition], ends)
 	slices.SortStableFunc(offsets, func(a, b group.Committed) int { return cmp.Compare(a.Group, b.Group) })
 	return byGroup(offsets), err
 }

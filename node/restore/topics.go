@@ -49,8 +49,12 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 		var logs []storage.NewLog
 		for i := first; i < min(first+maxRestored, len(topic.Partitions)); i++ {
 			directory := directories[i%len(directories)]
-			part.Partitions = append(part.Partitions, restoredPartition(b.Config.NodeID, directory, &topic.Partitions[i]))
-			if part.Partitions[i-first].Tiered {
+			partition := restoredPartition(b.Config.NodeID, directory, &topic.Partitions[i])
+			removed := topic.Partitions[i].Removed
+			if len(removed) > 0 && b.Meta.Image().Supports(feature.RemovalsInPoints) {
+				partition.Items = removed
+			}
+			if part.Partitions = append(part.Partitions, partition); partition.Tiered {
 				logs = append(logs, restoredLog(topic, int32(i), config, directory))
 			}
 		}

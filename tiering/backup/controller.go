@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
@@ -39,6 +40,8 @@ type assigned struct {
 	Epoch     kafka.LeaderEpoch
 	Tiered    bool  // whether the partition has a tier state
 	RemoteEnd int64 // the remote end, or the log start offset if that is higher
+	// RemovedBelow is the tier state's start offset, which does not pass hidden records. It is 0 below feature level 11.
+	RemovedBelow int64
 }
 
 // controller takes the restore points during one controller term. Only the goroutine that runs the rounds uses the
@@ -246,6 +249,9 @@ func (c *controller) assign(img *image.Image) []assigned {
 			}
 			if p.Tier != nil {
 				one.RemoteEnd = max(p.Tier.Start, p.Tier.End)
+			}
+			if p.Tier != nil && img.Supports(feature.RemovalsInPoints) {
+				one.RemovedBelow = p.Tier.Start
 			}
 			next = append(next, one)
 		}

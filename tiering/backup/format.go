@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 
 	"github.com/firnlog/firn/internal/buildinfo"
 	"github.com/firnlog/firn/internal/kafka"
@@ -14,10 +16,13 @@ import (
 	"github.com/firnlog/firn/tiering/segment"
 )
 
-// formatVersion is the format version of backup objects and restore points. Both are immutable, end in a
-// segment.Trailer, and use the field encoding of package command. See docs/internals/format.md.
-
-const formatVersion = 1
+// The format versions. Backup objects and restore points are immutable, end in a segment.Trailer, and use the field
+// encoding of package command. See docs/internals/format.md.
+const (
+	formatVersion = 1
+	// extendedVersion is that of a restore point with the fields of feature level 11, which follow all others.
+	extendedVersion = 2
+)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -37,28 +42,32 @@ func (e *DamageError) Error() string {
 
 // seal appends the trailer to an object. The trailer's checksum covers the tail, which is object[tailAt:].
 func seal(object []byte, kind segment.Kind, tailAt int) []byte {
+	return sealVersion(object, kind, formatVersion, tailAt)
+}
+
+func sealVersion(object []byte, kind segment.Kind, version uint8, tailAt int) []byte {
 	return segment.Trailer{
 		DataBytes: int64(tailAt), TailBytes: int32(len(object) - tailAt),
-		TailChecksum: crc32.Checksum(object[tailAt:], castagnoli), Kind: kind, Version: formatVersion,
+		TailChecksum: crc32.Checksum(object[tailAt:], castagnoli), Kind: kind, Version: version,
 	}.AppendTo(object)
 }
 
-// unseal verifies data, which is an object's tail followed by its trailer, and returns the tail.
-func unseal(data []byte, kind segment.Kind) ([]byte, error) {
+// unseal verifies data, which is an object's tail followed by its trailer, and returns the tail and its version.
+func unseal(data []byte, kind segment.Kind) ([]byte, uint8, error) {
 	trailer, err := segment.ParseTrailer(data)
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, 0, err
 	case trailer.Kind != kind || int(trailer.TailBytes) != len(data)-segment.TrailerSize:
-		return nil, fmt.Errorf("found an object of kind %d with a tail of %d bytes", trailer.Kind, trailer.TailBytes)
-	case trailer.Version != formatVersion:
-		return nil, fmt.Errorf("format version %d is not supported by release %s", trailer.Version, buildinfo.Release)
+		return nil, 0, fmt.Errorf("found an object of kind %d with a tail of %d bytes", trailer.Kind, trailer.TailBytes)
+	case trailer.Version != formatVersion && (trailer.Version != extendedVersion || kind != segment.KindRestorePoint):
+		return nil, 0, fmt.Errorf("format version %d is not supported by release %s", trailer.Version, buildinfo.Release)
 	}
 	tail := data[:trailer.TailBytes]
 	if got := crc32.Checksum(tail, castagnoli); got != trailer.TailChecksum {
-		return nil, fmt.Errorf("stored checksum is %08x but the computed checksum is %08x", trailer.TailChecksum, got)
+		return nil, 0, fmt.Errorf("stored checksum is %08x but the computed checksum is %08x", trailer.TailChecksum, got)
 	}
-	return tail, nil
+	return tail, trailer.Version, nil
 }
 
 func appendNumbers(dst []byte, numbers ...int64) []byte {
@@ -80,10 +89,37 @@ func encodePoint(p *Point, groups []byte) []byte {
 	dst := binary.AppendUvarint(nil, p.ID.Generation)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.ID.Term), p.ID.Round)
 	dst = binary.AppendUvarint(binary.AppendVarint(dst, p.At), p.Index)
-	return seal(command.AppendString(p.appendContents(dst), string(groups)), segment.KindRestorePoint, 0)
+	dst = command.AppendString(p.appendContents(dst), string(groups))
+	if len(p.Caps) == 0 && !slices.ContainsFunc(p.Entries, func(e Entry) bool { return e.RemovedBelow != 0 }) {
+		return seal(dst, segment.KindRestorePoint, 0)
+	}
+	return sealVersion(p.appendExtension(dst), segment.KindRestorePoint, extendedVersion, 0)
 }
 
-// appendContents encodes all fields of p except ID, At and Index, which can change even when the cluster is idle.
+// digest hashes all fields of p except ID, At and Index, which can change even when the cluster is idle.
+func (p *Point) digest() [sha256.Size]byte {
+	return sha256.Sum256(p.appendExtension(p.appendContents(nil)))
+}
+
+func (p *Point) appendExtension(dst []byte) []byte {
+	for i := range p.Entries {
+		dst = binary.AppendVarint(dst, p.Entries[i].RemovedBelow)
+	}
+	return command.AppendList(dst, p.Caps, func(dst []byte, c Cap) []byte {
+		dst = append(command.AppendString(dst, c.Topic), c.TopicID[:]...)
+		return command.AppendList(binary.AppendVarint(dst, c.AtMs), c.Offsets, binary.AppendVarint)
+	})
+}
+
+func (p *Point) readExtension(c *command.Cursor) {
+	for i := range p.Entries {
+		p.Entries[i].RemovedBelow = c.Int64()
+	}
+	p.Caps = readList(c, minCapBytes, func(c *command.Cursor) Cap {
+		return Cap{Topic: c.String(), TopicID: c.UUID(), AtMs: c.Int64(), Offsets: readList(c, 1, (*command.Cursor).Int64)}
+	})
+}
+
 func (p *Point) appendContents(dst []byte) []byte {
 	dst = command.AppendList(dst, p.Entries, appendEntry)
 	dst = command.AppendList(dst, p.Committing, func(dst []byte, producer Producer) []byte {
@@ -94,7 +130,7 @@ func (p *Point) appendContents(dst []byte) []byte {
 }
 
 func parsePoint(object []byte) (p *Point, groups []byte, err error) {
-	tail, err := unseal(object, segment.KindRestorePoint)
+	tail, version, err := unseal(object, segment.KindRestorePoint)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -108,12 +144,15 @@ func parsePoint(object []byte) (p *Point, groups []byte, err error) {
 		Objects:   readList(&c, minListedBytes, readObject),
 		Uncovered: readList(&c, len(kafka.TopicID{}), (*command.Cursor).UUID),
 	}
-	groups = []byte(c.String())
+	if groups = []byte(c.String()); version == extendedVersion {
+		p.readExtension(&c)
+	}
 	return p, groups, c.Finish()
 }
 
 const (
 	minEntryBytes  = 16 + 12
+	minCapBytes    = 16 + 3
 	minSpanBytes   = 5
 	minListedBytes = 16 + 5
 	minPartBytes   = 16 + 6
@@ -191,7 +230,7 @@ func parseIndex(o Object, data []byte) ([]Part, error) {
 // parseParts decodes a list of parts whose stored sizes must total storedBytes. It also returns their uncompressed
 // size.
 func parseParts(data []byte, storedBytes int64) (parts []Part, plain int64, err error) {
-	tail, err := unseal(data, segment.KindBackup)
+	tail, _, err := unseal(data, segment.KindBackup)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -60,13 +61,27 @@ func samplePoint() *Point {
 	}
 }
 
+// extendedPoint has the fields of feature level 11.
+func extendedPoint() *Point {
+	p := samplePoint()
+	p.Entries[0].RemovedBelow = 3
+	p.Caps = []Cap{{Topic: "t", TopicID: partition(0).ID, AtMs: 1_767_225_500_000, Offsets: []int64{8, math.MaxInt64}}}
+	return p
+}
+
 func TestFormatOfAPointIsThatOfItsGoldenFile(t *testing.T) {
+	expectGoldenPoint(t, "point-v1.golden", samplePoint())
+	expectGoldenPoint(t, "point-v2.golden", extendedPoint())
+}
+
+func expectGoldenPoint(t *testing.T, name string, want *Point) {
+	t.Helper()
 	groups := checkpoint.EncodeGroups([]checkpoint.Group{{Name: "g", Offsets: []checkpoint.Offset{{Topic: "t", Offset: 8}}}})
-	encoded := encodePoint(samplePoint(), groups)
-	stored := golden(t, "point-v1.golden", encoded)
+	encoded := encodePoint(want, groups)
+	stored := golden(t, name, encoded)
 	got, gotGroups, err := parsePoint(stored)
 	must(t, err)
-	if !bytes.Equal(stored, encoded) || !reflect.DeepEqual(got, samplePoint()) || !bytes.Equal(gotGroups, groups) {
+	if !bytes.Equal(stored, encoded) || !reflect.DeepEqual(got, want) || !bytes.Equal(gotGroups, groups) {
 		t.Errorf("the encoding has changed: the golden file has %+v", got)
 	}
 	for i := range stored {
@@ -121,10 +136,16 @@ func TestFormatOfAnObjectIsReadFromItsGoldenFile(t *testing.T) {
 }
 
 func FuzzFormatOfAPoint(f *testing.F) {
-	encoded := encodePoint(samplePoint(), nil)
-	f.Add(encoded[:len(encoded)-segment.TrailerSize])
+	for _, p := range []*Point{samplePoint(), extendedPoint()} {
+		encoded := encodePoint(p, nil)
+		f.Add(encoded[:len(encoded)-segment.TrailerSize])
+	}
 	f.Fuzz(func(t *testing.T, tail []byte) {
-		if p, groups, err := parsePoint(seal(bytes.Clone(tail), segment.KindRestorePoint, 0)); err == nil {
+		for _, version := range []uint8{formatVersion, extendedVersion} {
+			p, groups, err := parsePoint(sealVersion(bytes.Clone(tail), segment.KindRestorePoint, version, 0))
+			if err != nil {
+				continue
+			}
 			if again, _, err := parsePoint(encodePoint(p, groups)); err != nil || !reflect.DeepEqual(again, p) {
 				t.Errorf("%+v comes back as %+v: %v", p, again, err)
 			}

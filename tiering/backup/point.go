@@ -23,6 +23,17 @@ type Point struct {
 	Objects    []Object   // ordered so that each partition's offsets ascend
 	// Uncovered lists the topics that existed but that the backup did not cover, in ascending order.
 	Uncovered []kafka.TopicID
+	// Caps is sorted by topic id, and empty below feature level 11. The backup of __consumer_offsets may not have the
+	// capped offsets yet, so a restore applies them again.
+	Caps []Cap
+}
+
+// Cap holds a topic's end offsets at its last undo or quorum recovery. They limit the offsets committed until then.
+type Cap struct {
+	Topic   string
+	TopicID kafka.TopicID
+	AtMs    int64
+	Offsets []int64 // by partition; math.MaxInt64 means no limit
 }
 
 // PointID orders the restore points of a cluster. Restore points written by a stale clone of the cluster or by a former
@@ -66,6 +77,9 @@ type Entry struct {
 	Snapshot Object
 	Stable   int64 // for kind Records: the last stable offset, or the remote end if that is higher
 	Start    int64 // for kind Records: the log start offset that clients saw
+	// RemovedBelow is the offset below which records were removed for good. Those from there to Start were only hidden. It
+	// is 0 below feature level 11.
+	RemovedBelow int64
 	// Problem is the reason why the partition is not up to date in this restore point, or "". If it is set, At is the time
 	// of the last restore point in which the partition was up to date, or 0.
 	Problem string

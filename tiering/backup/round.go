@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -268,7 +269,10 @@ func (r *round) commit(ctx context.Context) error {
 	if err := r.mayContinue(); err != nil {
 		return err
 	}
-	if digest := sha256.Sum256(p.appendContents(nil)); digest != r.digest {
+	if err := r.addCaps(p); err != nil {
+		return err
+	}
+	if digest := p.digest(); digest != r.digest {
 		r.digest = [sha256.Size]byte{} // a failed write may still take effect
 		if err := r.write(ctx, p); err != nil {
 			return err
@@ -303,13 +307,25 @@ func (r *round) point() *Point {
 			r.problems[p.ID] = "its batches were not all copied"
 		}
 		if e.Problem = r.problems[p.ID]; e.Problem == "" && p.Kind == Records {
-			e.Stable, e.Start = s.Stable, s.Start
+			e.Stable, e.Start, e.RemovedBelow = s.Stable, s.Start, min(p.RemovedBelow, s.Start)
 		}
 	}
 	p := r.ledger.point()
 	p.At, p.Index, p.Committing, p.Uncovered = r.at, r.assignedAt.Index, r.committing, r.uncovered
 	slices.SortFunc(p.Committing, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return p
+}
+
+// addCaps adds the caps of the topics that the round knows.
+func (r *round) addCaps(p *Point) error {
+	if !r.assignedAt.Supports(feature.CapsInPoints) {
+		return nil
+	}
+	return r.options.Metadata.EachUndoEnds(func(id kafka.TopicID, atMs int64, offsets []int64) {
+		if topic, found := r.assignedAt.TopicInfoByID(id); found {
+			p.Caps = append(p.Caps, Cap{Topic: topic.Name, TopicID: id, AtMs: atMs, Offsets: offsets})
+		}
+	})
 }
 
 // write stores a restore point in the bucket. It first waits for a checkpoint that includes all its topics, because a

@@ -27,6 +27,7 @@ type Metadata interface {
 	Image() *image.Image
 	ElapsedMs() int64
 	BucketRecord() (command.BucketRecord, error)
+	EachUndoEnds(visit func(topic kafka.TopicID, atMs int64, offsets []int64)) error
 }
 
 // Controller is the metadata quorum. metastore.ControllerView implements it.

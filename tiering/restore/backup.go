@@ -279,10 +279,18 @@ func (b *Backup) addConversion(topic *Topic, p *Partition, e *backup.Entry) bool
 	return false
 }
 
-// followRemoval starts a partition without remote segments at the restore point's end offset, if all its records were
-// deleted after the checkpoint.
+// followRemoval starts a partition at the restore point's end offset, if all its records were deleted after the
+// checkpoint. It drops remote segments only if the point records their removal. The visible log start offset is no
+// proof: an undo period or a legal hold may keep the records below it, and the later segments may be lost.
 func (p *Partition) followRemoval(e *backup.Entry) {
-	if p.Tiered && len(p.Items) == 0 && e.Problem == "" && p.End < e.From && e.From == e.End && e.Start == e.End {
+	if !p.Tiered || e.Problem != "" || p.End >= e.From || e.From != e.End || e.Start != e.End {
+		return
+	}
+	if e.RemovedBelow == e.End && len(p.Damaged) == 0 {
+		p.Removed, p.Items, p.Segments, p.Bytes, p.Found = p.Items, nil, 0, 0, 0
+		p.Epochs, p.EndEpoch, p.Producers, p.SharedProducerIDs, p.Lost = nil, kafka.NoLeaderEpoch, nil, false, nil
+	}
+	if len(p.Items) == 0 {
 		p.Start, p.End = e.End, e.End
 	}
 }

@@ -120,6 +120,7 @@ type Partition struct {
 	End           int64 // remote end: the log continues from here
 	Version       int64
 	Items         []command.Item // the manifest
+	Removed       []command.Item // the former manifest, if all records were removed after the checkpoint
 	Segments      int64          // number of live segments
 	Bytes         int64
 	Found         int            // number of segments uploaded after the checkpoint

@@ -17,8 +17,9 @@ type Replay interface {
 	// 0.
 	Start(partition int32, snapshot []byte) error
 	Apply(partition int32, batches []byte) error
-	// Groups commits the open transactions of the given producers, and returns the groups of a partition.
-	Groups(partition int32, committing []backup.Producer) ([]checkpoint.Group, error)
+	// Groups commits the open transactions of the given producers, and returns the groups of a partition with their
+	// offsets capped.
+	Groups(partition int32, committing []backup.Producer, caps []backup.Cap) ([]checkpoint.Group, error)
 	Close() error
 }
 
@@ -60,7 +61,7 @@ func (b *Backup) replayOffsets(ctx context.Context, location backup.Location, li
 		if !started || e.Problem != "" && end == 0 {
 			continue
 		}
-		groups, err := replay.Groups(e.Partition.Partition, committing)
+		groups, err := replay.Groups(e.Partition.Partition, committing, b.Point.Caps)
 		if err != nil {
 			return err
 		}
