@@ -101,6 +101,7 @@ type Manager struct {
 	totals    topicCounts                    // the counters summed over all topics, including deleted ones
 
 	fetches fetchCounts
+	alone   atomic.Bool   // see Isolate
 	recheck chan struct{} // signals that delayed operations must be rechecked
 
 	isrChanges  isrChanges

@@ -67,6 +67,9 @@ func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.
 	found, err := p.findOffset(ctx, log, state, query)
 	toEnd := query.Timestamp == TimestampLatest || query.Timestamp == TimestampMax ||
 		found == notFound && query.Timestamp >= 0
+	if err == nil && toEnd && p.isolated.Load() && !p.manager.alone.Load() {
+		return notFound, ErrIsolated // a job would restore its state without the records of the next leader
+	}
 	if err == nil && behind && toEnd {
 		return notFound, fmt.Errorf("the high watermark of %s has not reached the start of the leader's epoch: %w",
 			p.topicPartition, kafka.OffsetNotAvailable)

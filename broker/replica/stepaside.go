@@ -16,7 +16,7 @@ import (
 // write may hold it.
 
 // ErrIsolated is returned by a leader that has lost contact with both the controller and its in-sync followers. It is
-// the error for acks=all, and for consumers whose position is beyond the log.
+// the error for acks=all, for consumers whose position is beyond the log, and sometimes for the latest offset.
 var ErrIsolated = fmt.Errorf("this broker is isolated from the controller and from the in-sync followers: %w",
 	kafka.NotLeaderOrFollower)
 
@@ -55,7 +55,11 @@ func (m *Manager) Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) 
 // Isolate marks each partition that this broker leads as isolated if it has in-sync followers and silent is true for
 // all of them, and clears the mark on all other partitions. An isolated partition rejects acks=all. The result maps
 // each isolated partition to its likely new leader. Internal topics are never marked, but left to their coordinators.
-func (m *Manager) Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID {
+//
+// alone says that no other broker responds. The rest of the cluster may then be down, and this broker the only one that
+// consumers can read. Otherwise it has probably been replaced, so an isolated partition does not list its end either.
+func (m *Manager) Isolate(silent func(kafka.BrokerID) bool, alone bool) map[kafka.TopicIDPartition]kafka.BrokerID {
+	m.alone.Store(alone)
 	img, own := m.newest(), m.options.BrokerID
 	successors := map[kafka.TopicIDPartition]kafka.BrokerID{}
 	for _, p := range m.Partitions() {

@@ -17,7 +17,7 @@ func TestAnIsolatedLeaderDoesNotResetAConsumerThatIsAhead(t *testing.T) {
 	p := m.follow(t, led)
 	end := p.log.EndOffset()
 	for _, isolated := range []bool{true, false} {
-		m.Isolate(func(kafka.BrokerID) bool { return isolated })
+		m.Isolate(func(kafka.BrokerID) bool { return isolated }, true)
 		fetchAhead, epochAhead := kafka.OffsetOutOfRange, kafka.None
 		if isolated {
 			fetchAhead, epochAhead = kafka.NotLeaderOrFollower, kafka.NotLeaderOrFollower
@@ -41,6 +41,31 @@ func TestAnIsolatedLeaderDoesNotResetAConsumerThatIsAhead(t *testing.T) {
 			if _, err := p.EndOffsetForEpoch(kafka.LeaderEpoch(epoch), 1); kafka.CodeOf(err) != want {
 				t.Errorf("isolated %t: the end of epoch %d returns %v, not %v", isolated, epoch, err, want)
 			}
+		}
+	}
+}
+
+// A job restores its state up to the latest offset, which a replaced leader does not know.
+func TestAnIsolatedLeaderListsItsEndOnlyIfNoOtherBrokerResponds(t *testing.T) {
+	m := onDisk(t, Options{BrokerID: 1})
+	led := replicated(0, 1, 2)
+	spec, _ := led.PartitionByID(kafka.TopicIDPartition{ID: kafka.TopicID{1}})
+	spec.ISR = spec.Replicas
+	p := m.follow(t, led)
+	for _, test := range []struct {
+		isolated, alone bool
+		timestamp       int64
+		want            kafka.Errno
+	}{
+		{true, false, TimestampLatest, kafka.NotLeaderOrFollower},
+		{true, false, TimestampEarliest, kafka.None},
+		{true, true, TimestampLatest, kafka.None},
+		{false, false, TimestampLatest, kafka.None},
+	} {
+		m.Isolate(func(kafka.BrokerID) bool { return test.isolated }, test.alone)
+		_, err := p.FindOffset(t.Context(), OffsetQuery{Timestamp: test.timestamp})
+		if kafka.CodeOf(err) != test.want {
+			t.Errorf("%+v: got %v", test, err)
 		}
 	}
 }

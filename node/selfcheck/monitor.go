@@ -40,7 +40,7 @@ type Replicas interface {
 	FetchesBy(follower kafka.BrokerID) uint32
 	Led() map[kafka.TopicIDPartition]kafka.LeaderEpoch
 	Supersede(id kafka.TopicIDPartition, epoch kafka.LeaderEpoch) bool
-	Isolate(silent func(kafka.BrokerID) bool) map[kafka.TopicIDPartition]kafka.BrokerID
+	Isolate(silent func(kafka.BrokerID) bool, alone bool) map[kafka.TopicIDPartition]kafka.BrokerID
 }
 
 // Options configure a Monitor. All fields are required.

@@ -64,7 +64,7 @@ func (c *contacts) check(context.Context) {
 	} else if before.isolated && !found.isolated {
 		c.options.Logger.Info("broker is no longer isolated")
 	}
-	c.route(img, &found, c.isolate(time.Since(found.heard) >= c.options.SessionTimeout))
+	c.route(img, &found, c.isolate(time.Since(found.heard) >= c.options.SessionTimeout, found.isolated))
 }
 
 // countFetches updates how long each broker has gone without fetching from this one. It reports whether any has fetched
@@ -136,13 +136,13 @@ func (m *Monitor) silentPeers(found *findings) []kafka.BrokerID {
 // isolate makes partitions reject acks=all if all their in-sync followers have stopped fetching, and returns their
 // presumed new leaders. Internal topics are exempt. If lostController is false, it lifts the rejection instead: a
 // reachable controller removes either the followers or this broker from the ISR.
-func (c *contacts) isolate(lostController bool) map[kafka.TopicIDPartition]kafka.BrokerID {
+func (c *contacts) isolate(lostController, alone bool) map[kafka.TopicIDPartition]kafka.BrokerID {
 	if !lostController && c.rejecting == 0 {
 		return nil
 	}
 	successors := c.options.Replicas.Isolate(func(id kafka.BrokerID) bool {
 		return lostController && c.followers[id].silent >= c.fetchTimeout()
-	})
+	}, alone)
 	if len(successors) > c.rejecting {
 		c.options.Logger.Warn("rejecting acks=all and sending producers to other brokers: lost the controller and the "+
 			"in-sync followers", "partitions", len(successors))
