@@ -94,6 +94,7 @@ func (p *Partition) validateAndAppend(records []byte, request AppendRequest) (Ap
 	if err := p.checkOrder(batch); err != nil {
 		return Appended{}, summary, err
 	}
+	breakage.Leak()
 	breakage.Stall() // lets tests widen the window in which the leadership can end before the append
 	appended, err := p.append(log, state, batch, summary, request,
 		storage.AppendOptions{AppendedAt: now, Guard: request.Guard})

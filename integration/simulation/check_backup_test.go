@@ -89,7 +89,7 @@ func pointsCatchUp(a *actor) {
 }
 
 func (s *simulation) hasBackup() bool {
-	return s.backupInterval > 0 && s.newestImage().FeatureLevel(command.Feature) >= command.Level10
+	return s.backupInterval > 0 && s.hasLevel(command.Level10)
 }
 
 // pointIsCurrent returns an error unless the newest restore point is complete, and ends at the high watermarks.

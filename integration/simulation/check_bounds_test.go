@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -89,7 +91,7 @@ func boundedResources(a *actor) {
 	const (
 		goroutinesPerNode      = 170
 		goroutinesPerPartition = 6
-		heapPerNode            = 48 << 20 // the disks and the bucket are in memory too
+		heapPerNode            = 48 << 20 // the logs, the bucket and the ledgers are in memory too
 	)
 	a.on(probing, func(a *actor) {
 		nodes := len(a.nodes())
@@ -103,10 +105,10 @@ func boundedResources(a *actor) {
 			}
 			return nil
 		})
-		heap, bound := liveHeap(), uint64(nodes*heapPerNode)
+		heap, bound := a.liveHeap(), uint64(nodes*heapPerNode)
 		if heap > bound { // with the overlay, pools are emptied by time instead of by the garbage collector
 			time.Sleep(time.Minute + time.Second)
-			heap = liveHeap()
+			heap = a.liveHeap()
 		}
 		a.trace.logf(a.name, "%d nodes have %d goroutines and %d MiB", nodes, runtime.NumGoroutine(), heap>>20)
 		if heap > bound {
@@ -115,10 +117,28 @@ func boundedResources(a *actor) {
 	})
 }
 
-func liveHeap() uint64 {
+// liveHeap omits the files of the nodes' databases. Their write-ahead logs grow with the length of the run, and a
+// simulated disk keeps each byte twice: as written, and as synced.
+func (a *actor) liveHeap() uint64 {
+	var files int64
+	for _, n := range a.nodes() {
+		disks, _ := n.current()
+		files += bytesIn(disks.Pebble, metadataDirectory)
+	}
 	runtime.GC()
 	runtime.GC() // the second one empties the pools
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	return memory.HeapAlloc
+	return memory.HeapAlloc - min(2*uint64(files), memory.HeapAlloc)
+}
+
+func bytesIn(disk pebblevfs.FS, name string) (size int64) {
+	if info, err := disk.Stat(name); err == nil && !info.IsDir() {
+		return info.Size()
+	}
+	names, _ := disk.List(name) // it may have been deleted meanwhile
+	for _, entry := range names {
+		size += bytesIn(disk, disk.PathJoin(name, entry))
+	}
+	return size
 }

@@ -14,13 +14,11 @@ import (
 
 // sameCommands checks that all nodes apply the same command with the same outcome at each index of the Raft log, also
 // when they apply it again after a crash. metadataAgrees covers what they get from snapshots.
-//
-// Each attempt of a restore starts another log.
 func sameCommands(a *actor) {
 	log := appliedLog{}
 	a.onSetback = append(a.onSetback, func(setback) { clear(log) })
 	a.trace.onApplied = append(a.trace.onApplied, func(n *node, applied metastore.AppliedCommand) {
-		if a.faults.restoring.Load() {
+		if a.excuse("restore-attempt", a.faults.restoring.Load()) {
 			return
 		}
 		if err := log.add(application{n.id, applied}); err != nil {

@@ -41,11 +41,10 @@ func committedEverywhere(a *actor) {
 			if c.id != p.id {
 				c.id, c.unseen, c.formerStart = p.id, slices.Clone(p.Replicas), starts[p.id]
 			}
-			c.learn(p)
+			c.learn(a, p)
 			starts[p.id] = max(starts[p.id], c.start)
 			for _, r := range p.replicas {
-				// A restarted replica is compared with others before it may lead.
-				if p.CountsOn(r.broker()) && !slices.Contains(p.Restarted, r.broker()) {
+				if p.CountsOn(r.broker()) && !a.excuse("restarted-replica", slices.Contains(p.Restarted, r.broker())) {
 					c.expectOn(a, p, r)
 				}
 			}
@@ -53,7 +52,7 @@ func committedEverywhere(a *actor) {
 	})
 }
 
-func (c *committedRange) learn(p sampled) {
+func (c *committedRange) learn(a *actor, p sampled) {
 	leader, led := p.leader()
 	// Only a leader moves the log start offset. One that was not seen in both samples may have done so unseen, and may
 	// return much later.
@@ -77,13 +76,14 @@ func (c *committedRange) learn(p sampled) {
 		}
 		if at := slices.Index(c.unseen, r.broker()); at >= 0 {
 			c.unseen = slices.Delete(c.unseen, at, at+1)
-			if p.Tier == nil { // else the log start offset is in the metadata
-				c.start = max(c.start, min(r.LogStart, c.formerStart))
+			// With tiered storage, the log start offset is in the metadata.
+			if former := min(r.LogStart, c.formerStart); a.excuse("unseen-log-start", p.Tier == nil && former > c.start) {
+				c.start = former
 			}
 		}
 		leads, at := r.Leader == r.broker(), slices.Index(c.unconfirmed, r.broker())
-		if leads || !watched || misled || at >= 0 {
-			c.start = max(c.start, r.LogStart)
+		if r.LogStart > c.start && (leads || a.excuse("unseen-log-start", !watched || misled || at >= 0)) {
+			c.start = r.LogStart
 		}
 		if at >= 0 && !leads && r.broker() != p.Leader {
 			c.unconfirmed = slices.Delete(c.unconfirmed, at, at+1)
@@ -114,7 +114,7 @@ func (c *committedRange) expectOn(a *actor, p sampled, r seenReplica) {
 	case r.LocalStart > remoteEnd:
 		a.failf("offsets [%d, %d) of %v are neither in the bucket nor on %v", remoteEnd, r.LocalStart, p.placed, r)
 	case max(r.End, remoteEnd) >= c.end:
-	case p.Epoch > c.endEpoch && a.lossPermitted(p.id, max(r.End, remoteEnd), c.endSince):
+	case p.Epoch > c.endEpoch && a.excuse("lost-record", a.lossPermitted(p.id, max(r.End, remoteEnd), c.endSince)):
 		a.reach(allowedLoss, 1)
 		c.end, c.firstEpoch = 0, p.Epoch
 	default:
@@ -124,7 +124,5 @@ func (c *committedRange) expectOn(a *actor, p sampled, r seenReplica) {
 
 // lossPermitted reports whether the model allows the loss of an offset that was committed after a time.
 func (s *simulation) lossPermitted(id kafka.TopicIDPartition, offset int64, committed time.Time) bool {
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	return s.model.historyByID[id].lost(offset, committed)
+	return s.hadLoss(id, func(l *loss) bool { return l.covers(offset) && l.follows(committed) })
 }

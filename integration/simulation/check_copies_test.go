@@ -110,7 +110,6 @@ func (t *trial) loseObjectBeforeRetention() {
 
 func (t *trial) isLocal(r seenReplica) bool { return r.LocalStart <= t.offset }
 
-// keepNothing accepts a complete read too: a removed file may still be open, and a merge may have read the object.
 func (t *trial) keepNothing() {
 	t.damageRemote(truncated, removed)
 	t.damageReplicas(0)
@@ -120,7 +119,7 @@ func (t *trial) keepNothing() {
 		time.Sleep(t.session)
 		t.readAround()
 		read, err := client.scan(t.actor, t.p, false)
-		if t.p.judge(t.actor, read); err == nil {
+		if t.p.judge(t.actor, read); t.excuse("read-without-copy", err == nil) {
 			t.p.compare(t.actor, read)
 			return nil
 		}

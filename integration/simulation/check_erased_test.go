@@ -78,7 +78,8 @@ func (a *actor) finishErasures(current func() *image.Image, options ...kgo.Opt) 
 			if topic, _ := img.TopicInfoByID(e.TopicID); e.Stage != image.ErasureDone && settings.IsHeld(topic.Configs) {
 				_ = a.alterTopic(admin, topic.Name, []string{"firn.hold=false"}) // the next attempt repeats it
 			}
-			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone && !deleted && !awaitsPausedLink(img, e) {
+			if _, deleted := img.Deleted(e.TopicID); e.Stage != image.ErasureDone &&
+				!a.excuse("erasure-of-deleted-topic", deleted) && !a.excuse("erasure-of-paused-link", awaitsPausedLink(img, e)) {
 				a.deleteLostRecords(erase.Describe(img, e).Waiting)
 				return fmt.Errorf("the erasure in %s is %v: %q", e.Topic, e.Stage, erase.Describe(img, e).Waiting)
 			}
@@ -124,7 +125,8 @@ func readErased(a *actor) {
 // expectSpared fails the run if a record that was found should have been erased.
 func (e erasure) expectSpared(a *actor, where string, partition int32, offset int64, epoch kafka.LeaderEpoch, key []byte) {
 	id := kafka.TopicIDPartition{ID: e.topic, Partition: partition}
-	if e.names(e.stored, id, offset, string(key)) && epoch <= e.stored.Partitions[partition].Epoch {
+	if e.names(e.stored, id, offset, string(key)) &&
+		!a.excuse("erased-offset-reused", epoch > e.stored.Partitions[partition].Epoch) {
 		a.failf("erasure %s is done, but %s has %q at offset %d of %s-%d", e.stored.ID.Hex(), where, key, offset,
 			e.stored.Topic, partition)
 	}
@@ -133,7 +135,7 @@ func (e erasure) expectSpared(a *actor, where string, partition int32, offset in
 func (e erasure) search(a *actor, where string, partition int32, data []byte) {
 	var records record.Iterator
 	for batch, rest, err := record.Next(data); err == nil; batch, rest, err = record.Next(rest) {
-		if batch.IsControl() || batch.VerifyCRC() != nil {
+		if batch.IsControl() || a.excuse("corrupt-batch-not-searched", batch.VerifyCRC() != nil) {
 			continue
 		}
 		for _ = records.Reset(batch); records.Next(); {
@@ -149,7 +151,7 @@ func (e erasure) searchEverywhere(a *actor) {
 		a.must("load the configuration", err)
 		disks, _ := n.current()
 		for _, dir := range config.LogDirs {
-			if e.stored.Node(n.brokerID()).Confirmed == image.ErasureConfirming {
+			if !a.excuse("unconfirmed-broker", e.stored.Node(n.brokerID()).Confirmed != image.ErasureConfirming) {
 				e.searchDirectory(a, n, disks.Files, dir)
 			}
 		}

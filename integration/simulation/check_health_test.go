@@ -130,7 +130,7 @@ func (a *actor) expectCritical(stalled placed, asked stall, controller *tenure) 
 			a.reach(healthWhileStalled, 1)
 			awaitsFencing := min(led, controller.length()) <= a.session+time.Second &&
 				namesAsSilent(health.Findings, stalled.ISR)
-			if health.Status != view.Critical && !awaitsFencing {
+			if health.Status != view.Critical && !a.excuse("awaits-fencing", awaitsFencing) {
 				a.failf("%v has committed nothing for %v, with the logs %v, and the health by %v is %s: %+v", p.placed,
 					healthDelay, p.replicas, n, health.Status, health.Findings)
 			}
@@ -144,9 +144,9 @@ func (a *actor) healthIsWell() error {
 			continue
 		}
 		for _, finding := range product.Inspect(n.serving()).Health(context.Background()).Findings {
-			// The operator's reassignments ignore racks.
-			if finding.Severity != view.Notice && finding.Check != "replicas_in_one_rack" && !a.migration.explains(finding) &&
-				!a.reportsPermittedLoss(finding) && !a.explainsDisabling(finding) {
+			if finding.Severity != view.Notice && !a.excuse("one-rack", finding.Check == "replicas_in_one_rack") &&
+				!a.migration.explains(finding) && !a.excuse("reported-loss", a.reportsPermittedLoss(finding)) &&
+				!a.excuse("disabling-waits", a.explainsDisabling(finding)) {
 				return fmt.Errorf("%v finds %s: %s", n, finding.Check, finding.What)
 			}
 		}

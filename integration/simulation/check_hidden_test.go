@@ -69,14 +69,14 @@ func judgeRemoval(a *actor, before *image.TierState, c change, wait settings.Und
 	case c.held && before.Segments > 0 && (removed || hidden):
 		a.failf("%v is under a hold, and its start has moved from %+v to %+v", c.placed, before, c.Tier)
 	case !removed:
-	case c.Tier.Start <= a.deletedAtSource(c.placed): // a link does not hide a gap
+	case a.excuse("link-gap", c.Tier.Start <= a.deletedAtSource(c.placed)):
 	case before.Undo.Hides():
 		if c.Tier.Start > before.Undo.DueEnd(c.elapsedMs) {
 			a.failf("%v has removed hidden records at %d ms, before they were due: %v", c.placed, c.elapsedMs,
 				before.Undo.Ranges())
 		}
 		a.reach(hiddenExpired, 1)
-	case c.alwaysHides && wait.On() && before.Segments > 0:
+	case wait.On() && before.Segments > 0 && !a.excuse("changed-undo-limit", !c.alwaysHides):
 		a.failf("%v has removed the records from offset %d on without hiding them first", c.placed, before.Start)
 	}
 }
@@ -86,15 +86,13 @@ func judgeDueTimes(a *actor, before *image.TierState, c change, wait settings.Un
 	for _, now := range c.Tier.Undo.Ranges() {
 		leftMs := now.DueMs - c.elapsedMs
 		if added := now.End > before.VisibleStart(); leftMs > max(longestWait.Milliseconds(), wait.MaxMs) ||
-			c.alwaysHides && (leftMs > wait.MaxMs || added && !c.loaded && leftMs < wait.MinMs) {
+			(leftMs > wait.MaxMs || added && leftMs < wait.MinMs && !a.excuse("outdated-sample", c.loaded)) &&
+				!a.excuse("changed-undo-limit", !c.alwaysHides) {
 			a.failf("%v hides %v at %d ms, but its wait is within %+v", c.placed, c.Tier.Undo.Ranges(), c.elapsedMs, wait)
-		}
-		if dropped := now.DueMs == 0 && a.has("undo-records"); dropped {
-			continue
 		}
 		earlier := before.Undo.Ranges()
 		at := slices.IndexFunc(earlier, func(r image.HiddenRange) bool { return r.End >= min(now.End, before.VisibleStart()) })
-		if at >= 0 && now.DueMs < earlier[at].DueMs {
+		if at >= 0 && now.DueMs < earlier[at].DueMs && !a.excuse("dropped-records", now.DueMs == 0 && a.has("undo-records")) {
 			a.failf("%v hid %v, and now %v", c.placed, earlier, c.Tier.Undo.Ranges())
 		}
 	}
@@ -129,7 +127,7 @@ func readHiddenObjects(a *actor) {
 func (a *actor) dropRestoredWithoutUpload(img *image.Image) {
 	for deleted := range img.DeletedTopics() {
 		unsure := slices.ContainsFunc(deleted.Uploads, func(u image.LastUpload) bool { return u.Unsure })
-		if unsure && deleted.MinWaitMs == defaultUndoLimit.Milliseconds() {
+		if a.excuse("unsure-last-upload", unsure && deleted.MinWaitMs == defaultUndoLimit.Milliseconds()) {
 			a.dropDeleted(deleted.Topic)
 		}
 	}

@@ -32,7 +32,6 @@ type copiedLog struct {
 	firn.RestoredPartition
 	missing []segment.Key // the objects that the report names
 	// emptyTail says that no batch has the log's last offsets, so that readers stay below the end until the first write.
-	// That is an open defect of a copy that ends with a segment which compaction or an erasure has rewritten.
 	emptyTail bool
 }
 
@@ -59,6 +58,7 @@ func (l *copiedLog) nextMissing(offset int64) int64 {
 
 // judgeContents reads the records and committed offsets of the restored node.
 func (c *laggingCopy) judgeContents(a *actor, img *image.Image) {
+	a.excuse("restored-as-deleted", len(c.report.DeletedTopics) > 0)
 	var point *restorePoint
 	if c.point != nil {
 		point = c.known.at(c.point)
@@ -68,10 +68,6 @@ func (c *laggingCopy) judgeContents(a *actor, img *image.Image) {
 	for _, t := range c.report.Topics {
 		for _, p := range t.Partitions {
 			ends[kafka.TopicPartition{Topic: t.Name, Partition: p.Partition}] = p
-		}
-	}
-	for _, t := range c.report.Topics {
-		for _, p := range t.Partitions {
 			if l := c.logOf(a, t, p); l != nil {
 				now, _ := img.TopicInfo(t.Name)
 				c.judgeReport(a, l, point, settings.IsTiered(now.Configs) && !t.TieredAgain)
@@ -85,16 +81,20 @@ func (c *laggingCopy) judgeContents(a *actor, img *image.Image) {
 	case point != nil:
 		for id, l := range point.logs { // a topic that is lost with a shard is named only if it had records
 			_, restored := ends[l.name]
-			if e := c.point.Entry(id); !restored && len(c.report.LostShards) > 0 && e != nil &&
-				e.Kind == continuous.Records && e.Start >= e.End {
+			if e := c.point.Entry(id); !restored && e != nil && e.Kind == continuous.Records && e.Start >= e.End &&
+				c.lostShards(a) {
 				point.named[l.name] = true
 			}
 		}
 		point.expectRestored(a, ends)
 		c.expectCommitAt(a, point, ends)
-	case len(c.report.LostShards) == 0: // otherwise the report says that offsets may be older or missing
+	case !c.lostShards(a):
 		c.expectOffsetsOfCheckpoint(a, img, ends)
 	}
+}
+
+func (c *laggingCopy) lostShards(a *actor) bool {
+	return a.excuse("copy-lost-shard", len(c.report.LostShards) > 0)
 }
 
 // logOf returns nil for a topic that is not tiered, which is restored empty.
@@ -154,7 +154,8 @@ func (c *laggingCopy) judgeReport(a *actor, l *copiedLog, point *restorePoint, t
 		return
 	}
 	e := c.point.Entry(l.id)
-	short := tiered && e.Problem == "" && l.End < e.End && e.Start < e.End
+	short := l.End < e.End && e.Start < e.End && !a.excuse("named-partition", e.Problem != "") &&
+		!a.excuse("copy-while-disabling", !tiered)
 	if short && !c.options.AllowDamaged {
 		a.failf("a restore has cut %v at offset %d without consent, and its point has %+v", l.partition, l.End, *e)
 	}
@@ -171,13 +172,13 @@ func (c *laggingCopy) judgeReport(a *actor, l *copiedLog, point *restorePoint, t
 // each record that the chosen checkpoint listed, so that compaction is as of that checkpoint.
 func (c *laggingCopy) judgeLog(a *actor, l *copiedLog) {
 	// A manifest whose shard is lost is rebuilt from the segments that the copy has, and the report says so.
-	rebuilt := len(c.report.LostShards) > 0 && len(l.Damaged) > len(l.missing)
+	rebuilt := len(l.Damaged) > len(l.missing)
 	known := c.known.logs[l.id]
 	for _, f := range known.facts {
 		_, named := l.isMissing(f.offset)
 		if f.offset < l.Start && f.offset >= known.removable && !f.control && f.transaction == nil &&
-			!known.replaceable[f.offset] && !named && !rebuilt {
-			a.suspectUnless(func() bool { return l.lost(f.offset, f.at) },
+			!known.replaceable[f.offset] && !named && !(rebuilt && c.lostShards(a)) {
+			a.suspectUnless("lost-before-restore", func() bool { return l.lost(f.offset, f.at) },
 				"%v starts at %d after a restore, but nothing has removed offset %d", l.partition, l.Start, f.offset)
 		}
 	}
@@ -195,11 +196,11 @@ func (c *laggingCopy) judgeLog(a *actor, l *copiedLog) {
 		for _, r := range read.records {
 			stored[r.Offset] = r
 		}
-		if c.expectErased(a, l, read); published { // the ledgers of other topics are not complete
+		if c.expectErased(a, l, read); !a.excuse("copy-without-ledger", !published) {
 			l.judge(a, c.withoutAddedMarkers(l, read))
 		}
 	}
-	if len(c.report.LostShards) == 0 {
+	if !c.lostShards(a) {
 		c.expectListed(a, l, ranges[0].start, stored)
 	}
 }
@@ -227,7 +228,7 @@ func (l *copiedLog) read(a *actor, client *rawClient) ([]contents, error) {
 			return nil, fmt.Errorf("offset %d cannot be read: %w", last.end, err)
 		}
 		if got.end == last.end {
-			if !a.hasHoles(l.id.ID) || got.highWatermark != l.End {
+			if !a.excuse("copy-empty-tail", a.hasHoles(l.id.ID) && got.highWatermark == l.End) {
 				return nil, fmt.Errorf("the node returns nothing at offset %d", last.end)
 			}
 			got.end, l.emptyTail = l.End, true // the callers check that gap too
@@ -341,7 +342,7 @@ func (c *laggingCopy) expectOffsetsOfCheckpoint(
 func (c *laggingCopy) expectCommitAt(a *actor, point *restorePoint, ends map[kafka.TopicPartition]firn.RestoredPartition) {
 	p, restored := ends[kafka.TopicPartition{Topic: a.sharedTopics()[0].name}]
 	named := slices.ContainsFunc(c.report.Backup.Inexact, func(p firn.InexactPartition) bool { return p.Topic == offsetsTopic })
-	if a.committer == nil || !restored || named {
+	if a.committer == nil || !restored || a.excuse("named-partition", named) {
 		return
 	}
 	written := c.changes.writtenAt(c.pointKey())

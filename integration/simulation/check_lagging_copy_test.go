@@ -39,8 +39,7 @@ type regionalLoss struct {
 	known   *knowledge
 }
 
-// laggingCopies restores copies of the bucket that received its writes and deletions late and in random order. It
-// stops at the first disaster, because the model then forgets the metadata that older checkpoints have.
+// laggingCopies restores copies of the bucket that received its writes and deletions late and in random order.
 func laggingCopies(a *actor) {
 	history := recordBucket(a)
 	var losses []regionalLoss
@@ -49,7 +48,7 @@ func laggingCopies(a *actor) {
 		for len(losses) < 3 && !a.over() {
 			time.Sleep(between(a.random, 2*a.session, oneOf(a.random, 8*a.session, 20*a.session, 40*a.session)))
 			sleepAlone(time.Millisecond)
-			if a.faults.restoring.Load() || a.faults.setbacks.Load() > 0 {
+			if a.excuse("copy-after-disaster", a.faults.restoring.Load() || a.faults.setbacks.Load() > 0) {
 				return
 			}
 			changes := history.look(a)
@@ -163,20 +162,17 @@ func (c *laggingCopy) restore(a *actor, config firn.Config, dependencies firn.De
 }
 
 // wholeState returns the latest state of the original of which the copy has every object, and when that was. ok is
-// false if a restore cannot be expected to go back to it:
-//   - It has no checkpoint.
-//   - The original lacked objects of its own checkpoint, which a full bucket allows.
-//   - A later checkpoint of the copy has another topic, or an erasure has made progress. Going back would undo that.
-//   - The copy has a restore point, and the state has none.
+// false if a restore cannot be expected to go back to it.
 func (c *laggingCopy) wholeState(a *actor) (state objectSet, at time.Time, ok bool) {
 	state, at = c.changes.lastStateIn(c.objects)
 	root := state.newest(c.rootPrefix())
 	i := slices.IndexFunc(c.roots, func(saved *checkpoint.Checkpoint) bool { return saved.Root.Key() == root })
-	if i < 0 || a.has("full-bucket") || state.newest(c.pointPrefix()) == "" && c.objects.newest(c.pointPrefix()) != "" {
+	if i < 0 || a.excuse("copy-of-full-bucket", a.has("full-bucket")) ||
+		a.excuse("copy-before-backup", state.newest(c.pointPrefix()) == "" && c.objects.newest(c.pointPrefix()) != "") {
 		return nil, at, false
 	}
 	return state, at, !slices.ContainsFunc(c.roots[:i], func(later *checkpoint.Checkpoint) bool {
-		return !maps.Equal(shapeOf(later), shapeOf(c.roots[i]))
+		return a.excuse("copy-with-later-change", !maps.Equal(shapeOf(later), shapeOf(c.roots[i])))
 	})
 }
 
@@ -265,7 +261,7 @@ func (c *laggingCopy) judgeChoice(a *actor) {
 // expectNothingUndone compares ACLs, users, holds and erasures with the newest readable checkpoint. Each may also be
 // as in a newer one, since a restore with --allow-damaged takes the shards of those that the copy has.
 func (c *laggingCopy) expectNothingUndone(a *actor, img *image.Image) {
-	if len(c.readable) == 0 {
+	if a.excuse("copy-unreadable-checkpoint", len(c.readable) == 0) {
 		return
 	}
 	newest := slices.IndexFunc(c.roots, func(saved *checkpoint.Checkpoint) bool {
@@ -289,7 +285,7 @@ func (c *laggingCopy) expectNothingUndone(a *actor, img *image.Image) {
 		}
 	}
 	for _, safeguard := range slices.Sorted(maps.Keys(counts)) {
-		if counts[safeguard] == newest+1 && !slices.Contains(has, safeguard) {
+		if !slices.Contains(has, safeguard) && !a.excuse("copy-unreadable-checkpoint", counts[safeguard] <= newest) {
 			a.failf("%s is missing, which %s has", safeguard, c.readable[0].Root.Key())
 		}
 	}
@@ -340,7 +336,7 @@ func (c *laggingCopy) expectNothingReused(a *actor, img *image.Image) {
 				saved.Root.NextProducerID)
 		}
 	}
-	if len(c.readable) == 0 {
+	if a.excuse("copy-unreadable-checkpoint", len(c.readable) == 0) {
 		return
 	}
 	for _, t := range c.readable[0].Topics {
@@ -348,7 +344,7 @@ func (c *laggingCopy) expectNothingReused(a *actor, img *image.Image) {
 			id := kafka.TopicIDPartition{ID: t.ID, Partition: int32(i)}
 			now, found := img.TopicInfo(t.Name)
 			if !found || int(now.PartitionCount) <= i || !promisesNewOffsets(c.readable[0], id) ||
-				strings.HasPrefix(t.Name, undonePrefix) && now.ID != t.ID { // another topic of that name
+				a.excuse("copy-reused-name", strings.HasPrefix(t.Name, undonePrefix) && now.ID != t.ID) {
 				continue
 			}
 			var next int64

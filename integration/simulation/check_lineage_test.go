@@ -36,7 +36,8 @@ func sameLineage(a *actor) {
 				*last, err = p.Epoch, a.compareRemoteLineage(p.placed, leader)
 			}
 			if !time.Now().Equal(begun) {
-				return // it has waited for a lock, so the sample is out of date
+				a.excuse("outdated-sample", err != nil) // it has waited for a lock
+				return
 			}
 			if err != nil {
 				a.failf("%v: %v", p.placed, err)
@@ -48,7 +49,7 @@ func sameLineage(a *actor) {
 // lineageStart returns the first local offset whose leader epoch the replica must know. After its log start offset has
 // moved back, it needs the bucket for the earlier ones.
 func (r seenReplica) lineageStart() int64 {
-	if !r.AwaitsEpochs() {
+	if !r.on.s.excuse("awaits-epochs", r.AwaitsEpochs()) {
 		return r.LocalStart
 	}
 	if epochs := r.Epochs(); len(epochs) > 0 {
@@ -78,7 +79,8 @@ func compareLineage(leader, r seenReplica, compactedCopy bool) error {
 				older = leader
 			}
 			if compactedCopy {
-				if at = older.firstKept(at); at >= to || leader.EpochAt(at) == r.EpochAt(at) {
+				at = older.firstKept(at)
+				if r.on.s.excuse("link-compacted-epoch", at >= to || leader.EpochAt(at) == r.EpochAt(at)) {
 					continue
 				}
 			}

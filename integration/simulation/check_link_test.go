@@ -118,8 +118,9 @@ func (m *migration) judgeStop(a *actor, t link.TopicStatus) {
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
 	switch {
-	case t.Stop == image.StopDiverged && m.truncation != nil:
-	case t.Stop == image.StopTombstones && t.Topic == linkedTable && m.tracked[1].tombstones < time.Hour:
+	case t.Stop == image.StopDiverged && a.excuse("link-source-loss", m.truncation != nil):
+	case t.Stop == image.StopTombstones && t.Topic == linkedTable &&
+		a.excuse("link-tombstones", m.tracked[1].tombstones < time.Hour):
 	default:
 		a.failf("%s has stopped: %s: %s", t.Topic, t.Stop, t.Reason)
 	}
@@ -132,8 +133,9 @@ func (m *migration) explains(finding view.HealthFinding) bool {
 	}
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
-	return finding.Check == "link_truncated" && m.truncation != nil || finding.Check == "link_gaps" && m.tracked[0].removable > 0 ||
-		finding.Check == "link_source_written" && m.unlisted
+	return finding.Check == "link_truncated" && m.model.excuse("link-source-loss", m.truncation != nil) ||
+		finding.Check == "link_gaps" && m.model.excuse("link-gap", m.tracked[0].removable > 0) ||
+		finding.Check == "link_source_written" && m.model.excuse("link-forced", m.unlisted)
 }
 
 // noteUnlisted compares the source's last ends with those that a forced promotion has stored. Health cannot tell the
@@ -154,7 +156,7 @@ func (m *migration) noteUnlisted() {
 
 // readOriginal completes the ledger of a partition of the source, and returns its batches.
 func (m *migration) readOriginal(a *actor, p *partition) logCopy {
-	if m.lossy { // only what the source has now counts
+	if a.excuse("link-source-loss", m.lossy) { // only what the source has now counts
 		m.model.mu.Lock()
 		p.forgetFrom(0)
 		m.model.mu.Unlock()
@@ -198,7 +200,7 @@ func (m *migration) awaitCaughtUp(a *actor) {
 			return err
 		})
 		m.logs = append(m.logs, m.readOriginal(a, original))
-		if !m.lossy {
+		if !a.excuse("link-source-loss", m.lossy) {
 			p := m.copyOf(original)
 			a.audit(p)
 		}
@@ -210,7 +212,7 @@ func (m *migration) awaitCaughtUp(a *actor) {
 func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partition {
 	copied := m.copyOf(original)
 	if copied == nil {
-		if !m.forced {
+		if !a.excuse("link-forced", m.forced) {
 			a.failf("the promotion has left out %v", original)
 		}
 		return nil
@@ -223,7 +225,7 @@ func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partitio
 		if batch.IsControl() || batch.BaseOffset() < cut && !open {
 			continue
 		}
-		if a.reach(linkMissedRecords, 1); !m.forced {
+		if a.reach(linkMissedRecords, 1); !a.excuse("link-forced", m.forced) {
 			a.failf("%v was promoted at offset %d, without %v or its marker", original, cut, batch)
 		}
 	}
@@ -243,7 +245,7 @@ func (m *migration) adopt(a *actor, original *partition, log *logCopy) *partitio
 func (m *migration) inherit(p, original *partition, cut int64) {
 	m.model.mu.Lock()
 	defer m.model.mu.Unlock()
-	if m.forced {
+	if m.model.excuse("link-forced", m.forced) {
 		original.tearAt(cut)
 	}
 	original.forgetFrom(cut)
@@ -297,10 +299,10 @@ func (g *movingGroup) move(a *actor, m *migration) {
 	asked := time.Now()
 	got, want := g.fetchCurrent(a), g.offset
 	m.model.mu.Lock()
-	paused := m.pausedAt.After(asked.Add(-a.session)) && g == &m.early // a paused link serves its last copy
+	paused := m.pausedAt.After(asked.Add(-a.session)) && g == &m.early
 	m.model.mu.Unlock()
-	// A source that loses records loses commits too.
-	if got != want && !(got < want && (paused || m.forced || m.lossy && (got >= m.logs[0].end || got >= g.fetch(a, atSource)))) {
+	if got > want || got < want && !a.excuse("link-paused", paused) && !a.excuse("link-forced", m.forced) &&
+		!a.excuse("link-source-loss", m.lossy && (got >= m.logs[0].end || got >= g.fetch(a, atSource))) {
 		a.suspectGroup(g.name, time.Time{}, "%s has committed offset %d at the source, and gets %d", g.name, want, got)
 	}
 	g.offset, g.movedAt = max(got, 0)/2, time.Now()
@@ -315,18 +317,18 @@ func (m *migration) checkAtTheEnd(a *actor) {
 			continue
 		}
 		got := g.fetch(a)
-		// A quorum recovery caps the committed offsets of a promoted topic at the end of what is left.
 		capped := got >= 0 && got < g.offset && !m.standby && a.hadLoss(m.originals()[0].id, func(l *loss) bool {
 			return l.from == got && l.follows(g.movedAt)
 		})
-		if got != g.offset && !capped {
+		if got != g.offset && !a.excuse("capped-offset", capped) {
 			a.suspectGroup(g.name, g.movedAt, "%s has committed offset %d here, and gets %d", g.name, g.offset, got)
 		}
 	}
 	s := a.awaitWhole()
 	for i, original := range m.logs {
 		for _, p := range s.partitions {
-			if p.id == m.originals()[i].id && (m.standby || !a.lossPermitted(p.id, original.end-1, m.sealedAt)) {
+			if p.id == m.originals()[i].id &&
+				!a.excuse("lost-link-copy", !m.standby && a.lossPermitted(p.id, original.end-1, m.sealedAt)) {
 				a.must(fmt.Sprintf("compare %v with its source", p.placed), a.compareWithOriginal(p, original))
 			}
 		}

@@ -8,8 +8,8 @@ func offsetsInOrder(a *actor) {
 	a.eachSample(func(a *actor, s *sample) {
 		for _, p := range s.partitions {
 			for _, r := range p.replicas {
-				// A log that starts again at a later offset stores its new start before it moves its end.
-				if r.LogStart > r.HighWatermark || r.HighWatermark > max(r.End, r.LocalStart) {
+				if r.LogStart > r.HighWatermark ||
+					r.HighWatermark > r.End && !a.excuse("restarting-log", r.HighWatermark <= r.LocalStart) {
 					a.failf("the offsets of %v are out of order on %v", p.placed, r)
 				}
 			}
@@ -19,10 +19,8 @@ func offsetsInOrder(a *actor) {
 			}
 			before := previous.of(p.placed)
 			same := before.process == now.process && before.LeaderEpoch == now.LeaderEpoch
-			// A log that has just started at the remote end learns of open transactions from the bucket.
-			knewProducers := before.LocalStart < before.End
 			if same && (now.HighWatermark < before.HighWatermark || now.End < before.End || now.LogStart < before.LogStart ||
-				knewProducers && now.LastStable < before.LastStable) {
+				now.LastStable < before.LastStable && !a.excuse("unknown-producers", before.LocalStart >= before.End)) {
 				a.failf("the leader of %v went back from %v to %v; its last stable offset was %d and is %d", p.placed,
 					*before, now, before.LastStable, now.LastStable)
 			}

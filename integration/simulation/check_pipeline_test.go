@@ -22,10 +22,11 @@ func (l *pipeline) mayHaveLost(a *actor, before time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	spoils := func(l *loss) bool { return !l.atPoint && !l.permitted.After(before) }
-	return slices.ContainsFunc(l.all(), func(p *partition) bool { return p.anyLoss(spoils) }) ||
+	lost := slices.ContainsFunc(l.all(), func(p *partition) bool { return p.anyLoss(spoils) }) ||
 		slices.ContainsFunc(l.jobs(), func(j *job) bool {
 			return m.coordinatorLost(offsetsTopic, j.id, spoils) || m.coordinatorLost(transactionsTopic, j.id, spoils)
 		})
+	return a.excuse("jobs-after-loss", lost)
 }
 
 // expectExact checks that the jobs would count each input record once if they continued from their committed offsets.

@@ -188,7 +188,8 @@ func (r *restorePoint) takeVerdict(a *actor, report *firn.RestoreReport) {
 	}
 	r.takeExceptions(report)
 	for _, l := range r.logs {
-		if r.calm && r.named[l.name] && (l.covered || isJournal(l.name.Topic)) {
+		if r.named[l.name] && !a.excuse("uncovered-topic", !l.covered && !isJournal(l.name.Topic)) &&
+			!a.excuse("recent-fault", !r.calm) {
 			a.failf("there was no recent fault at %v, but the restore is not exact: %+v", r.taken.UTC(), verdict.Inexact)
 		}
 	}
@@ -222,8 +223,8 @@ func (r *restorePoint) isExact(h *history) bool {
 		return false
 	}
 	l := r.logs[h.id]
-	return l != nil && (l.covered || isJournal(l.name.Topic)) && !r.named[l.name] &&
-		(l.name.Topic != offsetsTopic || !r.rewound)
+	return l != nil && (l.covered || isJournal(l.name.Topic)) && !h.model.excuse("named-partition", r.named[l.name]) &&
+		!h.model.excuse("rewound-groups", l.name.Topic == offsetsTopic && r.rewound)
 }
 
 // namesCoordinator reports whether the restore has named the partition of a journal that has a key. It needs the
@@ -236,7 +237,8 @@ func (r *restorePoint) namesCoordinator(m *model, topic, key string) bool {
 // mayLack reports whether a loss or an erasure explains a missing record. It needs the model's mutex.
 func (r *restorePoint) mayLack(h *history, f *fact) bool {
 	return h.model.mayBeErased(h.id, f.offset, f.key) || h.anyLoss(func(l *loss) bool {
-		return l.covers(f.offset) && l.follows(f.at) && !l.permitted.After(r.taken.Add(doubtTimeout))
+		return h.model.excuse("lost-before-restore",
+			l.covers(f.offset) && l.follows(f.at) && !l.permitted.After(r.taken.Add(doubtTimeout)))
 	})
 }
 
@@ -245,7 +247,7 @@ func (r *restorePoint) mayLack(h *history, f *fact) bool {
 func (r *restorePoint) cut(a *actor, h *history, end int64) {
 	exact, tier := r.isExact(h), h.spec.Tier
 	for _, f := range h.factsIn(end, anyOffset) {
-		if exact && !f.control && f.noted.Before(r.before) && !r.mayLack(h, f) && f.offset >= r.removable(h.id) {
+		if exact && !f.control && f.noted.Before(r.before) && f.offset >= r.removable(h.id) && !r.mayLack(h, f) {
 			a.failf("offset %d of %v was %s before the restore point, and the log ends at %d", f.offset, h.name, f.how, end)
 		}
 	}
@@ -290,12 +292,14 @@ func (r *restorePoint) expectRestored(a *actor, reported map[kafka.TopicPartitio
 	a.model.mu.Lock()
 	for _, txn := range found.all {
 		switch visible, absent := found.visible[txn], found.absent[txn]; {
-		case txn.excused() || r.namesCoordinator(&a.model, transactionsTopic, txn.id):
+		case visible != "" && txn.mayCommit && absent == "", visible == "" && !r.committed[txn]: // it is whole or absent
+		case a.excuse("inexact-transaction", txn.inexact || r.namesCoordinator(&a.model, transactionsTopic, txn.id)):
+		case a.excuse("lost-transaction", txn.excused()):
 		case visible != "" && !txn.mayCommit:
 			a.failf("nobody has committed transaction %s, but %s is visible after a restore", txn.name, visible)
-		case visible != "" && absent != "":
+		case visible != "":
 			a.failf("transaction %s is partial after a restore: %s is visible, and %s is not", txn.name, visible, absent)
-		case absent != "" && r.committed[txn]:
+		default:
 			a.failf("transaction %s was committed before the restore point, but %s is not visible", txn.name, absent)
 		}
 	}
@@ -305,7 +309,7 @@ func (r *restorePoint) expectRestored(a *actor, reported map[kafka.TopicPartitio
 			return r.namesCoordinator(&a.model, transactionsTopic, j.id) || r.namesCoordinator(&a.model, offsetsTopic, j.id)
 		})
 	a.model.mu.Unlock()
-	if exact && !r.rewound && !l.mayHaveLost(a, r.taken.Add(doubtTimeout)) {
+	if l != nil && !a.excuse("jobs-not-exact", !exact || r.rewound) && !l.mayHaveLost(a, r.taken.Add(doubtTimeout)) {
 		l.expectExact(a, "the restored node", false, at)
 	}
 }
@@ -328,14 +332,16 @@ func (r *restorePoint) compare(a *actor, p *partition, start int64, all, committ
 		got, present := stored[f.offset]
 		replaceable := known.replaceable[f.offset]
 		switch due := f.noted.Before(r.before); {
-		case f.control || r.mayLack(p.history, f):
-		case f.offset < start && f.offset >= known.removable && !replaceable && f.transaction == nil:
+		case f.control:
+		case f.offset < start && f.offset >= known.removable && !replaceable && f.transaction == nil &&
+			!r.mayLack(p.history, f):
 			a.failf("%v starts at %d after a restore, but nothing has removed offset %d", p, start, f.offset)
 		case f.offset < max(all.start, committed.start):
-		case all.start == all.end && f.offset < known.removed: // the log was emptied, and may end at an earlier offset
+		case present && got == f.content && (f.transaction == nil || visible[f.offset]):
+		case !due && f.transaction == nil, r.mayLack(p.history, f):
+		case a.excuse("emptied-partition", all.start == all.end && f.offset < known.removed):
 		case present && got != f.content && due:
 			a.failf("offset %d of %v was %s as %v, and a restore has %v", f.offset, p, f.how, f.write, got)
-		case present && got == f.content && (f.transaction == nil || visible[f.offset]):
 		case !present && replaceable && (latest[f.key] > f.offset || r.mayBeDeleted(p.history, f)):
 		case f.transaction != nil && (present || !due || p.wasCompactedSince(f.sent())):
 			found.note(found.absent, f.transaction, fmt.Sprintf("offset %d of %v", f.offset, p))
@@ -350,7 +356,8 @@ func (r *restorePoint) compare(a *actor, p *partition, start int64, all, committ
 // tombstone, a loss or an erasure has taken that. It needs the model's mutex.
 func (r *restorePoint) mayBeDeleted(h *history, f *fact) bool {
 	expired := r.taken.Add(h.model.ahead + h.model.behind - h.tombstones)
-	return h.mayLackKey(f.key, f.offset) || slices.ContainsFunc(h.byKey[f.key], func(w *write) bool {
+	return slices.ContainsFunc(h.byKey[f.key], func(w *write) bool {
 		return w.tombstone && !w.sent().After(expired) && (w == f.write || h.mayFollow(w, f.offset))
-	}) || h.anyLoss(func(l *loss) bool { return !l.atPoint }) && h.lostKey(f.key, f.sent())
+	}) || h.model.excuse("erased-key", h.mayLackKey(f.key, f.offset)) ||
+		h.model.excuse("lost-key", h.anyLoss(func(l *loss) bool { return !l.atPoint }) && h.lostKey(f.key, f.sent()))
 }

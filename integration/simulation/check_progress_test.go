@@ -81,31 +81,32 @@ func (o outlook) promises(a *actor, p sampled) bool {
 	healthy := func(id kafka.BrokerID) bool { return !slices.Contains(o.outcasts, a.nodeOf(id)) }
 	usable := slices.DeleteFunc(slices.Clone(p.Original()), func(id kafka.BrokerID) bool { return !healthy(id) })
 	if a.bucketFails() && (p.Tier != nil || p.topic == offsetsTopic) {
-		// A log that was lost, or that starts anew, needs the bucket.
 		lost := a.mayHaveLost(p.id)
-		if lost && p.restarts(p.Leader) || p.topic == offsetsTopic && a.mayLookLost(p) {
+		if a.excuse("replica-needs-bucket", lost && p.restarts(p.Leader)) ||
+			a.excuse("unused-offsets-partition", p.topic == offsetsTopic && a.mayLookLost(p)) {
 			return false
 		}
 		if p.Tier != nil && p.Leader != kafka.NoBroker {
 			usable = slices.DeleteFunc(usable, func(id kafka.BrokerID) bool {
-				return !p.CountsOn(id) || lost && p.restarts(id)
+				return a.excuse("replica-needs-bucket", !p.CountsOn(id) || lost && p.restarts(id))
 			})
 		}
 	}
-	if len(usable) < minimumISR(p, o.outcasts...) {
+	if a.excuse("too-few-replicas", len(usable) < minimumISR(p, o.outcasts...)) {
 		return false
 	}
 	complete := func(id kafka.BrokerID) bool { return healthy(id) && !slices.Contains(p.Restarted, id) }
 	switch {
 	case slices.ContainsFunc(p.ISR, complete):
 		return true
-	case p.Leader != kafka.NoBroker:
-		return false // a sick leader stays if it is the only replica in sync
+	case a.excuse("unhealthy-last-replica", p.Leader != kafka.NoBroker):
+		return false
 	case slices.ContainsFunc(p.Eligible, complete):
 		return true
 	}
 	return !slices.ContainsFunc(o.outcasts, func(n *node) bool {
-		return a.mayWaitFor(n, p.name()) || slices.Contains(p.Witnesses, n.brokerID()) && a.createdOnCrashedReplica(p)
+		return a.excuse("awaited-replica",
+			a.mayWaitFor(n, p.name()) || slices.Contains(p.Witnesses, n.brokerID()) && a.createdOnCrashedReplica(p))
 	})
 }
 

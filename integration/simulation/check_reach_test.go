@@ -149,7 +149,6 @@ func rarePaths() []rarePath {
 		{name: undoneWithAborted},
 		{name: packedByOperator},
 		{name: packedByChecker},
-		{name: "a permitted loss was observed"},
 		{name: "a pinned topic was read from the bucket"},
 		{name: "a broker joined"},
 		{name: "the quorum was recovered"},

@@ -44,8 +44,8 @@ func (a *actor) awaitWhole() (s *sample) {
 				if r.AwaitsEpochs() {
 					return fmt.Errorf("%v waits for the leader epochs of %v", r, p.placed)
 				}
-				// Without tiered storage, a former leader may have applied retention further than its successor.
-				sameStart := r.LogStart == leader.LogStart || p.Tier == nil && r.LogStart > leader.LogStart
+				sameStart := r.LogStart == leader.LogStart ||
+					a.excuse("former-leader-retention", p.Tier == nil && r.LogStart > leader.LogStart)
 				sameStable := r.LastStable == max(leader.LastStable, r.LogStart)
 				if !sameStart || !sameStable || r.HighWatermark != leader.End || r.End != leader.End {
 					return fmt.Errorf("%v has the logs %v; the last stable offset is %d on the leader and %d on %v", p.placed,
@@ -80,10 +80,7 @@ func (a *actor) mayDiffer(id kafka.TopicIDPartition) func(key string, newestMs i
 		a.model.mu.Lock()
 		defer a.model.mu.Unlock()
 		h := a.model.historyByID[id]
-		if len(h.byKey[key]) == 0 {
-			return h.lost(anyOffset, written)
-		}
-		return h.lostKey(key, written)
+		return a.excuse("lost-key", len(h.byKey[key]) == 0 && h.lost(anyOffset, written) || h.lostKey(key, written))
 	}
 }
 
@@ -111,8 +108,12 @@ func (a *actor) compareCopies(p sampled) error {
 			return err
 		}
 	}
-	// Uploaded records keep the outcome of a marker that was lost afterwards, and the log gets another marker.
-	replaced := func(batch record.Batch, marker int64) bool { return a.lostBetween(p.id, batch.LastOffset(), marker) }
+	replaced := func(batch record.Batch, marker int64) bool {
+		return a.excuse("lost-marker", a.hadLoss(p.id, func(l *loss) bool {
+			// Below feature level 2, the model does not know how much the bucket had.
+			return !l.fromBucket && l.covers(marker) && (batch.LastOffset() < l.from || a.model.hadLowerLevel)
+		}))
+	}
 	remote.aborted = remote.abortedWithin
 	if err := expectAborted(served[0], remote, remote.end, replaced); err != nil {
 		return err
@@ -207,7 +208,8 @@ func (a *actor) withKnownEpochs(p placed, r seenReplica, served logCopy) logCopy
 	epochs, compacted := r.Epochs(), a.compactedAtSource(p)
 	served.batches = slices.DeleteFunc(slices.Clone(served.batches), func(batch record.Batch) bool {
 		return len(epochs) > 0 && batch.NextOffset() <= r.LocalStart && compacted(batch) &&
-			(batch.NextOffset() <= epochs[0].StartOffset || r.EpochAt(batch.BaseOffset()) < batch.LeaderEpoch())
+			a.excuse("link-compacted-epoch",
+				batch.NextOffset() <= epochs[0].StartOffset || r.EpochAt(batch.BaseOffset()) < batch.LeaderEpoch())
 	})
 	return served
 }
@@ -270,7 +272,7 @@ func (a *actor) expectProducers(partition kafka.TopicIDPartition, r seenReplica,
 		newer := p.Epoch > batch.ProducerEpoch() ||
 			p.Epoch == batch.ProducerEpoch() && data && p.LastSequence > batch.LastSequence()
 		if offset := written[id].LastDataOffset; newer && p.TxnStartOffset < 0 && offset > batch.LastOffset() &&
-			a.compactedBeforeLoss(partition, offset) {
+			a.excuse("compacted-before-loss", a.compactedBeforeLoss(partition, offset)) {
 			continue
 		}
 		if p.Epoch != batch.ProducerEpoch() || data && batch.BaseSequence() >= 0 && p.LastSequence != batch.LastSequence() ||
@@ -284,20 +286,5 @@ func (a *actor) expectProducers(partition kafka.TopicIDPartition, r seenReplica,
 // compactedBeforeLoss reports whether compaction may have removed the batch at an offset because its producer had a
 // later batch or marker, which was then lost. The producer state of the uploaded records still has the removed batch.
 func (s *simulation) compactedBeforeLoss(id kafka.TopicIDPartition, offset int64) bool {
-	if !s.observer.wasCompacted(id.ID) {
-		return false
-	}
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	return s.model.historyByID[id].anyLoss(func(l *loss) bool { return l.fromBucket && offset < l.from })
-}
-
-// lostBetween reports whether a partition was allowed to keep one offset, and to lose a later one.
-func (s *simulation) lostBetween(id kafka.TopicIDPartition, kept, later int64) bool {
-	s.model.mu.Lock()
-	defer s.model.mu.Unlock()
-	return s.model.historyByID[id].anyLoss(func(l *loss) bool {
-		// Below feature level 2, the model does not know how much the bucket had.
-		return !l.fromBucket && l.covers(later) && (kept < l.from || s.model.hadLowerLevel)
-	})
+	return s.observer.wasCompacted(id.ID) && s.hadLoss(id, func(l *loss) bool { return l.fromBucket && offset < l.from })
 }

@@ -86,7 +86,7 @@ func (a *actor) takeBackup() *backup {
 		if img.Controller != n.brokerID() || img.Index < a.newestIndex() {
 			continue
 		}
-		if a.faults.checkpointLost.Load() {
+		if a.excuse("lost-checkpoint", a.faults.checkpointLost.Load()) {
 			return nil
 		}
 		b := &backup{bucket: a.bucket.Clone(), cluster: img.ClusterID}
@@ -234,9 +234,10 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		for _, p := range topic.Partitions {
 			ends[kafka.TopicPartition{Topic: topic.Name, Partition: p.Partition}] = p
 			a.reach(restoreFoundSegments, p.Found)
-			if configs := b.configs[topic.Name]; configs != nil && p.Segments > 0 && !settings.IsTiered(configs) {
+			configs := b.configs[topic.Name]
+			if a.excuse("tiered-again", configs != nil && p.Segments > 0 && !settings.IsTiered(configs)) {
 				b.configs[topic.Name] = maps.Clone(configs)
-				b.configs[topic.Name]["remote.storage.enable"] = "true" // the restore cancels the disabling
+				b.configs[topic.Name]["remote.storage.enable"] = "true"
 			}
 		}
 	}
@@ -252,7 +253,8 @@ func (a *actor) restoreAndCompare(b *backup, rewind bool) {
 		_, deleted := img.Deleted(log.id.ID)
 		topic, _ := img.TopicInfo(log.topic)
 		unsaved := log.undone && b.configs == nil && topic.ID != log.id.ID
-		if !deleted && !unsaved && !uploadedAfterDisabling(saved, log) {
+		if !a.excuse("restored-as-deleted", deleted) && !a.excuse("change-after-checkpoint", unsaved) &&
+			!a.excuse("uploaded-after-disabling", uploadedAfterDisabling(saved, log)) {
 			a.expectRestoredLog(b, log, ends[log.name()], a.retainedFrom(restored, log, ends[log.name()]))
 		}
 	}
@@ -327,7 +329,8 @@ func (a *actor) expectRestoredLog(b *backup, log remoteLog, restored firn.Restor
 	if b.point != nil { // it has the leader's log start offset, which may be ahead of the metadata or of an undo
 		highest = max(highest, b.point.removable(log.id))
 	}
-	if restored.Start > highest || restored.End < log.Tier.End || len(restored.Damaged) > 0 {
+	if restored.Start > log.Tier.VisibleStart() && !a.excuse("later-log-start", restored.Start <= highest) ||
+		restored.End < log.Tier.End || len(restored.Damaged) > 0 {
 		a.failf("%v comes back as %+v", log.placed, restored)
 	}
 	restored.Start = max(restored.Start, retained)
@@ -349,9 +352,8 @@ func (a *actor) expectRestoredLog(b *backup, log remoteLog, restored firn.Restor
 			if got.Offset < restored.End && !converted { // the restore and the restored node may add markers
 				read.end, read.records = got.Offset+1, append(read.records, got)
 			}
-			// Beyond the checkpoint, a restore may find the output of a compaction that was not committed yet.
 			for len(wanted) > 0 && wanted[0].offset < got.Offset && wanted[0].offset >= restored.CheckpointEnd &&
-				a.mayBeCompacted(log.id, wanted[0].offset) {
+				a.excuse("uncommitted-compaction", a.mayBeCompacted(log.id, wanted[0].offset)) {
 				wanted = wanted[1:]
 			}
 			if len(wanted) == 0 || got.Offset < wanted[0].offset {
@@ -405,7 +407,7 @@ func (a *actor) expectRestoredOffsets(
 	}
 	startsAgain := func(key groupPartition, _ int64) bool {
 		topic, _ := img.Topic(key.Topic)
-		return kafka.IsImportPosition(key.group) && !topic.HasRemoteSegments()
+		return a.excuse("import-starts-again", kafka.IsImportPosition(key.group) && !topic.HasRemoteSegments())
 	}
 	maps.DeleteFunc(want, startsAgain)
 	a.within(time.Minute, "the committed offsets are back", func() error {

@@ -17,7 +17,7 @@ import (
 // schemasAgree checks that the registry accepts writes again, and that every broker has what was acknowledged.
 func schemasAgree(a *actor) {
 	a.on(settling, func(a *actor) {
-		if a.newestImage().FeatureLevel(command.Feature) < command.Level5 {
+		if !a.hasLevel(command.Level5) {
 			return
 		}
 		a.within(retryTimeout, "the schema registry accepts a write", func() error {
@@ -45,7 +45,7 @@ func (a *actor) withoutLostPurges(all []sr.SubjectSchema) []sr.SubjectSchema {
 	defer a.model.mu.Unlock()
 	return slices.DeleteFunc(all, func(v sr.SubjectSchema) bool {
 		return slices.ContainsFunc(a.schemas.purges, func(purge schemaChange) bool {
-			return purge.subject == v.Subject && a.model.lostChange(purge)
+			return purge.subject == v.Subject && a.excuse("lost-schema", a.model.lostChange(purge))
 		})
 	})
 }
@@ -77,7 +77,7 @@ func (a *actor) expectAcknowledged(all []sr.SubjectSchema) {
 	}
 	for _, kept := range a.schemas.kept {
 		if count := versions[kept.keptSchema]; count != 1 {
-			a.suspectUnless(func() bool { return count == 0 && a.model.lostChange(kept) },
+			a.suspectUnless("lost-schema", func() bool { return count == 0 && a.model.lostChange(kept) },
 				"%s has %d versions with the acknowledged id %d", kept.subject, count, kept.id)
 		}
 	}

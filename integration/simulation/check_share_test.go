@@ -66,7 +66,7 @@ func (q *queueLedger) delivered(a *actor, r *kgo.Record, asked time.Time) {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
 	if c, found := q.confirmed[queuedOf(r)]; found && !asked.Before(c.responded) {
-		a.model.suspect(a, func() bool {
+		a.model.suspect(a, "lost-acknowledgement", func() bool {
 			return a.model.lostState(offsetsTopic, shareGroupName, c.asked) || p.lost(r.Offset, r.Timestamp)
 		}, "offset %d of %v is delivered again, %v after its acknowledgement was confirmed", r.Offset, p,
 			asked.Sub(c.responded))
@@ -106,8 +106,9 @@ func (q *queueLedger) drain(a *actor) {
 // excused reports whether an earlier leader may have lacked a record, or its dead letter may be lost.
 func (q *queueLedger) excused(r *kgo.Record) bool {
 	p, f := q.partition, q.partition.factAt(r.Offset)
-	return r.Attrs.IsControl() || r.Offset < p.removable || q.letters.lost(anyOffset, r.Timestamp) ||
-		f != nil && (p.mayBeCompacted(r.Offset) || f.transaction != nil && f.transaction.excused())
+	return r.Attrs.IsControl() || r.Offset < p.removable || f != nil && p.mayBeCompacted(r.Offset) ||
+		p.model.excuse("lost-dead-letter", q.letters.lost(anyOffset, r.Timestamp)) ||
+		p.model.excuse("lost-transaction", f != nil && f.transaction != nil && f.transaction.excused())
 }
 
 func (q *queueLedger) deadOffsets(a *actor) map[string]bool {

@@ -58,7 +58,7 @@ func (c *consumption) expectNoSkip(a *actor, p *partition, log contents) {
 				f.transaction != nil && f.transaction.committed == "" {
 				continue
 			}
-			p.model.suspect(a, func() bool {
+			p.model.suspect(a, "skipped-after-loss", func() bool {
 				return p.mayReuse(f.offset, passed.after) || !survives[record] && p.lost(f.offset, f.at) ||
 					f.transaction != nil && f.transaction.excused()
 			}, "the consumer went from offset %d to %d of %v at %v, and has skipped %v at offset %d", passed.from,

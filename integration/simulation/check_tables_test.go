@@ -100,10 +100,10 @@ func (l *lake) judgeRows(a *actor, p *partition, rows []*kgo.Record) (exported m
 		}
 		again := func() bool { return p.inLostRange(row.Offset) }
 		if l.erased[rowPlace{p.number, row.Offset}] {
-			p.model.suspect(a, again, "the table has offset %d of %v, which was erased from it", row.Offset, p)
+			p.model.suspect(a, "exported-again", again, "the table has offset %d of %v, which was erased from it", row.Offset, p)
 		}
 		if exported[queuedOf(row)] {
-			p.model.suspect(a, again, "the table has offset %d of %v twice", row.Offset, p)
+			p.model.suspect(a, "exported-again", again, "the table has offset %d of %v twice", row.Offset, p)
 		}
 		if other, twice := keys[w.key]; twice && l.layout.Upserts() {
 			a.failf("the table has the key %q of %v at the offsets %d and %d", w.key, p, other, row.Offset)
@@ -128,7 +128,7 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 		p.observe(a, r, &fact{how: "read", at: log.asked})
 	}
 	removed := p.removable
-	if gapsAreFinal && p.spec.Tier != nil {
+	if p.spec.Tier != nil && !a.excuse("movable-gap", !gapsAreFinal && len(l.gaps) > 0) {
 		removed = max(log.start, p.spec.Tier.VisibleStart())
 	}
 	for _, f := range slices.Backward(p.factsIn(0, log.end)) {
@@ -137,17 +137,18 @@ func (l *lake) judge(a *actor, p *partition, rows []*kgo.Record, log contents) {
 			continue
 		}
 		applied := exported[queued{offset, f.content}]
-		if at, has := keys[f.key]; l.layout.Upserts() { // the ledger may not know a later tombstone that is gone
+		if at, has := keys[f.key]; l.layout.Upserts() {
 			row := p.factAt(at)
 			newer := has && at > offset && exported[queued{at, row.content}] && !p.lost(at, row.at)
-			applied = applied || newer || replaced[f.key] || !has && (f.tombstone || !readable[offset]) ||
-				p.lostKey(f.key, f.sent())
+			applied = applied || newer || replaced[f.key] || !has && f.tombstone ||
+				a.excuse("unseen-tombstone", !has && !readable[offset]) || a.excuse("lost-key", p.lostKey(f.key, f.sent()))
 			replaced[f.key] = true
 		}
-		if _, erased := l.erased[rowPlace{p.number, offset}]; erased || applied || p.mayBeCompacted(offset) || l.inGap(p, offset, removed) {
+		if certain, erased := l.erased[rowPlace{p.number, offset}]; certain || applied || p.mayBeCompacted(offset) ||
+			l.inGap(p, offset, removed) || a.excuse("unfinished-table-erasure", erased) {
 			continue
 		}
-		p.model.suspect(a, func() bool {
+		p.model.suspect(a, "skipped-after-loss", func() bool {
 			// Nothing shows a divergence among offsets that were deleted before the next run.
 			return !readable[offset] && p.lost(offset, f.at) ||
 				offset < p.removable && p.mayReuse(offset, time.Time{}) ||

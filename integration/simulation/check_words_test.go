@@ -41,8 +41,8 @@ func alarms() []alarm {
 		{"failed to read the newest restore point", nil},
 		{"remote segment is corrupt or missing", namesDamagedObject},
 		{"bucket verification found a problem", func(a *actor, n *node, record slog.Record) bool {
-			return attribute(record, "finding") == "unknown" && a.isLeftover(attribute(record, "key")) ||
-				namesDamagedObject(a, n, record)
+			return attribute(record, "finding") == "unknown" &&
+				a.excuse("unknown-leftover", a.isLeftover(attribute(record, "key"))) || namesDamagedObject(a, n, record)
 		}},
 	}
 }
@@ -78,15 +78,17 @@ func attribute(record slog.Record, key string) string {
 
 func lossAllowed(a *actor, _ *node, record slog.Record) bool {
 	since := a.excusedSince()
-	return a.loggedPartitionIs(record, func(h *history) bool { return h.lost(anyOffset, since) })
+	return a.excuse("reported-loss",
+		a.loggedPartitionIs(record, func(h *history) bool { return h.lost(anyOffset, since) }))
 }
 
-// discardAllowed also excuses a log that has only deleted offsets. No leader could tell it of a divergence among them.
 func discardAllowed(a *actor, n *node, record slog.Record) bool {
 	end, err := strconv.ParseInt(attribute(record, "end"), 10, 64)
 	a.must("find the end offset in a log line", err)
 	return lossAllowed(a, n, record) || attribute(record, "end") == attribute(record, "remote_end") &&
-		a.loggedPartitionIs(record, func(h *history) bool { return h.spec.Tier != nil && end <= h.spec.Tier.Start })
+		a.loggedPartitionIs(record, func(h *history) bool {
+			return a.excuse("discarded-deleted-log", h.spec.Tier != nil && end <= h.spec.Tier.Start)
+		})
 }
 
 // loggedPartitionIs tests the history of the partition that a log line names.
@@ -112,8 +114,9 @@ func (s *simulation) excusedSince() time.Time { return s.lastCalm(15 * s.session
 // line is about a log that was damaged on it.
 func diskHarmed(a *actor, n *node, record slog.Record) bool {
 	since := a.excusedSince()
-	return slices.ContainsFunc(a.conditions(), func(c condition) bool {
+	harmed := slices.ContainsFunc(a.conditions(), func(c condition) bool {
 		return c.node == n && (c.kind == diskFailed || c.kind == diskFull) &&
 			(c.until.IsZero() || !c.until.Before(since))
 	}) || a.loggedPartitionIs(record, func(h *history) bool { return h.corrupt[n.brokerID()] })
+	return a.excuse("harmed-disk", harmed)
 }

@@ -80,7 +80,7 @@ func (a *actor) damageObject(key string, d defect) {
 func namesDamagedObject(a *actor, _ *node, record slog.Record) bool {
 	line := fmt.Sprint(slices.Collect(record.Attrs))
 	for key := range a.faults.objects.byKey.Range {
-		if strings.Contains(line, key.(string)) {
+		if a.excuse("damaged-object", strings.Contains(line, key.(string))) {
 			return true
 		}
 	}

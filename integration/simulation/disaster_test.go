@@ -119,7 +119,7 @@ func (e *episode) setBack(to setback) {
 	e.faults.setbacks.Add(1)
 	e.observer.forget()
 	e.noteLeftovers(untracedBy(to.saved, to.images))
-	e.alterations.mayBeLost(to.since)
+	e.excuse("change-after-checkpoint", e.alterations.mayBeLost(to.since))
 	e.model.mu.Lock()
 	for _, order := range e.model.erasures {
 		order.setBack(to.saved)
@@ -170,7 +170,7 @@ func (e *episode) expectMetadataOf(images []*image.Image, got *image.Image) {
 		}
 	}
 	for _, thing := range namedIn(images[0]) {
-		if counts[thing] == len(images) && !slices.Contains(has, thing) {
+		if !slices.Contains(has, thing) && !e.excuse("change-after-checkpoint", counts[thing] < len(images)) {
 			e.failf("%s is missing, although it is older than the last checkpoint", thing)
 		}
 	}

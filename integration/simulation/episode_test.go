@@ -3,7 +3,6 @@
 package simulation
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -155,7 +154,7 @@ func (e *episode) lastSick(n *node) {
 	if e.random.IntN(2) == 0 {
 		time.Sleep(2 * e.session) // long enough for a handover
 	}
-	if e.newestImage().FeatureLevel(command.Feature) < command.Level2 {
+	if !e.hasLevel(command.Level2) {
 		e.pause()
 		return
 	}
@@ -185,7 +184,8 @@ func (e *episode) becomePermanent(n *node) bool {
 func (e *episode) shutDown(n *node) {
 	since, calm := e.calmSince()
 	before := len(e.conditions())
-	if err := n.stop(); err != nil && calm && time.Since(since) > 5*e.session && len(e.conditions()) == before+1 {
+	if err := n.stop(); err != nil &&
+		!e.excuse("stop-during-fault", !calm || time.Since(since) <= 5*e.session || len(e.conditions()) != before+1) {
 		e.failf("failed to stop %v: %v", n, err)
 	}
 }
@@ -249,11 +249,6 @@ func (e *episode) persistDespite(n *node, what string, step func() error) {
 // awaitReturn waits until nodes serve, however long other faults delay that.
 func (e *episode) awaitReturn(nodes ...*node) {
 	for _, n := range nodes {
-		e.persist(n.host()+" serves", func() error {
-			if n.serving() == nil {
-				return errors.New("it is down or still starting")
-			}
-			return nil
-		})
+		e.persist(n.host()+" serves", n.expectServing)
 	}
 }

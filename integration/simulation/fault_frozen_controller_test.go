@@ -55,7 +55,8 @@ func (e *episode) expectNoFailover(woken *node, before, after *image.Image) {
 		for _, p := range placedIn(before) {
 			now, exists := after.PartitionByID(p.id)
 			if exists && p.Leader == was.ID && now.Leader != was.ID && !p.Moving() && slices.Equal(p.Replicas, now.Replicas) &&
-				now.Leader != now.Replicas[0] && slices.Contains(now.ISR, was.ID) && !mayHandOver(before, p) {
+				now.Leader != now.Replicas[0] && slices.Contains(now.ISR, was.ID) &&
+				!e.excuse("disabling-handover", mayHandOver(before, p)) {
 				e.failf("%v gets leader %d at index %d, after %v has woken up", p, now.Leader, after.Index, woken)
 			}
 		}

@@ -101,7 +101,7 @@ func (e *episode) expectListed(h *history, survivor product.Replica, report *fir
 		return p.Topic == h.name.Topic && p.Partition == h.name.Partition
 	})
 	for _, f := range h.factsIn(survivor.End, anyOffset) {
-		if !listed && !h.lost(f.offset, f.at) {
+		if !listed && !e.excuse("lost-before-restore", h.lost(f.offset, f.at)) {
 			e.failf("offset %d of %v was %s and is lost, and the recovery does not list the partition", f.offset, h.name, f.how)
 		}
 	}

@@ -50,7 +50,7 @@ func restoreFault(e *episode) {
 		point.takeEnds(planned)
 	}
 	report := e.restoreOn(first, point.consent())
-	if point != nil && report.From != planned.From {
+	if e.excuse("repeated-restore", point != nil && report.From != planned.From) {
 		// A killed attempt wrote its checkpoint and lost its disks. The last attempt has restored that cluster, which has
 		// no backup of its own, but must have all that the dry run promised.
 		point.takeVerdict(e.actor, planned)
@@ -149,11 +149,11 @@ func (e *episode) cutLogs(saved *checkpoint.Checkpoint, report *firn.RestoreRepo
 		for _, p := range t.Partitions {
 			reported[fmt.Sprint(t.ID, p.Partition)] = p
 		}
-		if t.TieredAgain {
+		if e.excuse("tiered-again", t.TieredAgain) {
 			e.alterations.begin(t.Name, []string{"remote.storage.enable=true"})
 		}
 	}
-	exact := e.clockSkew() == 0
+	exact := !e.excuse("clock-step", e.clockSkew() != 0)
 	e.model.mu.Lock()
 	defer e.model.mu.Unlock()
 	for _, h := range e.model.histories {
@@ -190,7 +190,7 @@ func (e *episode) expectUploadsBack(saved *checkpoint.Checkpoint, h *history, p 
 	now, exists := e.model.newest.PartitionByID(h.id)
 	topic, _ := saved.Image().TopicInfoByID(h.id.ID)
 	if exists && now.Tier != nil && now.Tier.Segments > 0 && promisesNewOffsets(saved, h.id) &&
-		!strings.HasPrefix(topic.Name, undonePrefix) && p.End < now.Tier.End {
+		p.End < now.Tier.End && !e.excuse("change-after-checkpoint", strings.HasPrefix(topic.Name, undonePrefix)) {
 		e.failf("%v was uploaded up to offset %d, and comes back as %+v", h.name, now.Tier.End, p)
 	}
 }
@@ -199,11 +199,9 @@ func (e *episode) expectUploadsBack(saved *checkpoint.Checkpoint, h *history, p 
 // Deleted records do not count as lost.
 func (e *episode) expectLossListed(h *history, p firn.RestoredPartition) {
 	until, err := time.Parse(time.RFC3339, p.ReportedAt)
-	if err != nil {
-		return // the report says that it does not know
-	}
 	for _, f := range h.factsIn(max(p.End, h.removable), anyOffset) {
-		if !f.noted.Before(until) || h.lost(f.offset, f.at) {
+		if e.excuse("unknown-report-time", err != nil) || !f.noted.Before(until) ||
+			e.excuse("lost-before-restore", h.lost(f.offset, f.at)) {
 			continue
 		}
 		if !slices.ContainsFunc(p.Lost, func(r firn.RestoreRange) bool { return r.Start <= f.offset && f.offset < r.End }) {

@@ -59,7 +59,7 @@ func (e *episode) verifyPutBack(wasRemoved map[string]bool) error {
 		return err
 	}
 	for _, finding := range product.Inspect(process).Verifier().Progress().Findings {
-		if finding.Kind == verify.Unknown && wasRemoved[finding.Key] {
+		if finding.Kind == verify.Unknown && e.excuse("put-back-late", wasRemoved[finding.Key]) {
 			err = errors.Join(fmt.Errorf("%s was put back too late", finding.Key), e.bucket.Delete(e.ended, finding.Key))
 		}
 	}

@@ -69,7 +69,8 @@ func (b *timedUploads) Put(ctx context.Context, key string, body io.ReaderAt, si
 	}
 	promised := img != nil && img.FeatureLevel(command.Feature) >= command.Level9 &&
 		img.Controller == b.a.newestImage().Controller && b.a.onlySlowSince(begun.Add(-5*b.a.session))
-	if err != nil && promised && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
+		!b.a.excuse("upload-during-fault", !promised) {
 		b.a.failf("the upload of %s by %v has timed out after %v on a working link: %v", key, b.n, took,
 			context.Cause(ctx))
 	}

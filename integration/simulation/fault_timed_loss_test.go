@@ -19,7 +19,6 @@ const (
 )
 
 // timedLoss kills a broker of a calm cluster or cuts its power, and checks that early failover replaces it in time.
-// The check is left out if another fault interferes.
 func timedLoss(e *episode) {
 	n := e.victim(e.brokers())
 	if n == nil || !e.maintain() {
@@ -38,7 +37,7 @@ func timedLoss(e *episode) {
 	}
 	time.Sleep(timeout)
 	after := e.newestImage()
-	if promised && len(e.conditions()) == conditions+1 {
+	if !e.excuse("failover-not-timed", !promised || len(e.conditions()) != conditions+1) {
 		for _, p := range placedIn(before) {
 			now, exists := after.PartitionByID(p.id)
 			if !exists || p.Leader != n.brokerID() || !hasSuccessor(before, p.Partition) {

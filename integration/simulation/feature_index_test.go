@@ -56,7 +56,7 @@ func noLeakedIndexes(a *actor) {
 			return nil
 		}))
 		for _, key := range indexed {
-			if !present[key.String()] && !a.isLeftover(key.IndexKey()) {
+			if !present[key.String()] && !a.excuse("leftover-index", a.isLeftover(key.IndexKey())) {
 				return fmt.Errorf("the bucket still has %s", key.IndexKey())
 			}
 		}

@@ -33,8 +33,7 @@ func packing(a *actor) {
 
 // packObjects starts and stops `firn tier pack` beside merges, compaction, retention and faults.
 func packObjects(a *actor) {
-	if a.has("access-rules") {
-		a.tracef("no packing of old objects: with an authorizer the HTTP API needs a login")
+	if a.excuse("needs-login", a.has("access-rules")) {
 		return
 	}
 	a.work(func(a *actor) {
@@ -81,7 +80,7 @@ func packedObjects(a *actor) {
 				a.failf("%v has packed objects at level %d", p.placed, level)
 			}
 		}
-		if level < command.Level3 || a.has("access-rules") {
+		if level < command.Level3 || a.excuse("needs-login", a.has("access-rules")) {
 			return
 		}
 		before := map[int]logCopy{}
@@ -114,8 +113,8 @@ func (a *actor) packAndCompare(p sampled, before logCopy) {
 		time.Sleep(time.Second)
 		return errors.Join(err, alterErr, packErr)
 	})
-	if a.hasHoles(p.id.ID) {
-		return // the log cleaner may have removed records meanwhile
+	if a.excuse("packed-and-compacted", a.hasHoles(p.id.ID)) {
+		return
 	}
 	if err := sameBatches([]logCopy{before, after}, a.mayResumeAt(p.placed)); err != nil {
 		a.failf("packing has changed %v: %v", p.placed, err)

@@ -61,11 +61,11 @@ func (s *simulation) allowGaps() {
 func (a *actor) mayResumeAt(p placed) func(offset int64) bool {
 	deleted := a.deletedAtSource(p)
 	return func(offset int64) bool {
-		if offset <= deleted {
+		if a.excuse("link-gap", offset <= deleted) {
 			return true
 		}
 		a.model.mu.Lock()
 		defer a.model.mu.Unlock()
-		return a.model.historyByID[p.id].endsGap(offset)
+		return a.excuse("offset-gap", a.model.historyByID[p.id].endsGap(offset))
 	}
 }

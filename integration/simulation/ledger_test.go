@@ -187,9 +187,9 @@ func (h *history) observe(a *actor, record *kgo.Record, now *fact) *write {
 	if now.write, now.offset, now.noted = w, offset, time.Now(); now.at.IsZero() && !c.control {
 		now.at = w.sent()
 	}
-	// A replica does not know a producer whose records were all removed before it copied the log.
-	if first := w.highest; w.once && first >= 0 && first != offset && min(first, offset) >= h.removable {
-		h.model.suspect(a, func() bool { return h.lost(anyOffset, w.sent()) },
+	if first := w.highest; w.once && first >= 0 && first != offset &&
+		!h.model.excuse("forgotten-producer", min(first, offset) < h.removable) {
+		h.model.suspect(a, "lost-producer-state", func() bool { return h.lost(anyOffset, w.sent()) },
 			"%v is at the offsets %d and %d of %v", c, first, offset, h.name)
 	}
 	w.highest = max(w.highest, offset)
@@ -232,7 +232,8 @@ func (h *history) judgeReuse(a *actor, before, now *fact) {
 	if before.control || now.control {
 		allowed = h.lost
 	}
-	h.model.suspect(a, func() bool { return allowed(now.offset, before.at) || allowed(now.offset, now.at) },
+	h.model.suspect(a, "reused-offset",
+		func() bool { return allowed(now.offset, before.at) || allowed(now.offset, now.at) },
 		"offset %d of %v was %s as %v, and is now %s as %v", now.offset, h.name, before.how, before.write, now.how,
 		now.write)
 }
@@ -265,7 +266,7 @@ func (p *partition) judge(a *actor, c contents) {
 		next = record.Offset + 1
 		w := p.observe(a, record, &fact{how: "read", at: c.asked, bytes: c.bytes[record.Offset]})
 		if before := last[w.producer]; w.producer != "" && before != nil && before.sequence > w.sequence {
-			p.model.suspect(a, func() bool { return p.lost(anyOffset, w.sent()) },
+			p.model.suspect(a, "lost-producer-state", func() bool { return p.lost(anyOffset, w.sent()) },
 				"offset %d of %v has %v, which was sent before %v at a lower offset", record.Offset, p, w, before)
 		}
 		if last[w.producer] = w; c.committedOnly && w.transaction != nil {
@@ -289,7 +290,7 @@ func (h *history) judgeGap(a *actor, c contents, from, to int64) {
 			f.transaction.decide(a, false, fmt.Sprintf("offset %d of %v is not visible", offset, h.name))
 			continue
 		}
-		h.model.suspect(a, gone,
+		h.model.suspect(a, "lost-record", gone,
 			"offset %d of %v was %s as %v, and is missing from [%d, %d)", offset, h.name, f.how, f.write, c.start, c.end)
 	}
 }
@@ -302,8 +303,9 @@ func (p *partition) compare(a *actor, c contents) {
 	p.judgeEnd(a, c.end, c.asked)
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
-	if at := p.deletedAt; c.start < p.deletedUpTo && a.since(checking) {
-		p.model.suspect(a, func() bool { return p.lost(anyOffset, at) || at.Before(p.undeletedUntil) },
+	if at := p.deletedAt; c.start < p.deletedUpTo && a.since(checking) &&
+		!a.excuse("undone-deletion", at.Before(p.undeletedUntil)) {
+		p.model.suspect(a, "lost-deletion", func() bool { return p.lost(anyOffset, at) },
 			"the records of %v below %d were deleted, and it starts at %d", p, p.deletedUpTo, c.start)
 	}
 }
@@ -328,7 +330,7 @@ func (p *partition) judgeEnd(a *actor, end int64, asked time.Time) {
 	defer p.model.mu.Unlock()
 	for _, f := range p.factsIn(end, anyOffset) {
 		if asked.IsZero() || f.noted.Before(asked) {
-			p.model.suspect(a, func() bool { return p.lost(f.offset, f.at) },
+			p.model.suspect(a, "lost-record", func() bool { return p.lost(f.offset, f.at) },
 				"offset %d of %v was %s as %v, and the log ends at %d", f.offset, p, f.how, f.write, end)
 		}
 	}
@@ -339,8 +341,9 @@ func (p *partition) judgeEnd(a *actor, end int64, asked time.Time) {
 func (p *partition) judgeKeys(a *actor, c contents) {
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
-	if p.compacted.IsZero() || !c.asked.IsZero() && time.Since(c.asked)+p.model.ahead+p.model.behind >= p.tombstones {
-		return // a reader that is slower than delete.retention.ms may miss a tombstone
+	if p.compacted.IsZero() ||
+		a.excuse("slow-reader", !c.asked.IsZero() && time.Since(c.asked)+p.model.ahead+p.model.behind >= p.tombstones) {
+		return
 	}
 	found, latest := map[string]int64{}, map[string]int64{}
 	for _, record := range c.records {
@@ -360,10 +363,11 @@ func (p *partition) judgeKeys(a *actor, c contents) {
 		deleted := f.tombstone || slices.ContainsFunc(p.byKey[key], func(w *write) bool {
 			return w.tombstone && p.mayFollow(w, offset)
 		})
-		if present && at >= offset || !present && (deleted || p.replacedAbove(c, key)) || p.mayLackKey(key, offset) {
+		if present && at >= offset || !present && (deleted || a.excuse("outdated-high-watermark", p.replacedAbove(c, key))) ||
+			a.excuse("erased-key", p.mayLackKey(key, offset)) {
 			continue
 		}
-		p.model.suspect(a, func() bool {
+		p.model.suspect(a, "lost-key", func() bool {
 			return p.lostKey(key, f.sent()) || f.transaction != nil && f.transaction.excused()
 		}, "the latest record of a key of %v was %s at offset %d as %v. [%d, %d) has the key: %t, at offset %d", p, f.how,
 			offset, f.write, c.start, c.end, present, at)

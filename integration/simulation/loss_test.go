@@ -116,7 +116,7 @@ func (a *actor) noteDamage(kind lossKind, n *node) {
 		}
 		h.damaged[id] = d
 		if from, lost := h.lostEverywhere(id); lost {
-			h.permitLoss(from, h.spec.Epoch)
+			h.permitLoss("all-copies-damaged", from, h.spec.Epoch)
 			a.tracef("%v may lose the records from offset %d on", h.name, from)
 		}
 	}
@@ -179,7 +179,7 @@ func (h *history) followComparison(before *image.Partition) {
 	}
 	for _, id := range short {
 		if before.CountsOn(id) && h.isRemounted(id) {
-			h.permitLoss(h.damaged[id].durable, h.spec.Epoch-1)
+			h.permitLoss("remounted-volume", h.damaged[id].durable, h.spec.Epoch-1)
 		}
 	}
 }
@@ -199,14 +199,16 @@ func (h *history) followRemoval(before *image.Partition) {
 		return
 	}
 	if from, lost := h.lostEverywhere(h.spec.Leader); lost {
-		h.permitLoss(from, h.spec.Epoch)
+		h.permitLoss("unflushed-replacement", from, h.spec.Epoch)
 	}
 }
 
 // permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
-func (h *history) permitLoss(from int64, epoch kafka.LeaderEpoch) {
-	if tier := h.spec.Tier; tier != nil && (tier.EndEpoch > 0 || !h.model.hadLowerLevel) {
-		from = max(from, tier.End)
+func (h *history) permitLoss(exemption string, from int64, epoch kafka.LeaderEpoch) {
+	h.model.excuse(exemption, true)
+	if tier := h.spec.Tier; tier != nil && from < tier.End &&
+		!h.model.excuse("uploads-below-level-2", tier.EndEpoch <= 0 && h.model.hadLowerLevel) {
+		from = tier.End
 	}
 	h.addLoss(&loss{from: from, epoch: epoch})
 }
@@ -252,7 +254,7 @@ func (h *history) followLeadership(before *image.Partition) {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
 			spec.Epoch == before.Epoch+1 // no node reports elections while all of them are starting
 		if !clean && (time.Now().Before(h.uncleanUntil) || h.inEffect(func(l limits) bool { return l.unclean })) {
-			h.permitLoss(h.intact[leader], spec.Epoch-1)
+			h.permitLoss("unclean-election", h.intact[leader], spec.Epoch-1)
 		}
 		h.followComparison(before)
 	}

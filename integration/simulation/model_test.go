@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn"
@@ -22,6 +23,8 @@ type model struct {
 	// variations are the topic settings that features draw. They are registered while configuring.
 	variations []variation
 	changed    chan struct{} // has room for one: there is a newer image
+	exemptions []Exemption
+	excused    []atomic.Int64 // how often each of them has applied
 
 	mu            sync.Mutex // guards the fields below, and all histories, writes and transactions
 	newest        *image.Image
@@ -223,6 +226,19 @@ func (m *model) noteStopping(n *node, seen *observedNode, led map[*history][]kaf
 	}
 }
 
+// excuse returns applies, and counts it under a row of Exemptions. Call it last in a condition, so that it counts only
+// what would otherwise fail. It takes no lock.
+func (m *model) excuse(exemption string, applies bool) bool {
+	if applies {
+		m.excused[slices.IndexFunc(m.exemptions, func(e Exemption) bool { return e.Name == exemption })].Add(1)
+	}
+	return applies
+}
+
+func (s *simulation) excuse(exemption string, applies bool) bool {
+	return s.model.excuse(exemption, applies)
+}
+
 // doubt is a contradiction that only a permitted loss explains. The model may learn of that loss a moment later.
 type doubt struct {
 	by      *actor
@@ -233,10 +249,10 @@ type doubt struct {
 
 const doubtTimeout = time.Second
 
-// suspect fails the run soon, unless the contradiction is excused by then. It needs mu.
-func (m *model) suspect(a *actor, excused func() bool, format string, args ...any) {
+// suspect fails the run soon, unless an exemption applies by then. It needs mu.
+func (m *model) suspect(a *actor, exemption string, applies func() bool, format string, args ...any) {
+	excused := func() bool { return m.excuse(exemption, applies()) }
 	if excused() {
-		a.reach("a permitted loss was observed", 1)
 		return
 	}
 	if a.since(checking) {
@@ -257,16 +273,16 @@ func (s *simulation) reportDoubts(age time.Duration) {
 	}
 }
 
-// suspectUnless is suspect for a caller that does not hold mu. excused is called with it.
-func (a *actor) suspectUnless(excused func() bool, format string, args ...any) {
+// suspectUnless is suspect for a caller that does not hold mu. applies is called with it.
+func (a *actor) suspectUnless(exemption string, applies func() bool, format string, args ...any) {
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	a.model.suspect(a, excused, format, args...)
+	a.model.suspect(a, exemption, applies, format, args...)
 }
 
 // suspectGroup fails the run soon, unless a group's coordinator was allowed to lose what was committed at a time.
 func (a *actor) suspectGroup(group string, at time.Time, format string, args ...any) {
-	a.suspectUnless(func() bool { return a.model.lostState(offsetsTopic, group, at) }, format, args...)
+	a.suspectUnless("lost-group-state", func() bool { return a.model.lostState(offsetsTopic, group, at) }, format, args...)
 }
 
 // hadStaleLeader reports whether a replaced leader of a partition of a topic has still acted as one since a time. Call
@@ -274,5 +290,11 @@ func (a *actor) suspectGroup(group string, at time.Time, format string, args ...
 func (s *simulation) hadStaleLeader(topic string, since time.Time) bool {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
-	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool { return !h.lastStale.Before(since) })
+	exemption := "replaced-leader"
+	if topic == offsetsTopic {
+		exemption = "replaced-coordinator"
+	}
+	return slices.ContainsFunc(s.model.historiesOf(topic), func(h *history) bool {
+		return s.excuse(exemption, !h.lastStale.Before(since))
+	})
 }

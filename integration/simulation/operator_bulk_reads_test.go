@@ -20,8 +20,7 @@ import (
 // bulkReads pins tiered topics and reads them from the bucket. Until a pin ends, its objects must stay as they are,
 // whatever retention, compaction and merges do.
 func bulkReads(a *actor) {
-	if a.has("access-rules") {
-		a.tracef("no bulk reads: with an authorizer the HTTP API needs a login")
+	if a.excuse("needs-login", a.has("access-rules")) {
 		return
 	}
 	a.work(func(a *actor) {
@@ -59,8 +58,8 @@ func readPinned(a *actor, topic string) {
 	if a.awaitActivity(); time.Since(asked) >= time.Duration(pin.LeaseMs)*time.Millisecond {
 		return // the pin has expired
 	}
-	if a.faults.setbacks.Load() != generation {
-		return // no checkpoint has pins, so a disaster ends them
+	if a.excuse("pin-after-disaster", a.faults.setbacks.Load() != generation) {
+		return
 	}
 	if second := readSnapshot(a, snapshot, committed); !bytes.Equal(first, second) {
 		a.failf("two reads of one pin of %s differ: %d and %d bytes", topic, len(first), len(second))

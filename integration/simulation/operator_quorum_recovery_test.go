@@ -92,7 +92,7 @@ func (e *episode) recoverOn(n *node, options firn.RecoverOptions) *firn.RecoverR
 	report, err := firn.Recover(e.ended, config, p.dependencies(nil), options)
 	e.must("recover the quorum on "+n.host(), err)
 	for _, t := range e.sharedTopics() {
-		if strings.Contains(strings.Join(report.Warnings, " "), "disabled for topic "+t.name+".") {
+		if e.excuse("tiered-again", strings.Contains(strings.Join(report.Warnings, " "), "disabled for topic "+t.name+".")) {
 			e.alterations.begin(t.name, []string{"remote.storage.enable=true"})
 		}
 	}

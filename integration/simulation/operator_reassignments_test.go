@@ -134,7 +134,8 @@ func (r *reassigner) check(a *actor) {
 		// The controller adds replicas to an internal topic that was created while a broker was away.
 		target, moved := r.targets[p.incarnation()]
 		reached := slices.Equal(p.Replicas[:min(len(target), len(p.Replicas))], target)
-		if moved && !reached && !othersMove && !r.unsure[p.id()] {
+		if moved && !reached && !a.excuse("unanswered-reassignment", r.unsure[p.id()]) &&
+			!a.excuse("moved-by-cluster", othersMove) {
 			a.failf("%v was reassigned to %v, and is on %v", p.name, target, p.Replicas)
 		}
 	}
@@ -178,7 +179,7 @@ func (a *actor) replicaDirectories(n *node) (names []string) {
 			outdated := a.has("lost-log-directory") // the copy that a move had left behind
 			excused := strings.HasSuffix(name, "-stray") && (deleted || outdated ||
 				a.faults.replicasMoved.Load() || !hasRecords(files, path.Join(directory, name)))
-			if !excused && !a.mayHoldLostRecords(name) {
+			if !a.excuse("stray-directory", excused) && !a.mayHoldLostRecords(name) {
 				names = append(names, name)
 			}
 		}
@@ -194,7 +195,7 @@ func (s *simulation) mayHoldLostRecords(name string) bool {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
 	return slices.ContainsFunc(s.model.histories, func(h *history) bool {
-		return strings.HasPrefix(name, h.name.String()+".") && len(h.losses) > 0
+		return s.excuse("lost-records-directory", strings.HasPrefix(name, h.name.String()+".") && len(h.losses) > 0)
 	})
 }
 

@@ -105,7 +105,7 @@ func (p *process) supervise(ctx context.Context, a *actor) {
 	if p.ending.Load() {
 		return
 	}
-	if !p.mayExit.Load() {
+	if !a.excuse("exit-after-disk-error", p.mayExit.Load()) {
 		a.failf("%v exits although no disk has failed: %v", n, cause)
 	}
 	a.tracef("%v exits", n)
@@ -143,13 +143,15 @@ func (n *node) noteUp() {
 // awaitServing fails the run unless the nodes finish their start.
 func (a *actor) awaitServing(nodes ...*node) {
 	for _, n := range nodes {
-		a.within(startTimeout, n.host()+" serves", func() error {
-			if n.serving() == nil {
-				return errors.New("it is down or still starting")
-			}
-			return nil
-		})
+		a.within(startTimeout, n.host()+" serves", n.expectServing)
 	}
+}
+
+func (n *node) expectServing() error {
+	if n.serving() == nil {
+		return errors.New("it is down or still starting")
+	}
+	return nil
 }
 
 // stop shuts a node down cleanly, or cancels its start. If that fails, the process is killed.

@@ -206,8 +206,8 @@ func (h *history) judgeStart(a *actor, start int64, where string) {
 			f.transaction.decide(a, false, fmt.Sprintf("offset %d is gone: %s", offset, early))
 			continue
 		}
-		h.model.suspect(a, func() bool { return h.lost(offset, f.at) }, "%s: offset %d was %s as %v", early, offset, f.how,
-			f.write)
+		h.model.suspect(a, "lost-record", func() bool { return h.lost(offset, f.at) },
+			"%s: offset %d was %s as %v", early, offset, f.how, f.write)
 	}
 	h.removable = max(h.removable, start)
 }

@@ -11,6 +11,8 @@ type Result struct {
 	Failure *Failure `json:"failure,omitempty"`
 	// Reached says how often the run took each named rare path. Paths that it did not take have 0.
 	Reached map[string]int `json:"reached"`
+	// Excused says how often each of Exemptions has applied, by name. It omits those that have not.
+	Excused map[string]int `json:"excused"`
 	// Hash covers the whole trace.
 	Hash     string        `json:"hash"`
 	FakeTime time.Duration `json:"fakeTime"`

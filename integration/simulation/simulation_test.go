@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firnlog/firn"
@@ -88,6 +89,8 @@ func newSimulation(p plan, trace *trace) *simulation {
 		plan: p, parts: p.draw(allParts()), trace: trace, network: network.NewMemory(), bucket: objectstore.NewMemory(),
 		session: time.Second, reached: map[string]int{},
 	}
+	s.model.exemptions = Exemptions()
+	s.model.excused = make([]atomic.Int64, len(s.model.exemptions))
 	s.faults.healed, s.past.changed = make(chan struct{}), make(chan struct{})
 	for i := range s.begun {
 		s.begun[i] = make(chan struct{})
@@ -181,6 +184,12 @@ func (s *simulation) result(failure *Failure) Result {
 	defer s.mu.Unlock()
 	result := Result{
 		Seed: s.plan.seed, Failure: failure, Reached: maps.Clone(s.reached), Hash: s.trace.sum(), FakeTime: s.trace.elapsed(),
+		Excused: map[string]int{},
+	}
+	for i, e := range s.model.exemptions {
+		if times := s.model.excused[i].Load(); times > 0 {
+			result.Excused[e.Name] = int(times)
+		}
 	}
 	for _, p := range s.parts {
 		if !slices.ContainsFunc(checkers(), func(checker part) bool { return checker.name == p.name }) {

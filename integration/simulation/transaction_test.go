@@ -54,9 +54,13 @@ func (t *transaction) decide(a *actor, committed bool, evidence string) {
 		return
 	}
 	a.tracef("transaction %s: %s", t.name, evidence)
+	exemption := "lost-transaction"
+	if t.inexact {
+		exemption = "inexact-transaction"
+	}
 	if committed && !t.mayCommit {
-		t.model.suspect(a, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
+		t.model.suspect(a, exemption, t.excused, "nobody has committed transaction %s, but %s", t.name, evidence)
 	} else if t.committed != "" && t.aborted != "" {
-		t.model.suspect(a, t.excused, "transaction %s is partial: %s, but %s", t.name, t.committed, t.aborted)
+		t.model.suspect(a, exemption, t.excused, "transaction %s is partial: %s, but %s", t.name, t.committed, t.aborted)
 	}
 }

@@ -19,7 +19,9 @@ func accessRules(a *actor) {
 	a.set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	known, changed := testbed.Grants{}, map[testbed.Grant]time.Time{}
 	a.onSetback = append(a.onSetback, func(to setback) {
-		maps.DeleteFunc(known, func(g testbed.Grant, _ bool) bool { return !changed[g].Before(to.since) })
+		maps.DeleteFunc(known, func(g testbed.Grant, _ bool) bool {
+			return a.excuse("change-after-checkpoint", !changed[g].Before(to.since))
+		})
 	})
 	a.work(func(a *actor) {
 		client := a.client(kgo.RequestRetries(0))

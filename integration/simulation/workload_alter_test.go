@@ -75,15 +75,17 @@ func (l *alterations) begin(topic string, settings []string) (end func(error)) {
 	}
 }
 
-// mayBeLost treats the requests that were acknowledged since a time like those without a response.
-func (l *alterations) mayBeLost(since time.Time) {
+// mayBeLost treats the requests that were acknowledged since a time like those without a response. It reports
+// whether there are any.
+func (l *alterations) mayBeLost(since time.Time) (found bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, one := range l.all {
 		if !one.acknowledged.Before(since) {
-			one.acknowledged = time.Time{}
+			one.acknowledged, found = time.Time{}, true
 		}
 	}
+	return found
 }
 
 // possible returns the values that a setting may have, or nil if no change of it was acknowledged.

@@ -20,18 +20,18 @@ func watchEnds(a *actor) {
 			p, asked := oneOf(a.random, a.sharedPartitions()...), time.Now()
 			offset, epoch, err := client.listOffset(p, latestOffset)
 			last := seen[p]
-			if err != nil || epoch < last.epoch {
+			if err != nil || a.excuse("replaced-leader", epoch < last.epoch) {
 				continue
 			}
 			seen[p] = listed{offset, epoch, asked}
 			a.model.mu.Lock()
 			current := epoch >= int32(p.spec.Epoch)
 			if offset < last.offset {
-				a.model.suspect(a, func() bool { return p.lost(offset, last.asked) },
+				a.model.suspect(a, "lost-record", func() bool { return p.lost(offset, last.asked) },
 					"%v ended at %d in epoch %d, and ends at %d in epoch %d", p, last.offset, last.epoch, offset, epoch)
 			}
 			a.model.mu.Unlock()
-			if current {
+			if !a.excuse("replaced-leader", !current) {
 				p.judgeEnd(a, offset, asked)
 			}
 		}

@@ -126,7 +126,6 @@ func (m *groupMember) take(record *kgo.Record) {
 	if o == nil {
 		return // it was revoked a moment ago
 	}
-	// A replaced coordinator returns old offsets, and a replaced leader rejects new ones as out of range.
 	if o.next == 0 && record.Offset < o.from.offset && !m.a.hadStaleLeader(offsetsTopic, o.since) &&
 		!m.a.hadStaleLeader(m.topic, o.since) {
 		m.suspectStart(o, record.Offset)
@@ -155,7 +154,7 @@ func (g *readerGroup) consume(record *kgo.Record) {
 // does a member that gets the partition while the offset is hidden, and an undo then lets it start lower.
 func (m *groupMember) suspectStart(o *ownership, start int64) {
 	p, from, since := o.partition, o.from, o.since
-	m.a.suspectUnless(func() bool {
+	m.a.suspectUnless("group-reset", func() bool {
 		return p.model.lostState(offsetsTopic, m.name, from.asked) || p.lost(anyOffset, from.sent) ||
 			p.cameBack(from.offset, since)
 	}, "%s has committed offset %d of %v, and starts at %d", m.name, from.offset, p, start)

@@ -66,8 +66,7 @@ func expectNothingRemoved(a *actor, client *rawClient, p *partition) {
 	a.reach(heldReadTwice, 1)
 }
 
-// heldLeader returns the leader epoch of a partition whose replicas all know that it is under a hold. Compacted tiered
-// ones are left out: local retention may expose a remote segment that was compacted further than its local copy.
+// heldLeader returns the leader epoch of a partition whose replicas all know that it is under a hold.
 func heldLeader(a *actor, p *partition) (kafka.LeaderEpoch, bool) {
 	s := a.sample()
 	if s == nil {
@@ -78,7 +77,7 @@ func heldLeader(a *actor, p *partition) (kafka.LeaderEpoch, bool) {
 			_, led := one.leader()
 			unaware := slices.ContainsFunc(one.replicas, func(r seenReplica) bool { return !r.Config.Hold })
 			mixed := one.Tier != nil && a.hasHoles(p.id.ID)
-			return one.Epoch, led && len(one.replicas) == len(one.Replicas) && !unaware && !mixed
+			return one.Epoch, led && len(one.replicas) == len(one.Replicas) && !unaware && !a.excuse("held-and-compacted", mixed)
 		}
 	}
 	return 0, false

@@ -122,7 +122,8 @@ func (j *importJob) finish(a *actor) {
 			err := j.run(ctx, a, []*importFile{f})
 			if named := advice.FindStringSubmatch(fmt.Sprint(err)); named != nil {
 				f.groups = append(f.groups, named[1])
-				a.suspectUnless(func() bool { return j.mayStartAgain(f) }, "%s must start again without a loss", f.name)
+				a.suspectUnless("lost-import-position", func() bool { return j.mayStartAgain(f) },
+					"%s must start again without a loss", f.name)
 				_, _ = admin.DeleteGroup(ctx, named[1]) // the next run shows whether it has worked
 			}
 			return err
@@ -249,11 +250,12 @@ func (j *importJob) check(a *actor) {
 			switch count := counts[f.key(row)]; {
 			case count == 0:
 				done := f.done
-				a.suspectUnless(func() bool { return j.lostRows(done) || j.lostSource(f) || f.mayBeTorn(&a.model) },
+				a.suspectUnless("lost-import-rows",
+					func() bool { return j.lostRows(done) || j.lostSource(f) || f.mayBeTorn(&a.model) },
 					"%s was reported as imported, and the topic lacks its row %d", f.name, row)
 			case count > 1:
-				a.suspectUnless(func() bool { return j.mayStartAgain(f) }, "the topic has row %d of %s %d times",
-					row, f.name, count)
+				a.suspectUnless("lost-import-position", func() bool { return j.mayStartAgain(f) },
+					"the topic has row %d of %s %d times", row, f.name, count)
 			}
 		}
 	}

@@ -152,8 +152,9 @@ func (w *movingProducer) send(a *actor, client *rawClient, p *partition, mayHave
 		p.model.mu.Lock()
 		deleted := w.offset < p.removable
 		p.model.mu.Unlock()
-		if !mayHaveGap && !deleted {
-			a.suspectUnless(func() bool { return p.lost(anyOffset, w.since) }, "%v rejects %v: %v", p, w.batch, err)
+		if !a.excuse("link-sequence-gap", mayHaveGap) && !a.excuse("forgotten-producer", deleted) {
+			a.suspectUnless("lost-producer-state", func() bool { return p.lost(anyOffset, w.since) },
+				"%v rejects %v: %v", p, w.batch, err)
 		}
 		w.batch, w.pending = nil, false
 	}
@@ -182,7 +183,7 @@ func (g *movingGroup) fetch(a *actor, options ...kgo.Opt) (offset int64) {
 	client := a.client(append(options, withoutTopicIDs())...)
 	defer client.Close()
 	a.insist(g.name+" fetches its offset", func(ctx context.Context) (err error) {
-		offset, err = g.fetchOnce(ctx, client)
+		offset, err = fetchNamed(ctx, client, g.name, linkedLog, true)
 		return err
 	})
 	return offset
@@ -203,10 +204,11 @@ func (g *movingGroup) fetchCurrent(a *actor) (offset int64) {
 	return offset
 }
 
-// fetchOnce names the partition, as a consumer does.
-func (g *movingGroup) fetchOnce(ctx context.Context, client kmsg.Requestor) (int64, error) {
+// fetchNamed names partition 0 of a topic, as a consumer does. A request for all topics omits one that the coordinator
+// cannot know.
+func fetchNamed(ctx context.Context, client kmsg.Requestor, group, topic string, stable bool) (int64, error) {
 	asked := kmsg.OffsetFetchRequest{
-		Group: g.name, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: linkedLog, Partitions: []int32{0}}},
+		Group: group, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}},
 	}
 	response, err := asked.RequestWith(ctx, client)
 	if err == nil {

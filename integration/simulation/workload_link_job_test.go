@@ -55,7 +55,7 @@ func (j *statefulJob) tryStart(a *actor, m *migration) {
 	defer cancel()
 	asked := time.Now()
 	a.sampleReplicas()
-	offset, err := j.fetchOnce(ctx, client)
+	offset, err := fetchNamed(ctx, client, j.name, linkedLog, true)
 	if err != nil {
 		return
 	}
@@ -73,7 +73,7 @@ func (j *statefulJob) move(a *actor, m *migration) {
 	}
 	switch j.judge(a, m, offset, cut); {
 	case len(j.commits) == 0 || offset == j.offset:
-	case m.forced && offset < j.offset:
+	case a.excuse("link-forced", m.forced && offset < j.offset):
 		a.reach(linkJobRepeated, 1)
 	default:
 		a.suspectGroup(j.name, time.Time{}, "the job has committed offset %d at the source, and gets %d", j.offset, offset)
@@ -87,10 +87,10 @@ func (j *statefulJob) judge(a *actor, m *migration, offset, changelogEnd int64) 
 	m.model.mu.Lock()
 	deleted := m.tracked[0].removable
 	m.model.mu.Unlock()
-	if at < 0 || offset < j.commits[at].offset || offset <= deleted {
+	if at < 0 || offset < j.commits[at].offset || a.excuse("link-gap", offset <= deleted) {
 		return
 	}
-	a.suspectUnless(func() bool {
+	a.suspectUnless("lost-link-copy", func() bool {
 		return copied != nil &&
 			m.model.historyByID[kafka.TopicIDPartition{ID: kafka.TopicID(copied.topic.id)}].lost(anyOffset, time.Time{})
 	}, "the job gets offset %d with a changelog that ends at %d, but has committed %+v", offset, changelogEnd, j.commits[at])

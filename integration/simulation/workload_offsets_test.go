@@ -64,7 +64,6 @@ func (c *committer) check(a *actor, admin *kadm.Client) error {
 	a.sampleReplicas()
 	offset, err := fetchOffset(a, admin, committerGroup)
 	a.sampleReplicas()
-	// A coordinator that is cut off returns the offsets that it knows.
 	if err == nil && (offset < c.acknowledged && !a.hadStaleLeader(offsetsTopic, asked) || offset > c.sent) {
 		a.suspectGroup(committerGroup, c.asked, "offset %d was committed, %d perhaps, and %d is fetched",
 			c.acknowledged, c.sent, offset)

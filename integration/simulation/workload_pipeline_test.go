@@ -137,8 +137,12 @@ func (j *job) start(a *actor) (err error) {
 	if j.positions, err = j.committed(j.reader.Client); err != nil || j != j.counter {
 		return err
 	}
+	asked := time.Now()
+	a.sampleReplicas()
 	state, err := j.reader.scanToEnd(a, j.changelog, true)
-	j.counts = countsIn(state)
+	if j.counts = countsIn(state); err == nil && a.hadStaleLeader(j.changelog.topic.name, asked) {
+		return errors.New("a replaced leader may have served the changelog")
+	}
 	return err
 }
 

@@ -60,7 +60,8 @@ func (j *importJob) replay(ctx context.Context, a *actor, f *importFile) error {
 	}
 	switch {
 	case cli.ExitStatus(err) == cli.ExitPartial:
-		a.suspectUnless(func() bool { return j.lostSource(f) }, "the replay of %s reports missing offsets without a loss", f.name)
+		a.suspectUnless("lost-import-rows", func() bool { return j.lostSource(f) },
+			"the replay of %s reports missing offsets without a loss", f.name)
 	case err != nil:
 		return err
 	}

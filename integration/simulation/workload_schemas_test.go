@@ -129,7 +129,7 @@ func (a *actor) registerAndKeep(field string) {
 		a.noteSchema(id, schema.Schema)
 	case isNotFound(err):
 		time.Sleep(a.session) // the model may learn of an unclean election after the client
-		a.suspectUnless(func() bool { return a.model.lostChange(kept) },
+		a.suspectUnless("lost-schema", func() bool { return a.model.lostChange(kept) },
 			"id %d was acknowledged, and is not found: %v", id, err)
 	}
 }

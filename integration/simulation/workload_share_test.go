@@ -53,9 +53,7 @@ func (s *simulation) queuePartitions() []*partition {
 	return []*partition{topics[0].partitions[0], topics[len(topics)-1].partitions[0]}
 }
 
-func (s *simulation) hasShareGroups() bool {
-	return s.newestImage().FeatureLevel(command.Feature) >= command.Level7
-}
+func (s *simulation) hasShareGroups() bool { return s.hasLevel(command.Level7) }
 
 func configureShareGroup(a *actor, committedOnly bool) {
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: shareGroupName}

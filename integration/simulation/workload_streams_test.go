@@ -61,19 +61,15 @@ func streamsGroup(a *actor) {
 		a.work(func(a *actor) {
 			life := 0
 			for ; !a.over(); life++ {
-				if time.Sleep(upTo(a.random, 3*time.Second)); a.hasStreamsGroups() {
+				if time.Sleep(upTo(a.random, 3*time.Second)); a.hasLevel(command.Level7) {
 					g.newMember(a, thread, life).runForAWhile()
 				}
 			}
-			if a.hasStreamsGroups() {
+			if a.hasLevel(command.Level7) {
 				g.newMember(a, thread, life).converge()
 			}
 		})
 	}
-}
-
-func (s *simulation) hasStreamsGroups() bool {
-	return s.newestImage().FeatureLevel(command.Feature) >= command.Level7
 }
 
 func (g *streamsApplication) newMember(a *actor, thread, life int) *streamsMember {

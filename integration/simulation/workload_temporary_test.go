@@ -46,7 +46,7 @@ func churnTopics(a *actor, nameOf func(number int) string) {
 		admin := a.admin()
 		defer admin.Close()
 		a.within(a.afterCleanup(2*time.Minute), "the deleted topics have left all disks", func() error {
-			return errors.Join(deleteTemporary(admin), a.findTemporary())
+			return errors.Join(deleteTopics(admin, temporaryPrefix), a.findTemporary())
 		})
 	})
 }
@@ -61,12 +61,13 @@ func useBriefly(a *actor, client *rawClient, p *partition) {
 	}
 }
 
-func deleteTemporary(admin *kadm.Client) error {
+// deleteTopics returns an error until no topic has a prefix.
+func deleteTopics(admin *kadm.Client, prefix string) error {
 	ctx, cancel := request()
 	defer cancel()
 	topics, err := admin.ListTopics(ctx)
 	for _, name := range topics.Names() {
-		if !strings.HasPrefix(name, temporaryPrefix) {
+		if !strings.HasPrefix(name, prefix) {
 			continue
 		}
 		if _, failed := admin.DeleteTopic(ctx, name); !errors.Is(failed, kerr.UnknownTopicOrPartition) {
@@ -83,8 +84,7 @@ func (s *simulation) findTemporary() error {
 	})
 }
 
-// findLogs returns an error if a log directory has a name that matches. Stray directories, and those with lost
-// records, are for operators to judge.
+// findLogs returns an error if a log directory has a name that matches.
 func (s *simulation) findLogs(matches func(name string) bool) error {
 	for _, n := range s.brokers() {
 		config, err := n.config()
@@ -95,7 +95,7 @@ func (s *simulation) findLogs(matches func(name string) bool) error {
 		for _, directory := range config.LogDirs {
 			names, _ := disks.Files.List(directory) // a fault may have removed it
 			for _, name := range names {
-				if matches(name) && !strings.HasSuffix(name, "-stray") && !s.mayHoldLostRecords(name) {
+				if matches(name) && !s.excuse("stray-directory", strings.HasSuffix(name, "-stray")) && !s.mayHoldLostRecords(name) {
 					return fmt.Errorf("%v has %s/%s", n, directory, name)
 				}
 			}

@@ -28,8 +28,8 @@ func timeLookups(a *actor) {
 func (p *partition) judgeLookup(a *actor, wanted, found int64, epoch int32, asked time.Time) {
 	p.model.mu.Lock()
 	defer p.model.mu.Unlock()
-	if epoch < int32(p.spec.Epoch) {
-		return // a replaced leader lacks the newest records
+	if a.excuse("replaced-leader", epoch < int32(p.spec.Epoch)) {
+		return
 	}
 	var hit *fact
 	if found >= 0 {
@@ -38,7 +38,7 @@ func (p *partition) judgeLookup(a *actor, wanted, found int64, epoch int32, aske
 	// The leader may have had another record at an offset than the ledger has.
 	differs := func(f *fact) bool { return f != nil && (p.lost(f.offset, f.at) || p.lost(f.offset, asked)) }
 	if hit != nil && hit.timestamp < wanted {
-		p.model.suspect(a, func() bool { return differs(hit) },
+		p.model.suspect(a, "lost-lookup", func() bool { return differs(hit) },
 			"timestamp %d is listed at offset %d of %v, which has %d", wanted, found, p, hit.timestamp)
 	}
 	for _, f := range p.factsIn(p.removable, anyOffset) {
@@ -48,7 +48,7 @@ func (p *partition) judgeLookup(a *actor, wanted, found int64, epoch int32, aske
 		}
 		if wanted == largestTimestamp && hit != nil && f.timestamp > hit.timestamp ||
 			wanted >= 0 && f.timestamp >= wanted && (found < 0 || f.offset < found) {
-			p.model.suspect(a, func() bool { return differs(hit) || differs(f) },
+			p.model.suspect(a, "lost-lookup", func() bool { return differs(hit) || differs(f) },
 				"timestamp %d is listed at offset %d of %v, but offset %d has %d", wanted, found, p, f.offset,
 				f.timestamp)
 		}

@@ -114,8 +114,8 @@ func (t *transactor) begin(ctx context.Context, a *actor, client *kgo.Client) (*
 	t.history = append(t.history, txn)
 	if t.keepsEpoch {
 		txn.reusesEpoch = t.history[len(t.history)-2].reusesEpoch
-	} else if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch && !t.lossy {
-		a.suspectUnless(func() bool { return a.model.lostState(transactionsTopic, t.id, time.Time{}) },
+	} else if txn.reusesEpoch = int(epoch) < t.unused[id]; txn.reusesEpoch && !a.excuse("link-source-loss", t.lossy) {
+		a.suspectUnless("lost-producer-epoch", func() bool { return a.model.lostState(transactionsTopic, t.id, time.Time{}) },
 			"%s gets producer epoch %d again", t.id, epoch)
 	}
 	t.unused[id] = max(t.unused[id], int(epoch)+1)
@@ -181,14 +181,14 @@ func (t *transactor) checkOffset(a *actor) {
 	topic := a.sharedTopics()[0]
 	a.model.mu.Lock()
 	defer a.model.mu.Unlock()
-	// A quorum recovery moves an offset back to the end of a partition that has lost its log.
 	capped := func(since time.Time) bool {
 		h := a.model.historyByID[kafka.TopicIDPartition{ID: kafka.TopicID(topic.id)}]
 		return h != nil && h.lost(offset, since) && (offset == 0 || !h.lost(offset-1, since))
 	}
 	for _, number := range t.offsets {
 		txn := t.history[number]
-		if int64(number) >= offset && !a.model.lostState(offsetsTopic, t.id, txn.begun) && !capped(txn.begun) {
+		if int64(number) >= offset && !a.excuse("lost-group-state", a.model.lostState(offsetsTopic, t.id, txn.begun)) &&
+			!a.excuse("capped-offset", capped(txn.begun)) {
 			txn.decide(a, int64(number) == offset, fmt.Sprintf("its group has offset %d", offset))
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
@@ -38,8 +37,7 @@ const (
 // undoTopics deletes topics while it writes to them, and brings them back. They must have every acknowledged record and
 // the committed offset, except what undo names as missing. After the due time, nothing of them may be left.
 func undoTopics(a *actor) {
-	if a.has("access-rules") {
-		a.tracef("no undo of topics: with an authorizer the HTTP API needs a login")
+	if a.excuse("needs-login", a.has("access-rules")) {
 		return
 	}
 	var all []*undoer
@@ -78,7 +76,7 @@ func undoTopics(a *actor) {
 		timeout := a.afterCleanup(longestWait + 2*retryTimeout)
 		a.within(timeout, "the deleted topics have left disks and bucket", func() error {
 			time.Sleep(time.Second)
-			err := deleteUndone(admin)
+			err := deleteTopics(admin, undonePrefix)
 			if drops {
 				a.dropUndone()
 			}
@@ -168,7 +166,7 @@ func (u *undoer) expectKept(deleted time.Time) {
 	_, exists := u.model.newest.TopicInfoByID(p.id.ID)
 	_, kept := u.model.newest.Deleted(p.id.ID)
 	uploaded := p.spec.Tier != nil && p.spec.Tier.Segments > 0
-	if !exists && !kept && uploaded && !lost && time.Since(deleted) < longestWait {
+	if !exists && !kept && uploaded && time.Since(deleted) < longestWait && !u.excuse("lost-oldest-record", lost) {
 		u.failf("%s cannot be brought back %v after its deletion", p.topic.name, time.Since(deleted))
 	}
 }
@@ -231,14 +229,15 @@ func (u *undoer) noteListing(listed *view.DeletedPartition) {
 	p := u.partition
 	u.model.mu.Lock()
 	leader := p.spec.Leader
-	if listed.State != view.UndoComplete {
+	if u.excuse("incomplete-undo", listed.State != view.UndoComplete) {
 		skips := u.model.newest.FeatureLevel(command.Feature) >= command.Level9
 		p.addLoss(&loss{from: listed.End, epoch: p.spec.Epoch, skipsOffsets: skips})
 		p.mayHaveGap = true // the level may be raised before the undo
 	}
 	u.model.mu.Unlock()
-	// An undo moves an offset back to the end. After an earlier loss, the commit may have been above it.
-	u.acknowledged = min(u.acknowledged, listed.End)
+	if u.excuse("capped-offset", u.acknowledged > listed.End) {
+		u.acknowledged = listed.End
+	}
 	u.reach(undoneWithAborted, int(listed.Aborted))
 	if listed.State != view.UndoComplete {
 		u.reach(undoneIncomplete, 1)
@@ -264,35 +263,19 @@ func (u *undoer) check() error {
 	}
 	u.reach(topicUndone, 1)
 	asked := time.Now()
-	found, err := u.fetchOffset()
+	ctx, cancel := request()
+	defer cancel()
+	found, err := fetchNamed(ctx, u.client, undoneGroup, p.topic.name, false)
 	if err != nil {
 		return fmt.Errorf("fetch the offset: %w", errors.Join(err, kerr.RequestTimedOut))
 	}
 	if u.sampleReplicas(); found < u.acknowledged && !u.hadStaleLeader(offsetsTopic, asked) {
 		committed := u.asked
-		u.suspectUnless(func() bool {
+		u.suspectUnless("lost-group-state", func() bool {
 			return u.model.lostState(offsetsTopic, undoneGroup, committed) || p.lost(anyOffset, committed)
 		}, "offset %d of %v was committed before its deletion, and %d is fetched", u.acknowledged, p, found)
 	}
 	return nil
-}
-
-// fetchOffset names the topic, as a consumer does. A request for all topics omits one that the coordinator cannot know.
-func (u *undoer) fetchOffset() (int64, error) {
-	ctx, cancel := request()
-	defer cancel()
-	asked := kmsg.OffsetFetchRequest{
-		Group: undoneGroup, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: u.partition.topic.name, Partitions: []int32{0}}},
-	}
-	response, err := asked.RequestWith(ctx, u.client)
-	if err == nil {
-		err = kerr.ErrorForCode(response.ErrorCode)
-	}
-	if err != nil {
-		return 0, err
-	}
-	found := response.Topics[0].Partitions[0]
-	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
 }
 
 // checkEnd lists the latest offset, since the high watermark in a fetch response of a new leader may be outdated.
@@ -310,19 +293,6 @@ func (u *undoer) checkEnd() error {
 	}
 	p.judgeEnd(u.actor, end, asked)
 	return nil
-}
-
-func deleteUndone(admin *kadm.Client) error {
-	ctx, cancel := request()
-	defer cancel()
-	topics, err := admin.ListTopics(ctx)
-	for _, name := range topics.Names() {
-		if strings.HasPrefix(name, undonePrefix) {
-			_, failed := admin.DeleteTopic(ctx, name)
-			err = errors.Join(err, failed, errors.New(name+" was left"))
-		}
-	}
-	return err
 }
 
 // dropUndone ends the wait of those topics that are deleted.
@@ -356,7 +326,7 @@ func (s *simulation) findUndone(topics []*undoer) error {
 	}
 	return s.bucket.List(context.Background(), "", "", func(object objectstore.ObjectInfo) error {
 		belongs := func(u *undoer) bool { return strings.Contains(object.Key, u.partition.id.ID.Hex()) }
-		if slices.ContainsFunc(topics, belongs) && !s.isUntraced(object.Key) {
+		if slices.ContainsFunc(topics, belongs) && !s.excuse("untraced-object", s.isUntraced(object.Key)) {
 			return errors.New("the bucket has " + object.Key)
 		}
 		return nil

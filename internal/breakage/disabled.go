@@ -53,6 +53,8 @@ const (
 	RestoreReusesOffsets = false
 	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.
 	RestoreTakesNewest = false
+	// RestoreForgetsDeletions makes a restored cluster keep the objects of the topics that the old one had deleted.
+	RestoreForgetsDeletions = false
 	// ImportTrustsPosition makes an import continue at its stored position without checking it against the log.
 	ImportTrustsPosition = false
 	// RecoveryKeepsOutdated makes a quorum recovery keep the surviving controller's outdated ACLs and topics, and reuse
@@ -69,6 +71,8 @@ const (
 	RetentionTrustsUpload = false
 	// NoShardRepair makes new checkpoints keep referring to a checkpoint shard that is lost from the bucket.
 	NoShardRepair = false
+	// GCKeepsIndexes makes garbage collection delete segments without their indexes.
+	GCKeepsIndexes = false
 	// BackupNoPause makes brokers sample a restore point while their high watermarks advance.
 	BackupNoPause = false
 	// BackupNoCommitting leaves the producers that are committing a transaction out of a restore point.
@@ -82,6 +86,9 @@ const (
 	// still being written.
 	BackupCompactionDoesNotWait = false
 )
+
+// Leak marks a place where the breakage leak-memory keeps memory forever. It does nothing in this build.
+func Leak() {}
 
 // Stall marks a place where the simulation sometimes delays a goroutine, as a busy machine would. Simulated time does
 // not otherwise advance between two statements. Stall does nothing in this build; with the "breakages" tag it is active

@@ -4,6 +4,7 @@ package breakage
 
 import (
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,6 +36,7 @@ var (
 	RestoreAbortsCommitted      = chosen == "restore-aborts-committed"
 	RestoreReusesOffsets        = chosen == "restore-reuses-offsets"
 	RestoreTakesNewest          = chosen == "restore-takes-newest"
+	RestoreForgetsDeletions     = chosen == "restore-forgets-deletions"
 	ImportTrustsPosition        = chosen == "import-trusts-position"
 	RecoveryKeepsOutdated       = chosen == "recovery-keeps-outdated"
 	ServeUnchecked              = chosen == "serve-unchecked"
@@ -42,12 +44,30 @@ var (
 	NoObjectRepair              = chosen == "no-object-repair"
 	RetentionTrustsUpload       = chosen == "retention-trusts-upload"
 	NoShardRepair               = chosen == "no-shard-repair"
+	GCKeepsIndexes              = chosen == "gc-keeps-indexes"
 	BackupNoPause               = chosen == "backup-no-pause"
 	BackupNoCommitting          = chosen == "backup-no-committing"
 	BackupUploadsDoNotWait      = chosen == "backup-uploads-do-not-wait"
 	BackupRemovalDoesNotWait    = chosen == "backup-removal-does-not-wait"
 	BackupCompactionDoesNotWait = chosen == "backup-compaction-does-not-wait"
 )
+
+var (
+	leaks  = chosen == "leak-memory"
+	leaked atomic.Pointer[leak]
+)
+
+type leak struct {
+	next *leak
+	_    [256 << 10]byte
+}
+
+// Leak keeps some memory forever.
+func Leak() {
+	if leaks {
+		leaked.Store(&leak{next: leaked.Load()})
+	}
+}
 
 // Stall delays about one call in ten, by up to a second. The choice depends only on the simulated time, so it is
 // reproducible from the simulation's seed.

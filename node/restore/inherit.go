@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
@@ -29,7 +30,9 @@ func takeInheritance(t *target) error {
 	}
 	commands := []command.Command{command.Inherit{Predecessors: t.from.Inheritance.Predecessors}}
 	for some := range slices.Chunk(t.from.Inheritance.Deletions, maxRestored) {
-		commands = append(commands, command.Inherit{Deletions: some})
+		if !breakage.RestoreForgetsDeletions {
+			commands = append(commands, command.Inherit{Deletions: some})
+		}
 	}
 	return t.apply(commands...)
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
@@ -61,7 +62,7 @@ func (c *Collector) indexSearches(keys []string) (searches []*indexSearch) {
 		clear(c.unindexed)
 	}
 	img, byPrefix := c.options.Metadata.Image(), map[string]*indexSearch{}
-	if !img.Supports(feature.Index) {
+	if !img.Supports(feature.Index) || breakage.GCKeepsIndexes {
 		return nil
 	}
 	for _, name := range keys {

@@ -53,8 +53,9 @@ func (b batch) each(do func(seed uint64) (outcome, error), note func(outcome) bo
 
 func (b batch) job(seed uint64) job {
 	j := job{seed: seed, with: b.with, without: b.without, breakage: b.breakage, trace: b.trace, log: b.log}
-	needed := breakageParts()[b.breakage]
-	j.with, j.without = addParts(j.with, needed.with, b.without), addParts(j.without, needed.without, b.with)
+	needed := breakages()[b.breakage]
+	j.with = addParts(j.with, needed.part+","+needed.with, b.without)
+	j.without = addParts(j.without, needed.without, b.with)
 	return j
 }
 
@@ -65,11 +66,15 @@ type summary struct {
 	slowest         outcome
 	failed          []outcome
 	reached         map[string]int
+	excused         map[string]int // by exemption: how often it has applied
+	excusedSeeds    map[string]int // by exemption: in how many seeds
 	coverage        coverage
 }
 
 func (b batch) run() error {
-	sum := summary{reached: map[string]int{}, coverage: coverage{}}
+	sum := summary{
+		reached: map[string]int{}, excused: map[string]int{}, excusedSeeds: map[string]int{}, coverage: coverage{},
+	}
 	err := b.each(b.runSeed, func(found outcome) bool {
 		sum.add(found)
 		if b.replays(found.Seed) {
@@ -86,6 +91,7 @@ func (b batch) run() error {
 	if sum.seeds == 0 {
 		return errors.New("no seed has run: raise FOR")
 	}
+	b.reportExemptions(sum)
 	count := time.Duration(sum.seeds)
 	fmt.Fprintf(b.out, "%d of %d seeds pass, and %d were replayed. A seed takes %.1f s of CPU for %v of fake time on "+
 		"average; seed %d took %.1f s.\n", sum.seeds-len(sum.failed), sum.seeds, sum.replayed, (sum.cpu / count).Seconds(),
@@ -112,6 +118,10 @@ func (s *summary) add(found outcome) {
 	}
 	for path, times := range found.Reached {
 		s.reached[path] += times
+	}
+	for exemption, times := range found.Excused {
+		s.excused[exemption] += times
+		s.excusedSeeds[exemption]++
 	}
 	s.coverage.add(found.profile)
 }

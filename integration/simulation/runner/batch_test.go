@@ -1,5 +1,3 @@
-//go:build integration
-
 package main
 
 import (
@@ -8,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -62,7 +61,7 @@ func TestAFailingSeedPrintsItsReplayCommand(t *testing.T) {
 		}
 		return outcome{cpu: 4 * time.Second}
 	})
-	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITHOUT=a BREAK=no-fence TRACE=",
+	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITH=same-lineage WITHOUT=a BREAK=no-fence TRACE=",
 		"3 of 4 seeds pass", "3.0 s of CPU", "error: failing seeds: 7 (ledgers)")
 }
 
@@ -163,26 +162,49 @@ func TestCoverageIsTheUnionOfTheSeeds(t *testing.T) {
 	expect(t, output, "75.0 %  metastore", "60.0 %  retention", "error: the coverage of retention is below 75 %")
 }
 
-func TestABreakageCountsAsFoundOnlyIfItCausesTheFailure(t *testing.T) {
-	output := runWith(t, "-seeds 5 -jobs 1 -breakages plain,subtle", func(j job) outcome {
+// findsIn returns the failure that a breakage must cause.
+func findsIn(rule string) outcome {
+	found := failsIn(breakages()[rule].part)
+	found.Failure.Message = "so " + breakages()[rule].says
+	return found
+}
+
+func TestABreakageCountsAsFoundOnlyIfItCausesTheFailureOfItsCheck(t *testing.T) {
+	output := runWith(t, "-seeds 6 -jobs 1 -breakages epoch-twice,expire-early", func(j job) outcome {
+		found := findsIn("epoch-twice")
 		switch {
-		case j.seed == 0:
-			return failsIn("ledgers")
-		case j.seed == 1 && j.breakage != "":
+		case j.seed == 0: // with and without the breakage
+		case j.breakage == "":
+			return outcome{}
+		case j.seed == 1:
 			return failsIn(timedOut)
-		case j.seed == 2 && j.breakage == "plain":
-			return failsIn("ledgers")
+		case j.seed == 2:
+			found.Failure.Check = "ledgers"
+		case j.seed == 3:
+			found.Failure.Message = "another check of the same part"
 		}
-		return outcome{}
+		return found
 	})
-	expect(t, output, "plain is found after 3 seeds: seed 2 fails", "error: none of 5 seeds finds subtle")
+	expect(t, output, "epoch-twice: seed 2 fails in another check, of ledgers",
+		"epoch-twice is found after 5 seeds: seed 4 fails", "error: none of 6 seeds finds expire-early")
+}
+
+func TestExemptionsAreCountedOverAllSeeds(t *testing.T) {
+	output := runWith(t, "-seeds 3", func(j job) (found outcome) {
+		if found.Excused = map[string]int{"slow-reader": 1}; j.seed == 0 {
+			found.Excused["lost-record"] = 70
+		}
+		return found
+	})
+	expect(t, strings.Join(strings.Fields(output), " "), "2 of", "times 3 3 slow-reader limit: a reader",
+		"1 70 lost-record", "No seed has needed: unclean-election, ")
 }
 
 func TestABreakageDrawsItsPartsInTheIntactRunToo(t *testing.T) {
 	var jobs []string
 	output := runWith(t, "-jobs 1 -with link-now -without kill -breakages link-promotes-early", func(j job) outcome {
 		if jobs = append(jobs, j.with+" "+j.without); j.breakage != "" {
-			return failsIn("link")
+			return findsIn(j.breakage)
 		}
 		return outcome{}
 	})
@@ -192,13 +214,37 @@ func TestABreakageDrawsItsPartsInTheIntactRunToo(t *testing.T) {
 	expect(t, output, "WITH=link-now,link WITHOUT=kill,old-level,link-standby,disasters BREAK=link-promotes-early")
 }
 
-func TestPartsAreListedOnlyForExistingBreakages(t *testing.T) {
-	source, err := os.ReadFile("../../../internal/breakage/enabled.go")
-	if err != nil {
-		t.Fatal(err)
+func TestEachBreakageNamesACheckThatExists(t *testing.T) {
+	read := func(pattern string) (source string) {
+		files, _ := filepath.Glob(pattern) // the pattern is valid
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source += string(text)
+		}
+		return source
 	}
-	for rule := range breakageParts() {
-		expect(t, string(source), fmt.Sprintf("chosen == %q", rule))
+	rows, source := breakages(), read("../*_test.go")
+	rules := regexp.MustCompile(`chosen == "(.*)"`).FindAllStringSubmatch(read("../../../internal/breakage/*.go"), -1)
+	for _, match := range rules {
+		rule, row := match[1], rows[match[1]]
+		if strings.Contains(read("../../long.mk"), "SCRIPTED_BREAKAGE := "+rule+"\n") {
+			continue // a scenario test finds it
+		}
+		if row.says == "" || !strings.Contains(source, row.says) {
+			t.Errorf("%s needs a row with words from the message of a check, and has %q", rule, row.says)
+		}
+		for _, part := range strings.Split(row.part+","+row.with+","+row.without, ",") {
+			if part != "" && !strings.Contains(source, fmt.Sprintf("{name: %q", part)) {
+				t.Errorf("%s names the unknown part %s", rule, part)
+			}
+		}
+		delete(rows, rule)
+	}
+	if len(rows) > 0 {
+		t.Errorf("these rows have no rule in internal/breakage: %v", rows)
 	}
 }
 

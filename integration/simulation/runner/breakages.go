@@ -5,44 +5,73 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/firnlog/firn/integration/simulation"
 )
 
-// neededParts are the parts that reach a breakage, and those that hide it, separated by commas.
-type neededParts struct{ with, without string }
+// breakage says which check must find a deliberate bug, and how.
+type breakage struct {
+	// part has the check, and is drawn. It is empty for a check that several parts run, such as those of the ledgers.
+	part string
+	// says is in the message of that check.
+	says string
+	// with are the other parts that reach the bug, and without those that hide it, separated by commas.
+	with, without string
+}
 
-// breakageParts has a row for each breakage of a feature that only some seeds draw.
-func breakageParts() map[string]neededParts {
-	return map[string]neededParts{
-		"stale-isr":                {"replica-pair", ""},
-		"share-early-response":     {"share-group", "old-level"},
-		"share-no-fence":           {"unaware-leader", "old-level"},
-		"expire-early":             {"undo-records,delete-records", ""},
-		"disable-by-disks":         {"tiered-storage,alter-topics", ""},
-		"attach-only-appends":      {"read-replica", "old-level"},
-		"attach-shows-hidden":      {"read-replica,undo-records,delete-records", "old-level"},
-		"no-last-upload":           {"undo-topics", ""},
-		"pack-forgets-aborted":     {"packed-objects,transactions", ""},
-		"erase-keeps-local":        {"erasure", "old-level"},
-		"erase-whole-batch":        {"erasure", "old-level"},
-		"registry-stale-decision":  {"schemas", "old-level"},
-		"registry-no-id-gap":       {"schemas-restored", "old-level"},
-		"link-promotes-early":      {"link", "old-level,link-now,link-standby,disasters"},
-		"restore-aborts-committed": {"restore,transactions,compaction", ""},
-		"restore-reuses-offsets":   {"restore", "old-level"},
-		"restore-takes-newest":     {"lagging-copies", ""},
-		"import-trusts-position":   {"restore,import", ""},
-		"recovery-keeps-outdated":  {"outdated-survivor,access-rules,temporary-topics,schemas", "old-level"},
-		"link-drops-aborts":        {"link", "old-level"},
-		"serve-unchecked":          {"intact-copies,rotten-segments", ""},
-		"no-local-repair":          {"intact-copies,tiered-storage", ""},
-		"no-object-repair":         {"intact-copies,rotten-objects", "old-level"},
-		"retention-trusts-upload":  {"intact-copies,tiered-storage", "old-level"},
-		"no-shard-repair":          {"rotten-shards", "old-level"},
+func (b breakage) isFoundBy(f *simulation.Failure) bool {
+	return (b.part == "" || f.Check == b.part) && strings.Contains(f.Message, b.says)
+}
 
-		"backup-no-pause":              {"chained-jobs,restore-points,distant-broker", "old-level"},
-		"backup-no-committing":         {"chained-jobs,calm-restores", "old-level"},
-		"backup-uploads-do-not-wait":   {"chained-jobs,calm-restores", "old-level"},
-		"backup-removal-does-not-wait": {"chained-jobs,calm-restores", "old-level"},
+// breakages has a row for each rule of internal/breakage that a seed can reach.
+func breakages() map[string]breakage {
+	return map[string]breakage{
+		"no-epoch-check":               {"same-lineage", "the epoch of offset", "", ""},
+		"early-acknowledgement":        {"committed-everywhere", "but relies on", "", ""},
+		"truncation-by-high-watermark": {"committed-everywhere", "but relies on", "", ""},
+		"no-fence":                     {"same-lineage", "the epoch of offset", "", ""},
+		"epoch-twice":                  {"one-leader-per-epoch", "has led in that epoch", "", ""},
+		"two-minimums":                 {"committed-everywhere", "but relies on", "", ""},
+		"stale-isr":                    {"committed-everywhere", "but relies on", "replica-pair", ""},
+		"leak-memory":                  {"bounded-resources", "the heap has", "", ""},
+		"share-early-response":         {"", "is delivered again", "share-group", "old-level"},
+		"share-no-fence":               {"", "is delivered again", "unaware-leader", "old-level"},
+		"expire-early":                 {"hidden-records", "before they were due", "undo-records,delete-records", ""},
+		"disable-by-disks":             {"", "but its settings", "tiered-storage,alter-topics", ""},
+		"attach-only-appends":          {"read-replica", "the read replica serves", "", "old-level"},
+		"attach-shows-hidden": {
+			"read-replica", ", and the checkpoint", "undo-records,delete-records", "old-level",
+		},
+		"no-last-upload":          {"undo-topics", "and the log ends at", "", ""},
+		"pack-forgets-aborted":    {"packed-objects", "packing has dropped", "transactions", ""},
+		"erase-keeps-local":       {"erased-records", "is done, but", "erasure", "old-level"},
+		"erase-whole-batch":       {"", "and is missing from", "erasure", "old-level"},
+		"registry-stale-decision": {"schemas", "stands for both", "", "old-level"},
+		"registry-no-id-gap":      {"schemas-restored", "the restored registry assigns id", "", "old-level"},
+		"link-promotes-early": {
+			"link", "was promoted at offset", "", "old-level,link-now,link-standby,disasters",
+		},
+		"link-drops-aborts":        {"link", "catches up", "", "old-level"},
+		"restore-aborts-committed": {"", "is partial", "restore,transactions,compaction", ""},
+		"restore-reuses-offsets":   {"", "and is now", "restore", "old-level"},
+		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
+		"restore-forgets-deletions": {
+			"no-leaked-objects", "the bucket still has", "restore,temporary-topics", "old-level",
+		},
+		"import-trusts-position": {"import", "the topic lacks its row", "restore", ""},
+		"recovery-keeps-outdated": {
+			"outdated-survivor", "the last checkpoint", "access-rules,temporary-topics,schemas", "old-level",
+		},
+		"serve-unchecked":              {"", "has served the batch", "intact-copies,rotten-segments", ""},
+		"no-local-repair":              {"intact-copies", "are repaired", "tiered-storage", ""},
+		"no-object-repair":             {"", "still has", "intact-copies,rotten-objects", "old-level"},
+		"retention-trusts-upload":      {"intact-copies", "has deleted the last copy", "tiered-storage", "old-level"},
+		"no-shard-repair":              {"rotten-shards", "the newest checkpoint can be read", "", "old-level"},
+		"gc-keeps-indexes":             {"indexing", "every index has its segment", "retention", "old-level,disasters"},
+		"backup-no-pause":              {"", "after a restore", "chained-jobs,restore-points,distant-broker", "old-level"},
+		"backup-no-committing":         {"", "after a restore", "chained-jobs,calm-restores", "old-level"},
+		"backup-uploads-do-not-wait":   {"calm-restores", "the restore is not exact", "chained-jobs", "old-level"},
+		"backup-removal-does-not-wait": {"calm-restores", "the restore is not exact", "chained-jobs", "old-level"},
 	}
 }
 
@@ -57,18 +86,26 @@ func addParts(list, parts, except string) string {
 	return strings.TrimPrefix(list, ",")
 }
 
-// findBreakages breaks each rule in turn, and runs the batch until a seed notices.
+// findBreakages breaks each rule in turn, and runs the batch until the rule's check fails.
 func (b batch) findBreakages(rules []string) error {
 	var missed []error
 	for _, rule := range rules {
+		wanted, known := breakages()[rule]
+		if !known {
+			return fmt.Errorf("%s has no row in runner/breakages.go", rule)
+		}
 		b.breakage = rule
 		seeds, noticed := 0, false
 		err := b.each(b.runBroken, func(found outcome) bool {
-			seeds++
-			if found.Failure != nil && !noticed {
+			switch seeds++; {
+			case found.Failure == nil || noticed:
+			case wanted.isFoundBy(found.Failure):
 				noticed = true
 				fmt.Fprintf(b.out, "%s is found after %d seeds: ", rule, seeds)
 				b.reportFailure(b.job(found.Seed), found)
+			default:
+				fmt.Fprintf(b.out, "%s: seed %d fails in another check, of %s: %.200s\n", rule, found.Seed,
+					found.Failure.Check, found.Failure.Message)
 			}
 			return !noticed
 		})
@@ -76,22 +113,18 @@ func (b batch) findBreakages(rules []string) error {
 			return err
 		}
 		if !noticed {
-			missed = append(missed, fmt.Errorf("none of %d seeds finds %s", seeds, rule))
+			missed = append(missed, fmt.Errorf("none of %d seeds finds %s with the check %q", seeds, rule, wanted.says))
 		}
 	}
 	return errors.Join(missed...)
 }
 
-// runBroken runs a seed with the breakage. A timeout does not count, nor does a failure without the breakage.
+// runBroken runs a seed with the breakage. A failure of its check does not count if the seed also fails without it.
 func (b batch) runBroken(seed uint64) (outcome, error) {
 	j := b.job(seed)
 	found, err := b.execute(j)
-	if err != nil || found.Failure == nil {
+	if err != nil || found.Failure == nil || !breakages()[j.breakage].isFoundBy(found.Failure) {
 		return found, err
-	}
-	if found.Failure.Check == timedOut {
-		found.Failure = nil
-		return found, nil
 	}
 	j.breakage = ""
 	intact, err := b.execute(j)

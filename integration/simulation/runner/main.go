@@ -40,10 +40,10 @@ func parse(arguments []string, usage io.Writer) (options, error) {
 	flags.Uint64Var(&o.replay, "replay", 10, "run every nth seed of the batch twice, and compare the traces; 0: none")
 	flags.StringVar(&o.with, "with", "", "parts to draw in any case, separated by commas")
 	flags.StringVar(&o.without, "without", "", "parts to leave out, separated by commas")
-	flags.StringVar(&o.breakage, "break", "", "a rule of replication to break")
+	flags.StringVar(&o.breakage, "break", "", "a rule of internal/breakage to break")
 	flags.StringVar(&o.trace, "trace", "", "a file for the trace of a single seed")
 	flags.StringVar(&o.log, "log", "", "a file for the trace of a single seed with the logs of nodes and clients")
-	flags.Func("breakages", "break each of these rules in turn, and fail unless a seed notices", func(rules string) error {
+	flags.Func("breakages", "break each of these rules in turn, and expect its check to fail", func(rules string) error {
 		if o.breakages = strings.TrimSpace(rules); o.breakages == "" {
 			return errors.New("name at least one rule")
 		}

@@ -1,0 +1,188 @@
+package simulation
+
+import "slices"
+
+// Exemption is a case in which a checker accepts what it otherwise rejects, or is skipped. What the settings allow,
+// such as retention and compaction, is part of a check and needs none.
+type Exemption struct {
+	Name   string
+	Basis  Basis
+	Reason string
+}
+
+// Basis says what allows an exemption.
+type Basis string
+
+const (
+	guarantee  Basis = "guarantee" // the documented behaviour includes the case
+	limit      Basis = "limit"     // an inherent limit in docs/reference/guarantees.md, or one that Kafka shares
+	openDefect Basis = "defect"    // an open defect; the row goes with its fix
+	unknown    Basis = "unknown"   // the simulation cannot tell what is right, so it proves nothing about the case
+)
+
+// Exemptions returns all exemptions. A checker names one in a call of excuse or suspect, which counts it.
+func Exemptions() []Exemption {
+	return slices.Concat(
+		ofLosses(), ofReplicas(), ofAvailability(), ofTheBucket(), ofRestores(), ofCopies(), ofLinksAndTables())
+}
+
+// ofLosses starts with the events that permit a loss. The other rows apply only to the offsets and the time of such a
+// loss, or of a disaster.
+func ofLosses() []Exemption {
+	return []Exemption{
+		{"unclean-election", limit, "an unclean election loses records"},
+		{"all-copies-damaged", limit, "all in-sync replicas have lost power or their disks, or two were remounted"},
+		{"remounted-volume", limit, "an election compares a remounted replica with another incomplete one"},
+		{"unflushed-replacement", guarantee, "under the flush policy os, new in-sync replicas may not have flushed"},
+		{"uploads-below-level-2", guarantee, "below feature level 2, a loss may include uploaded records of epoch 0"},
+		{"incomplete-undo", guarantee, "an undo has listed the partition as incomplete"},
+
+		{"lost-record", limit, "a committed record is missing after a permitted loss"},
+		{"reused-offset", limit, "a lost offset has another record, where no gap is promised"},
+		{"lost-key", limit, "compaction has removed a key's value for one that was then lost"},
+		{"lost-lookup", limit, "a seek by timestamp has found or passed a lost record"},
+		{"lost-deletion", limit, "deleted records have returned after a permitted loss"},
+		{"lost-producer-state", limit, "a producer's records are repeated, reordered or rejected after a loss"},
+		{"lost-producer-epoch", limit, "a coordinator that has lost its state assigns a producer epoch again"},
+		{"lost-transaction", limit, "a loss has taken a record, a marker or the state of a transaction"},
+		{"lost-marker", guarantee, "uploaded records keep the outcome of a marker that was lost"},
+		{"lost-group-state", limit, "a group's offsets or members are outdated after a permitted loss"},
+		{"group-reset", limit, "a group starts below its commit, which was lost, out of range or hidden"},
+		{"capped-offset", guarantee, "a recovery or an undo moves a committed offset back to the end of the log"},
+		{"skipped-after-loss", limit, "a consumer or an export lacks a record that was lost, or reuses a lost offset"},
+		{"lost-acknowledgement", guarantee, "a share group gets a record again whose acknowledgement was lost"},
+		{"lost-dead-letter", limit, "the topic of the dead letters has lost records"},
+		{"lost-schema", limit, "_schemas has lost a registration or a deletion"},
+		{"lost-import-rows", limit, "the source or the target of an import or a replay has lost records"},
+		{"lost-import-position", openDefect, "an import or a replay repeats records if its position is lost"},
+		{"lost-oldest-record", guarantee, "the wait of a deleted topic follows its oldest record, which may be lost"},
+		{"jobs-after-loss", limit, "the chained jobs are not checked after a loss in their topics or coordinators"},
+		{"compacted-before-loss", limit, "a producer's state has a batch that was compacted for one that was then lost"},
+		{"offset-gap", guarantee, "new records skip the offsets of lost ones"},
+		{"reported-loss", guarantee, "health or a log message reports a permitted loss"},
+		{"lost-records-directory", guarantee, "a follower keeps the committed records that it has truncated"},
+	}
+}
+
+func ofReplicas() []Exemption {
+	return []Exemption{
+		{"replaced-leader", limit, "an isolated broker returns outdated offsets, or OFFSET_OUT_OF_RANGE"},
+		{"replaced-coordinator", limit, "an isolated coordinator returns outdated offsets, or confirms a heartbeat"},
+		{"outdated-high-watermark", limit, "a read that ends in the past can lack keys of a compacted topic"},
+		{"slow-reader", limit, "a reader that is slower than delete.retention.ms may miss a tombstone"},
+		{"forgotten-producer", limit, "a new replica does not know a producer whose records were all removed"},
+		{"undone-deletion", guarantee, "an undo, or an election below feature level 9, reverses DeleteRecords"},
+		{"restarted-replica", guarantee, "a replica that may have lost writes is compared with others before it leads"},
+		{"unseen-log-start", unknown, "a leader may have moved a follower's log start offset between two samples"},
+		{"former-leader-retention", guarantee, "a former leader has applied retention further than its successor"},
+		{"restarting-log", unknown, "a log that starts again stores its new start before it moves its end"},
+		{"unknown-producers", unknown, "a log that starts at the remote end learns of open transactions later"},
+		{"awaits-epochs", unknown, "a replica whose log start offset has moved back reads its epochs from the bucket"},
+		{"outdated-sample", unknown, "the cluster may have changed between an event and its observation"},
+		{"discarded-deleted-log", unknown, "no leader can show a divergence among offsets that are all deleted"},
+		{"stray-directory", guarantee, "a broker sets aside a log whose topic or assignment it does not know"},
+		{"unanswered-reassignment", unknown, "a reassignment without a response may take effect at any later time"},
+		{"moved-by-cluster", unknown, "rebalancing, a recovery or a failed disk may have changed the assignment"},
+	}
+}
+
+func ofAvailability() []Exemption {
+	return []Exemption{
+		{"too-few-replicas", guarantee, "writes need min.insync.replicas healthy replicas"},
+		{"awaited-replica", guarantee, "an election waits for the replicas that may have the most complete log"},
+		{"unhealthy-last-replica", guarantee, "an unhealthy leader hands over only to a healthy in-sync replica"},
+		{"replica-needs-bucket", guarantee, "new replicas wait while the object store fails"},
+		{"unused-offsets-partition", openDefect, "an unused partition of __consumer_offsets can wait for the bucket"},
+		{"failover-not-timed", unknown, "a failover is timed only in a calm cluster that can detect the loss early"},
+		{"stop-during-fault", unknown, "another fault may make a shutdown fail"},
+		{"upload-during-fault", unknown, "another fault, or a feature level below 9, may make a slow upload time out"},
+		{"exit-after-disk-error", guarantee, "a node may exit after an I/O error, or fail to start on a full disk"},
+		{"harmed-disk", guarantee, "a node logs that its disk has failed, is full or has a corrupt log"},
+		{"awaits-fencing", guarantee, "health names a silent broker until a new controller can fence it"},
+		{"one-rack", guarantee, "health reports that the operator's reassignments have ignored the racks"},
+		{"disabling-waits", openDefect, "disabling tiered storage waits for a replica that the ISR cannot spare"},
+		{"disabling-handover", guarantee, "a leader that lacks old records hands over when tiered storage is disabled"},
+		{"needs-login", unknown, "with an authorizer the HTTP API needs a login, so parts that use it do not run"},
+	}
+}
+
+func ofTheBucket() []Exemption {
+	return []Exemption{
+		{"damaged-object", guarantee, "a node logs the damage that the run has done to an object"},
+		{"read-without-copy", unknown, "a removed file may still be open, and a merge may have read a lost object"},
+		{"put-back-late", unknown, "the operator has put an object back after garbage collection had deleted it"},
+		{"packed-and-compacted", unknown, "compaction or an erasure may remove records while they are packed"},
+		{"held-and-compacted", unknown, "under a hold, local retention may expose a segment that is compacted further"},
+		{"changed-undo-limit", unknown, "the wait is not known of a topic that was untiered, or had a limit of its own"},
+		{"dropped-records", guarantee, "an operator may end the wait of hidden records"},
+		{"unsure-last-upload", guarantee, "a deleted topic gets the longest wait if a restore interrupts its upload"},
+		{"erased-key", limit, "erasing a key's newest value by offset makes an older value current again"},
+		{"erased-offset-reused", guarantee, "a record of a later leader epoch is not the one that was to be erased"},
+		{"erasure-of-deleted-topic", guarantee, "an erasure in a deleted topic waits for an undo or the due time"},
+		{"erasure-of-paused-link", guarantee, "an erasure waits until the link that a restore has paused is resumed"},
+		{"unconfirmed-broker", guarantee, "an erasure covers only the registered brokers, which its receipt lists"},
+		{"corrupt-batch-not-searched", unknown, "a batch with a wrong checksum is not searched for erased records"},
+	}
+}
+
+func ofRestores() []Exemption {
+	return []Exemption{
+		{"change-after-checkpoint", limit, "a restore or a recovery loses the metadata changes that no checkpoint has"},
+		{"restored-as-deleted", unknown, "a topic that is restored as deleted is not read"},
+		{"tiered-again", guarantee, "a restore or a recovery cancels the disabling of tiered storage"},
+		{"uploaded-after-disabling", limit, "a restore ignores the uploads of a topic that its checkpoint has untiered"},
+		{"later-log-start", guarantee, "the restored log starts where its checkpoint or restore point says"},
+		{"uncommitted-compaction", guarantee, "a restore adopts the output of a compaction that was not committed"},
+		{"import-starts-again", openDefect, "an import loses its position if its topic is restored empty"},
+		{"lost-before-restore", limit, "the cluster was allowed to lose the record before the disaster"},
+		{"named-partition", guarantee, "a partition that the report names is not compared with the restore point"},
+		{"recent-fault", guarantee, "a restore may name partitions for a minute after a fault"},
+		{"uncovered-topic", guarantee, "a restore may name a topic that the backup has not always covered"},
+		{"rewound-groups", guarantee, "--rewind-groups moves committed offsets behind the restore point"},
+		{"inexact-transaction", limit, "without an exact restore point, a transaction may be partial"},
+		{"jobs-not-exact", limit, "without an exact restore point, a job may skip input"},
+		{"emptied-partition", openDefect, "a partition that was emptied after the point may end at an earlier offset"},
+		{"unknown-report-time", guarantee, "the report says that it does not know which offsets are lost"},
+		{"clock-step", unknown, "the list of lost offsets is not checked after a clock was wrong"},
+		{"lost-checkpoint", unknown, "no restore is tried while a fault has left the bucket without a checkpoint"},
+		{"restore-attempt", unknown, "each attempt of a restore starts another metadata log"},
+		{"repeated-restore", unknown, "a restore of a killed attempt's cluster is judged by the first dry run"},
+		{"pin-after-disaster", limit, "no checkpoint has pins, so a disaster ends them"},
+		{"untraced-object", openDefect, "no restore deletes a topic whose first upload is in no checkpoint"},
+		{"leftover-object", openDefect, "an unlisted object from before a disaster stays as long as its topic"},
+		{"leftover-index", openDefect, "an index from before a disaster may outlive its segment"},
+		{"unknown-leftover", openDefect, "a verification reports an object from before a disaster as unknown"},
+	}
+}
+
+func ofCopies() []Exemption {
+	return []Exemption{
+		{"copy-with-later-change", guarantee, "a restore does not go back before a change of the topics or erasures"},
+		{"copy-before-backup", guarantee, "a restore does not go back before the first restore point"},
+		{"copy-of-full-bucket", unknown, "with a full bucket, the cluster deletes objects that its checkpoint lists"},
+		{"copy-unreadable-checkpoint", limit, "ACLs, holds and erasures are those of the newest readable checkpoint"},
+		{"copy-lost-shard", limit, "a restore lacks the manifests, topics and committed offsets of a lost shard"},
+		{"copy-while-disabling", openDefect, "a restore may leave out a topic's backup while tiered storage is disabled"},
+		{"copy-empty-tail", openDefect, "readers stay below the end of a log whose last records were removed"},
+		{"copy-reused-name", unknown, "the restored topic is another one with the same name"},
+		{"copy-without-ledger", unknown, "the ledgers of temporary and imported topics are not complete"},
+		{"copy-after-disaster", unknown, "after a disaster, the model has forgotten the metadata of older checkpoints"},
+	}
+}
+
+func ofLinksAndTables() []Exemption {
+	return []Exemption{
+		{"link-gap", guarantee, "a link reports the records that its source has deleted first, and does not hide them"},
+		{"link-source-loss", limit, "the source has lost records, commits or transaction state"},
+		{"link-tombstones", guarantee, "a copy stops if the source may have removed tombstones that it lacks"},
+		{"link-forced", guarantee, "a promotion with --now loses records and commits, and may tear a transaction"},
+		{"link-sequence-gap", guarantee, "a producer's last batches may be lost with --now, or at the source"},
+		{"link-paused", guarantee, "a paused link serves the committed offsets that it has copied last"},
+		{"link-compacted-epoch", limit, "a leader cannot know the epoch of offsets that the source has compacted away"},
+		{"lost-link-copy", limit, "the copy was allowed to lose records"},
+		{"exported-again", guarantee, "after a loss in the log, an export keeps its rows and gets all new records"},
+		{"movable-gap", unknown, "an undo or a hold may bring back the records of a gap that an export has reported"},
+		{"unseen-tombstone", unknown, "an upsert table may lack a key whose tombstone no client has seen"},
+		{"unfinished-table-erasure", unknown, "an erasure that has failed or met a rollback may have removed the row"},
+	}
+}
