@@ -34,3 +34,27 @@ func TestManualNamesNoTestsOrCommits(t *testing.T) {
 		}
 	})
 }
+
+// The internals have an index of their own, to which the manual's index links.
+func TestIndexesListEveryPage(t *testing.T) {
+	t.Chdir(root)
+	listed := map[string]bool{"docs/README.md": true}
+	link := regexp.MustCompile(`\]\(([^)#\s]+)\)`)
+	var pages []string
+	eachFile(t, func(name string, text []byte) {
+		if !strings.HasPrefix(name, "docs/") || path.Ext(name) != ".md" {
+			return
+		}
+		pages = append(pages, name)
+		if path.Base(name) == "README.md" {
+			for _, found := range link.FindAllStringSubmatch(string(text), -1) {
+				listed[path.Join(path.Dir(name), found[1])] = true
+			}
+		}
+	})
+	for _, page := range pages {
+		if !listed[page] {
+			t.Errorf("no index lists %s: add it to docs/README.md, or to the README.md of its folder", page)
+		}
+	}
+}
