@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/registry"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/settings"
@@ -168,5 +169,14 @@ func TestADeletedSchemaIsNeverReplacedByThatOfAnotherContext(t *testing.T) {
 		if _, err := afterDeletion(t, c.deleted, c.remaining, ":.:"); err != nil {
 			t.Errorf("%s, with the context named: %v", name, err)
 		}
+	}
+}
+
+func TestADeletedSchemaIsNotReplacedAfterItsTombstoneHasExpired(t *testing.T) {
+	if defect.Expect(t, "nothing in _schemas then shows the deletion", `got the schema of orders-value`) {
+		return
+	}
+	if got, err := afterDeletion(t, "", map[string]int{":.eu:other-value": 4}, ""); err == nil {
+		t.Errorf("got the schema of %s", got.Subject)
 	}
 }

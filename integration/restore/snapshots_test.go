@@ -10,6 +10,7 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/owner"
@@ -67,6 +68,21 @@ func TestOwnershipReportsClusterSnapshotsThatLackOneUpload(t *testing.T) {
 
 		c.RestoreOnNode4()
 		c.ExpectCommittedWords("after a restore", "a=1 b=2")
+	})
+}
+
+func TestOwnershipReportsClusterSnapshotsThatHadReservedTheUpload(t *testing.T) {
+	if defect.Expect(t, "a reserved upload may be another broker's", `the log ends at 2, and health reports`) {
+		return
+	}
+	withUploadingCluster(t, func(c *testbed.Cluster) {
+		upload(c, "a=2") // it reserves a second id
+		c.Sleep(time.Second)
+		goBack(c, 1, 2, 3, 4)
+		c.Sleep(time.Minute)
+		if end, found := c.EndOf("t", 0), c.Findings(1); end < 3 && !strings.Contains(found, "bucket_ahead") {
+			t.Errorf("3 records were uploaded, the log ends at %d, and health reports: %q", end, found)
+		}
 	})
 }
 
