@@ -25,11 +25,6 @@ func TestDurabilityUnderRandomFaults(t *testing.T) {
 	first, count := testbed.Seeds(t, 6)
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			t.Cleanup(func() {
-				if t.Failed() {
-					t.Logf("again: FIRN_SEED=%d go test -tags integration ./integration -run TestDurabilityUnderRandomFaults", seed)
-				}
-			})
 			testbed.InScenario(t, seed, nil, func(s *testbed.Scenario) { newNemesis(s).run() })
 		})
 	}

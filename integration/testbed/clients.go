@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,16 +120,4 @@ func (c *Clients) TakesSeconds(least, most float64, do func()) {
 	if took := time.Since(began).Seconds(); took < least || took > most {
 		c.Errorf("it takes %.2f s, want %v to %v", took, least, most)
 	}
-}
-
-// Seeds returns the seeds of a test with random faults: that of FIRN_SEED, as many as FIRN_SEEDS says, or count.
-func Seeds(t *testing.T, count uint64) (first, number uint64) {
-	t.Helper()
-	if text := os.Getenv("FIRN_SEED"); text != "" {
-		return Try(strconv.ParseUint(text, 10, 64)).OrFail(t), 1
-	}
-	if text := os.Getenv("FIRN_SEEDS"); text != "" {
-		count = Try(strconv.ParseUint(text, 10, 64)).OrFail(t)
-	}
-	return 0, count
 }

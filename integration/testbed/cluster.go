@@ -4,13 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"os"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,15 +42,7 @@ type Cluster struct {
 // overrides the seed.
 func InCluster(t *testing.T, seed uint64, voters int, settings []string, body func(c *Cluster)) {
 	t.Helper()
-	if text := os.Getenv("FIRN_SEED"); text != "" {
-		seed = Try(strconv.ParseUint(text, 10, 64)).OrFail(t)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			fmt.Fprintf(t.Output(), "to repeat it, run in its directory: FIRN_SEED=%d go test -tags integration -run '%s'\n",
-				seed, anchored(t.Name()))
-		}
-	})
+	seed = seedTest(t, seed)
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{
 			Clients: NewClients(t, seed), Settings: settings, Bucket: objectstore.NewMemory(), Members: map[int]*Member{},
@@ -72,15 +59,6 @@ func InCluster(t *testing.T, seed uint64, voters int, settings []string, body fu
 		})
 		body(c)
 	})
-}
-
-// anchored returns a pattern that matches only one test.
-func anchored(name string) string {
-	parts := strings.Split(name, "/")
-	for i, part := range parts {
-		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
-	}
-	return strings.Join(parts, "/")
 }
 
 // Running returns the members that have a process, in order.

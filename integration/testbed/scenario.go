@@ -58,10 +58,11 @@ type Scenario struct {
 	left *machine.Disks // the disks as PowerOff left them
 }
 
-// InScenario runs body in a bubble with a running broker, which it shuts down at the end. The seed determines all
-// random choices.
+// InScenario runs body in a bubble with a running broker, which it shuts down at the end. FIRN_SEED overrides the
+// seed.
 func InScenario(t *testing.T, seed uint64, settings []string, body func(s *Scenario)) {
 	t.Helper()
+	seed = seedTest(t, seed)
 	synctest.Test(t, func(t *testing.T) {
 		s := &Scenario{
 			Clients: NewClients(t, seed, BrokerAddress), Settings: settings, Host: BrokerHost,

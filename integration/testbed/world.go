@@ -36,6 +36,7 @@ type World struct {
 
 // NewWorld must be called in a bubble. The nodes stop when the test ends.
 func NewWorld(t *testing.T) *World {
+	seedTest(t, 1)
 	w := &World{
 		T: t, Network: network.NewMemory(), Logs: t.Output(),
 		latency: time.Millisecond, patience: time.Minute, logLevel: slog.LevelWarn,
