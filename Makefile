@@ -6,9 +6,12 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-# Made and downloaded things; git ignores both.
+# Built and downloaded files, which git ignores. FIRN_TOOLS names a directory that keeps the tools between checkouts.
 BIN := $(CURDIR)/bin
-CACHE := $(CURDIR)/.cache
+TOOLS := $(or $(FIRN_TOOLS),$(BIN)/tools)
+CACHE := $(or $(FIRN_TOOLS),$(CURDIR)/.cache)
+# The console's sources and tests import from this path.
+CONSOLE := $(CURDIR)/.cache/console
 
 GO ?= go
 PYTHON ?= python3
@@ -25,7 +28,7 @@ IN_PROCESS = $(shell $(GO) list ./... | grep -vE '/integration(/|$$)') $(SCENARI
 # What `make race` tests. All of it by default; `make ci` looks where goroutines meet, which is what time allows.
 RACE ?= $(IN_PROCESS)
 RACE_CI := ./node ./broker/coordinator ./broker/purgatory ./broker/replica ./broker/server ./broker/txn ./metastore/raftlog
-# `make ci` also runs these scenarios, in which all parts work together.
+# `make race-sample` runs these scenarios, in which all parts work together.
 RACE_SAMPLE := ClassicGroupSharesTopic ClientsReachHTTPEndpoints CompactionRewritesRemoteSegments \
 	ConcurrentRegistrationsSurviveAFailOver ConsoleShowsAllTopicsAndTrafficOnEveryNode ConsumerGroupSharesTopic \
 	CorruptReplicaIsReplacedWhileBrokerRuns LogDirectoryMovesUnderLoad MergeJoinsSmallObjectsThatSurviveRestore \
@@ -40,11 +43,18 @@ TESTS ?= .
 
 # The packages with tests behind the tag integration, except that of `make faults`.
 TAGGED = $(addprefix ./,$(sort $(dir $(shell git grep -l '^//go:build.*integration' -- '*_test.go' ':!integration/faults'))))
-# The largest start first, so that none of them runs alone at the end.
-LARGEST := $(patsubst %,./integration/%/,clients link process backup tables scale)
-# The tests of TAGGED that `make test` has run. A name that also occurs in a file with a build constraint is not listed.
-UNTAGGED_TESTS = comm -23 <(grep -L '^//go:build' $(TAGGED:%=%*_test.go) | $(TEST_NAMES)) \
-	<(grep -l '^//go:build' $(TAGGED:%=%*_test.go) | $(TEST_NAMES))
+# Those of them that run in fake time, so that a lack of CPU cannot fail them. The others have real deadlines.
+# The largest of each kind start first, so that none of them runs alone at the end.
+FAKE_TIME := $(addsuffix /,$(addprefix ./integration/,backup link scale readreplica wide simulation) $(SCENARIOS) \
+	./table/export ./table/maintain ./tiering)
+LARGEST := $(patsubst %,./integration/%/,process clients upgrade) ./cmd/firn/ ./integration/tables/
+REAL_TIME = $(LARGEST) $(filter-out $(LARGEST) $(FAKE_TIME),$(TAGGED))
+# $(call tagged-tests,PACKAGES) runs the tests that `make test` leaves out.
+tagged-tests = CGO_ENABLED=0 $(GO) test -tags integration -vet=off -count=1 -timeout 40m \
+	-skip "^($$($(call untagged-tests,$1) | paste -s -d '|' -))$$" $1
+# A name that also occurs in a file with a build constraint is not listed.
+untagged-tests = comm -23 <(grep -L '^//go:build' $(1:%=%*_test.go) | $(TEST_NAMES)) \
+	<(grep -l '^//go:build' $(1:%=%*_test.go) | $(TEST_NAMES))
 # Reads file names, and prints the names of their tests.
 TEST_NAMES := xargs grep -ohE '^func (Test|Fuzz|Example)[[:alnum:]_]*' | cut -c 6- | sort -u
 
@@ -70,11 +80,15 @@ build: ## build bin/firn, a static binary
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...
 
-.PHONY: integration
-integration: build versitygw gopeers ## run the slow tests, and test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
-	@CGO_ENABLED=0 $(GO) test -tags integration -vet=off -count=1 -timeout 40m \
-	  -skip "^($$($(UNTAGGED_TESTS) | paste -s -d '|' -))$$" $(LARGEST) $(filter-out $(LARGEST),$(TAGGED))
+.PHONY: integration real-time fake-time
+integration: real-time fake-time ## run the slow tests: both of the following
+
+real-time: build versitygw gopeers ## test the binary with an S3 server and third-party clients (FIRN_CI=1 fails on a missing tool)
+	@$(call tagged-tests,$(REAL_TIME))
 	CGO_ENABLED=0 $(GO) -C $(PROMQL) test -count=1 ./...
+
+fake-time: ## run the scenarios and other slow tests in fake time
+	@$(call tagged-tests,$(FAKE_TIME))
 
 FAULTS = CGO_ENABLED=0 $(GO) test -tags integration -count=1 -v ./integration/faults
 
@@ -93,6 +107,10 @@ RACE_SKIP := TestOutageLastsAnHour TestPassesRunInTheBackground TestAChangeCosts
 race: ## run tests with the race detector (RACE=packages TESTS=names); needs a C compiler
 	CGO_ENABLED=1 $(GO) test -race -tags integration -vet=off -cpu 1 -timeout 35m -skip '^($(subst $() ,|,$(RACE_SKIP)))$$' \
 	  $(call select,$(RACE),$(TESTS))
+
+.PHONY: race-sample
+race-sample: ## run a sample of the scenarios with the race detector
+	$(MAKE) race RACE="$(RACE_SAMPLE_PACKAGES)" TESTS="$(RACE_SAMPLE)"
 
 BREAKAGES := $(shell sed -n 's/.*chosen == "\(.*\)"/\1/p' internal/breakage/enabled.go)
 # A variable that is set becomes a flag of the runner, which has the defaults. docs/internals/simulation.md describes them.
@@ -128,44 +146,53 @@ references: ## regenerate the generated pages of docs/reference
 	$(GO) test -count=1 $(call select,./node,^TestTheHTTPReferenceIsCurrent$$) -args -rewrite
 
 .PHONY: lint
-lint: $(BIN)/tools/golangci-lint ## run gofmt, go vet and golangci-lint
+lint: $(TOOLS)/golangci-lint ## run gofmt, go vet and golangci-lint
 	@unformatted=$$(git ls-files -z --cached --others --exclude-standard '*.go' | xargs -0 gofmt -l); \
 	if [[ -n "$$unformatted" ]]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) -C $(GOPEERS) vet ./...
 	$(GO) -C $(PROMQL) vet ./...
 	$(GO) -C $(BUNDLER) vet ./...
-	GOGC=300 $(BIN)/tools/golangci-lint run --build-tags integration,release,long ./...
-
-# The integration tests often wait, and the linter uses that time.
-.PHONY: lint-when-idle
-lint-when-idle:
-	nice -n 19 $(MAKE) lint
+	GOGC=300 $(TOOLS)/golangci-lint run --build-tags integration,release,long ./...
 
 # Checks the test names in the targets that CI does not run.
 .PHONY: test-patterns
 test-patterns:
 	$(call require-tests,./integration/tiered ./compaction ./node,$(RACE_SKIP))
-	$(MAKE) --dry-run $(LONG_PARTS) soak references released-data >/dev/null
+	$(MAKE) --dry-run $(LONG_PARTS) race-sample soak references released-data >/dev/null
 
-.PHONY: ci
-ci: ## run everything that CI runs after `make test`
-	$(MAKE) test-patterns
-	$(MAKE) -j 2 race RACE="$(RACE_CI)" python iceberg iceberg-servlet node java console-tools
-	$(MAKE) race RACE="$(RACE_SAMPLE_PACKAGES)" TESTS="$(RACE_SAMPLE)"
-	FIRN_CI=1 $(MAKE) simulate FOR=2m
-	FIRN_CI=1 $(MAKE) -j 2 lint-when-idle integration
-	FIRN_CI=1 $(MAKE) faults
-	FIRN_CI=1 $(MAKE) console
+# $(STEP) NAME COMMAND times a step, and continues if it fails. $(STEP) alone prints the summary, and fails if a step has.
+STEPS := $(CURDIR)/.cache/steps
+STEP := .ci/step $(STEPS)
+CI_TOOLS := build versitygw gopeers python iceberg iceberg-servlet node java console-tools $(TOOLS)/golangci-lint
+
+# Tests of real processes often wait. The steps that have no real deadlines use that time, at the lowest priority.
+.PHONY: ci ci-foreground ci-background
+ci: ## run everything that CI runs after `make test`, and print the time of each step
+	@rm -f $(STEPS)
+	@$(STEP) tools $(MAKE) -j 2 test-patterns $(CI_TOOLS)
+	@$(STEP) race $(MAKE) race RACE="$(RACE_CI)"
+	@FIRN_CI=1 $(MAKE) -j 2 ci-foreground ci-background
+	@FIRN_CI=1 $(STEP) faults $(MAKE) faults
+	@$(STEP)
+
+ci-foreground:
+	@$(STEP) real-time $(MAKE) real-time
+	@$(STEP) console $(MAKE) console
+
+ci-background:
+	@$(STEP) 'fake-time (background)' nice -n 19 $(MAKE) fake-time
+	@$(STEP) 'lint (background)' nice -n 19 $(MAKE) lint
+	@$(STEP) 'simulate (background)' nice -n 19 $(MAKE) simulate SEEDS=40 TIMEOUT=15m
 
 .PHONY: clean
 clean: ## remove bin and .cache
-	rm -rf $(BIN) $(CACHE)
+	rm -rf bin .cache
 
 ##@ Console
 
 BUNDLER := integration/tools/console
-TSC := $(CACHE)/console/node_modules/.bin/tsc
-PRETTIER := $(CACHE)/console/node_modules/.bin/prettier --print-width 120 --object-wrap collapse --log-level warn \
+TSC := $(CONSOLE)/node_modules/.bin/tsc
+PRETTIER := $(CONSOLE)/node_modules/.bin/prettier --print-width 120 --object-wrap collapse --log-level warn \
 	'admin/console/source/**/*.{ts,tsx,css}' 'integration/console/*.js' '!**/vendor/**' '!**/view.ts'
 # Each file has brokers and a browser of its own. Two run at once, since the one about the heap mostly waits.
 JOURNEYS := LC_ALL=en_US.UTF-8 node --test --test-concurrency=2 --test-reporter=spec
@@ -175,7 +202,7 @@ console: build console-tools ## check the console's bundle and types, and run it
 	$(GO) -C $(BUNDLER) test -count=1 .
 	$(PRETTIER) --check || { echo "make console-format lays them out"; exit 1; }
 	$(TSC) --noEmit -p admin/console/source
-	$(TSC) --noCheck --module es2022 --outDir $(CACHE)/console/modules admin/console/source/{format,when}.ts
+	$(TSC) --noCheck --module es2022 --outDir $(CONSOLE)/modules admin/console/source/{format,when}.ts
 	$(JOURNEYS) integration/console/*.test.js
 	$(JOURNEYS) integration/console/figures.js
 

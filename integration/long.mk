@@ -186,12 +186,12 @@ BENCH_RESULTS = $(CACHE)/bench/$(if $(BASE),$(BASE),quick)
 SCRATCH ?= $(CACHE)/bench
 
 .PHONY: bench
-bench: $(BIN)/tools/benchstat ## run the hot path benchmarks and compare with a saved run (BENCH=pattern BENCHTIME= COUNT= SAVE=1)
+bench: $(TOOLS)/benchstat ## run the hot path benchmarks and compare with a saved run (BENCH=pattern BENCHTIME= COUNT= SAVE=1)
 	@mkdir -p $(CACHE)/bench
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime $(BENCHTIME) -count $(COUNT) -benchmem $(BENCH_PACKAGES) \
 	  | tee $(CACHE)/bench/new.txt
 	@if [[ -n "$(SAVE)" ]]; then cp $(CACHE)/bench/new.txt $(CACHE)/bench/saved.txt; \
-	  elif [[ -f $(CACHE)/bench/saved.txt ]]; then $(BIN)/tools/benchstat $(CACHE)/bench/saved.txt $(CACHE)/bench/new.txt; \
+	  elif [[ -f $(CACHE)/bench/saved.txt ]]; then $(TOOLS)/benchstat $(CACHE)/bench/saved.txt $(CACHE)/bench/new.txt; \
 	  else echo "make bench SAVE=1 saves a run to compare with"; fi
 
 # The client has a processor of its own, 1; the brokers get 0. See docs/internals/testing.md.
@@ -212,17 +212,25 @@ bench-page: ## regenerate both benchmark pages from docs/internals/benchmarks.js
 
 ##@ Releases
 
+RELEASE_CHECKS := race-sample upgrades breakages long-seeds long-backup long-disasters long-tables long-packaging
+
+.PHONY: release-checks
+release-checks: ## run what every release must pass besides CI; takes hours
+	@rm -f $(STEPS)
+	@for check in $(RELEASE_CHECKS); do $(STEP) $$check $(MAKE) $$check; done
+	@$(STEP)
+
 # What `make release` builds for.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(BIN)/tools/nfpm
+RELEASE_TOOLS = GO=$(GO) HELM=$(FIRN_HELM) NFPM=$(TOOLS)/nfpm
 
 .PHONY: release
-release: $(BIN)/tools/helm $(BIN)/tools/nfpm ## build archives, .deb, .rpm, the Helm chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
+release: $(TOOLS)/helm $(TOOLS)/nfpm ## build archives, .deb, .rpm, the Helm chart and checksums in bin/release (VERSION=1.2.3 TARGETS=os/arch)
 	rm -rf $(BIN)/release
 	$(RELEASE_TOOLS) packaging/release.sh $(BIN)/release $(TARGETS)
 
 .PHONY: test-chart
-test-chart: build versitygw $(BIN)/tools/helm ## validate the Helm chart, and run its pods as processes
+test-chart: build versitygw $(TOOLS)/helm ## validate the Helm chart, and run its pods as processes
 	CGO_ENABLED=0 $(GO) -C integration/tools/helm test -count=1 ./...
 	FIRN_CI=1 CGO_ENABLED=0 $(GO) test -tags integration,long -count=1 $(call select,./integration/packaging,^TestLongThePods)
 

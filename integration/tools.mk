@@ -3,9 +3,9 @@
 
 # The integration tests are told where everything is.
 export FIRN_BIN ?= $(BIN)/firn
-export FIRN_VERSITYGW ?= $(BIN)/tools/versitygw
-export FIRN_GOPEERS ?= $(BIN)/tools/gopeers
-export FIRN_HELM ?= $(BIN)/tools/helm
+export FIRN_VERSITYGW ?= $(TOOLS)/versitygw
+export FIRN_GOPEERS ?= $(TOOLS)/gopeers
+export FIRN_HELM ?= $(TOOLS)/helm
 export FIRN_PYTHON ?= $(CACHE)/python/bin/python
 export FIRN_SPARK ?= $(CACHE)/spark
 export FIRN_ICEBERG ?= $(CACHE)/iceberg
@@ -18,7 +18,7 @@ export FIRN_COMPOSE ?= $(CACHE)/containers/bin/docker-compose
 export FIRN_TESTCONTAINERS ?= $(CACHE)/testcontainers
 export FIRN_ADLFS ?= $(CACHE)/adlfs
 export FIRN_AZURITE ?= $(CACHE)/azurite/node_modules/.bin/azurite-blob
-export FIRN_FAKE_GCS ?= $(BIN)/tools/fake-gcs-server
+export FIRN_FAKE_GCS ?= $(TOOLS)/fake-gcs-server
 export FIRN_NODE_MODULES ?= $(CACHE)/node/node_modules
 export FIRN_KAFKA_LIB ?= $(CACHE)/kafka
 export FIRN_JAVA_CLASSES ?= $(CACHE)/java
@@ -26,9 +26,9 @@ export FIRN_JAVA_CLASSES ?= $(CACHE)/java
 ##@ Tools (the targets above install those that they need)
 
 .PHONY: versitygw
-versitygw: $(BIN)/tools/versitygw ## build the S3 server for the tests
+versitygw: $(TOOLS)/versitygw ## build the S3 server for the tests
 
-$(BIN)/tools/versitygw: integration/tools/go.mod integration/tools/go.sum
+$(TOOLS)/versitygw: integration/tools/go.mod integration/tools/go.sum
 	$(GO) -C integration/tools build -ldflags=-w -o $@ github.com/versity/versitygw/cmd/versitygw
 	@touch $@
 
@@ -37,25 +37,25 @@ GOPEERS := integration/clients/gopeers
 PROMQL := integration/tools/promql
 
 .PHONY: gopeers
-gopeers: $(BIN)/tools/gopeers ## build the test programs that use other Go clients
+gopeers: $(TOOLS)/gopeers ## build the test programs that use other Go clients
 
-$(BIN)/tools/gopeers: $(GOPEERS)/go.mod $(GOPEERS)/go.sum $(wildcard $(GOPEERS)/*.go)
+$(TOOLS)/gopeers: $(GOPEERS)/go.mod $(GOPEERS)/go.sum $(wildcard $(GOPEERS)/*.go)
 	CGO_ENABLED=0 $(GO) -C $(GOPEERS) build -ldflags=-w -o $@ .
 	@touch $@
 
-$(BIN)/tools/golangci-lint: integration/tools/lint/go.mod integration/tools/lint/go.sum
+$(TOOLS)/golangci-lint: integration/tools/lint/go.mod integration/tools/lint/go.sum
 	$(GO) -C integration/tools/lint build -ldflags=-w -o $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	@touch $@
 
-$(BIN)/tools/helm: integration/tools/helm/go.mod integration/tools/helm/go.sum
+$(TOOLS)/helm: integration/tools/helm/go.mod integration/tools/helm/go.sum
 	CGO_ENABLED=0 $(GO) -C integration/tools/helm build -ldflags=-w -o $@ helm.sh/helm/v4/cmd/helm
 	@touch $@
 
-$(BIN)/tools/nfpm: integration/tools/nfpm/go.mod integration/tools/nfpm/go.sum
+$(TOOLS)/nfpm: integration/tools/nfpm/go.mod integration/tools/nfpm/go.sum
 	CGO_ENABLED=0 $(GO) -C integration/tools/nfpm build -ldflags=-w -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 	@touch $@
 
-$(BIN)/tools/benchstat: integration/tools/benchstat/go.mod integration/tools/benchstat/go.sum
+$(TOOLS)/benchstat: integration/tools/benchstat/go.mod integration/tools/benchstat/go.sum
 	$(GO) -C integration/tools/benchstat build -ldflags=-w -o $@ golang.org/x/perf/cmd/benchstat
 	@touch $@
 
@@ -127,7 +127,7 @@ $(NPM) ci --loglevel=error --prefix $(@D)
 endef
 
 .PHONY: emulators
-emulators: $(CACHE)/azurite/.installed $(BIN)/tools/fake-gcs-server $(CACHE)/adlfs/.installed ## install Azurite, fake-gcs-server, and adlfs for PyIceberg
+emulators: $(CACHE)/azurite/.installed $(TOOLS)/fake-gcs-server $(CACHE)/adlfs/.installed ## install Azurite, fake-gcs-server, and adlfs for PyIceberg
 
 $(CACHE)/adlfs/.installed: integration/tools/azurite/requirements.txt | $(CACHE)/iceberg/.installed
 	rm -rf $(@D)
@@ -137,7 +137,7 @@ $(CACHE)/adlfs/.installed: integration/tools/azurite/requirements.txt | $(CACHE)
 $(CACHE)/azurite/.installed: $(addprefix integration/tools/azurite/,package.json package-lock.json .npmrc)
 	$(NPM_INSTALL)
 
-$(BIN)/tools/fake-gcs-server: integration/tools/fakegcs/go.mod integration/tools/fakegcs/go.sum
+$(TOOLS)/fake-gcs-server: integration/tools/fakegcs/go.mod integration/tools/fakegcs/go.sum
 	CGO_ENABLED=0 $(GO) -C integration/tools/fakegcs build -ldflags=-w -o $@ github.com/fsouza/fake-gcs-server
 	@touch $@
 
@@ -149,9 +149,9 @@ $(CACHE)/node/.installed: integration/clients/js/package.json integration/client
 	$(NPM_INSTALL)
 
 .PHONY: console-tools
-console-tools: $(CACHE)/console/.installed ## install TypeScript, Prettier, Playwright and axe
+console-tools: $(CONSOLE)/.installed ## install TypeScript, Prettier, Playwright and axe
 
-$(CACHE)/console/.installed: integration/console/package.json integration/console/package-lock.json \
+$(CONSOLE)/.installed: integration/console/package.json integration/console/package-lock.json \
 		integration/console/.npmrc
 	$(NPM_INSTALL)
 
