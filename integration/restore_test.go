@@ -36,3 +36,20 @@ func TestRestoreOfOneNodeFormsNewCluster(t *testing.T) {
 		c.Begin(1, 2, 3)
 	})
 }
+
+func TestRestoreConvertsRecordsThatOnlyTheBackupHas(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"firn.backup.interval.ms=5000"}, func(c *testbed.Cluster) {
+		c.Begin(1)
+		c.CreateTopic("events", 1, map[string]string{"remote.storage.enable": "true"})
+		sent := c.ProduceBatches("events", 0, 0, 50)
+		c.Sleep(20 * time.Second)
+		c.Crash(machine.LoseAllUnsynced, 1)
+		c.Wipe(1)
+
+		if backup := c.Restore(1, firn.RestoreOptions{}).Backup; backup == nil || !backup.Exact || backup.Bytes == 0 {
+			c.Fatalf("the backup is %+v", backup)
+		}
+		c.Begin(1)
+		testbed.ExpectSame(c.T, c.ReadAll("events", 0), sent)
+	})
+}

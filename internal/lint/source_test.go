@@ -99,6 +99,7 @@ type sourceFile struct {
 	name   string // from the root
 	folder string
 	isTest bool
+	isSlow bool // only a build tag includes it
 	// bubbles says that tests of the folder run in fake time; which of their helpers do cannot be told from here.
 	bubbles bool
 	set     *token.FileSet
@@ -145,6 +146,7 @@ func parseSourceFiles(t *testing.T) []*sourceFile {
 		}
 		files = append(files, &sourceFile{
 			name: name, folder: path.Dir(name), isTest: strings.HasSuffix(name, "_test.go"), set: set, syntax: syntax,
+			isSlow: slowTags.Match(text),
 		})
 	})
 	if len(files) == 0 {

@@ -7,12 +7,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"math"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,7 +18,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/firntest"
-	"github.com/firnlog/firn/internal/epochs"
 )
 
 // site is a user whose broker can be restored from its bucket.
@@ -233,38 +230,6 @@ func TestAnImportNeverReportsRowsThatARestoreHasLost(t *testing.T) {
 	s.firn("import deleted a", 0, "already imported")
 	s.await("compaction", func() bool { return s.firn("consume compacted -o :end", 0) == b })
 	s.firn("import compacted a b --key k", 0, "imported 0 records", "3 in earlier runs")
-}
-
-func TestAMarkIsLostUnlessItsEpochReachesItsEnd(t *testing.T) {
-	m := marks{0: {first: 10, end: 20, epoch: 3}}
-	for end, lost := range map[epochs.End]bool{{Epoch: 3, EndOffset: 20}: false, {Epoch: 3, EndOffset: 19}: true, {Epoch: 2, EndOffset: 30}: true} {
-		if cause := m.lost(map[int32]epochs.End{0: end}); (cause != "") != lost {
-			t.Errorf("%+v: %q", end, cause)
-		}
-	}
-}
-
-func TestMarksKeepTheirFormatAndFitTheMetadata(t *testing.T) {
-	const want = `{"version":1,"records":7,"rejected":0,"rejected_bytes":0,"done":true,"marked":7,"marks":[[0,1,5,2],[3,0,3,-1]]}`
-	if got := (position{Records: 7, Marked: 7, Done: true}).metadata(marks{0: {1, 5, 2}, 3: {0, 3, -1}}); len(got) != 1 || got[0] != want {
-		t.Errorf("got %s", got)
-	}
-	many, offsets := marks{}, map[int32]kadm.OffsetResponse{}
-	for partition := range int32(1000) {
-		many[partition] = mark{math.MaxInt64 - 1, math.MaxInt64, math.MaxInt32}
-	}
-	for n, text := range (position{}).metadata(many) {
-		if offsets[int32(n)] = (kadm.OffsetResponse{Offset: kadm.Offset{Metadata: text}}); len(text) > 1200 {
-			t.Errorf("page %d has %d bytes", n, len(text))
-		}
-	}
-	if got, incomplete := parseMarks(offsets); incomplete || !cmp.Equal(got, many, cmp.AllowUnexported(mark{})) {
-		t.Errorf("got %d marks, incomplete: %v", len(got), incomplete)
-	}
-	delete(offsets, 7)
-	if _, incomplete := parseMarks(offsets); !incomplete {
-		t.Error("a missing page was not noticed")
-	}
 }
 
 func TestALeaderBelowTheEpochOfAMarkIsNoLossUnlessTheTopicWasRecreated(t *testing.T) {

@@ -1,0 +1,59 @@
+package importer
+
+import (
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestPageKeepsItsFormat(t *testing.T) {
+	golden, err := os.ReadFile("testdata/page-v2.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	save(t, "day=1/a", "n\n1\n")
+	inputs, err := find(t, "day=1/a")
+	j := &job{request: &request{id: "again"}, topic: target{name: "flights", id: [16]byte{1}}, inputs: inputs}
+	if j.addDirectoryFields(inputs); err != nil || j.takeFingerprints(t.Context(), false) != nil {
+		t.Fatal(err)
+	}
+	in := inputs[0]
+	copy(in.path[:], hashOf("/data/day=1/a"))
+	sum, err := j.sumRows(t.Context(), in, 2)
+	entries := []*entry{
+		{fingerprint: in.fingerprint, format: in.format, progress: progress{row: 2, sum: sum, records: 1, done: true}},
+		{fingerprint: fingerprint{content: [8]byte{9}}, user: in,
+			progress: progress{row: 1000, sum: 7, head: 5, records: 990, rejected: 3, rejectedBytes: 200, cut: true}},
+	}
+	l := (&page{ledger: new(ledger), entries: entries, layout: plainLayout}).prepare("firn-import-run")
+	got := pageGroup(j.scope(), 3) + "\n" + l.next.metadata(marks{0: {1, 5, 2}})[0] + "\n"
+	if err != nil || got != string(golden) {
+		t.Errorf("%s%v", got, err)
+	}
+	entries[1].user = nil
+	if parsed, err := parseEntries(l.next.Files); err != nil || !slices.EqualFunc(parsed, entries, func(a, b *entry) bool { return *a == *b }) {
+		t.Errorf("%+v, %v", parsed, err)
+	}
+	if _, err := parseEntries(l.next.Files[:len(l.next.Files)-4]); err == nil {
+		t.Error("a truncated list is accepted")
+	}
+}
+
+func TestPageFitsTheDefaultMetadataSize(t *testing.T) {
+	const rows = 1<<28 - 1
+	large := &entry{fingerprint: fingerprint{variant: [4]byte{1}}, user: new(input),
+		progress: progress{done: true, row: 2 * rows, records: rows, rejected: rows, rejectedBytes: rows}}
+	wide := marks{}
+	for partition := range int32(pageMarks + 1) {
+		wide[10_000+partition] = mark{1e12, 1e12, math.MaxInt32}
+	}
+	g := &page{ledger: new(ledger), entries: slices.Repeat([]*entry{large}, pageFiles), layout: keptPlainLayout}
+	g.entries[0] = &entry{user: new(input), progress: progress{row: rows, records: rows}}
+	run := (&job{request: new(request)}).nameRun()
+	if text := g.prepare(run).next.metadata(wide)[0]; len(text) > 4096 || !strings.Contains(text, run) {
+		t.Errorf("%d bytes: %s", len(text), text)
+	}
+}
