@@ -2,11 +2,7 @@
 
 package main
 
-import (
-	"testing"
-
-	"github.com/firnlog/firn/cmd/firn/cli"
-)
+import "testing"
 
 func TestASecuredNodeIsRunWithFirnAlone(t *testing.T) {
 	s := startSecured(t)
@@ -16,11 +12,4 @@ func TestASecuredNodeIsRunWithFirnAlone(t *testing.T) {
 	t.Run("users", s.users)
 	t.Run("a command ends when its user is deleted", s.deletedUser)
 	t.Run("ACLs", s.acls)
-	t.Run("quotas", s.quotas)
-	t.Run("principals", func(t *testing.T) {
-		expect(t, 0, "security principal admin.crt", "User:CN=admin")
-		expect(t, 0, "security principal admin.p12 --password-file - --rules RULE:CN=(.*)/$1/U -f json", `"User:ADMIN"`)
-		expect(t, cli.ExitFailed, "security principal admin.p12", "--password-file")
-		expect(t, cli.ExitFailed, "security principal admin.crt --rules RULE:O=(.*)/$1/", "would reject")
-	})
 }

@@ -298,7 +298,8 @@ func (s secured) acls(t *testing.T) {
 	}
 }
 
-func (secured) quotas(t *testing.T) {
+func TestQuotasAreSetListedAndDeleted(t *testing.T) {
+	startSecured(t)
 	expect(t, 0, "quota set --user bob producer_byte_rate=1m request_percentage=12.5")
 	expect(t, 0, "quota set --user bob --default client-id consumer_byte_rate=7")
 	expect(t, 0, "quota set --ip 192.0.2.1 connection_creation_rate=3")
@@ -330,4 +331,13 @@ func TestAPasswordGoesOverPlainHTTPOnlyIfAskedFor(t *testing.T) {
 	t.Setenv("FIRN_CLIENT_SECURITY_PROTOCOL", "SASL_SSL")
 	expect(t, cli.ExitFailed, "tier pins --http "+http, "does not use TLS")
 	expect(t, 0, "healthcheck --http "+http)
+}
+
+func TestPrincipalOfACertificateFollowsTheRules(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeKeys()
+	expect(t, 0, "security principal admin.crt", "User:CN=admin")
+	expect(t, 0, "security principal admin.p12 --password-file - --rules RULE:CN=(.*)/$1/U -f json", `"User:ADMIN"`)
+	expect(t, cli.ExitFailed, "security principal admin.p12", "--password-file")
+	expect(t, cli.ExitFailed, "security principal admin.crt --rules RULE:O=(.*)/$1/", "would reject")
 }
