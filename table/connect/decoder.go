@@ -47,6 +47,8 @@ type Event struct {
 	// are compared, such a zero equals a missing member. Each entry consists of the quoted names on the member's path,
 	// followed by the value. A decoder never removes entries.
 	KeyZeros map[string]bool
+	// KeyNames lists the renamed fields of keys. A decoder never removes or changes entries.
+	KeyNames KeyNames
 
 	row, key *Schema // the Connect schemas of the row and the key; nil if absent
 }

@@ -32,29 +32,33 @@ func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic
 	}
 	var versions []keySchema
 	if layout.Schema == SchemaRegistry {
-		decoder = typed.NewSchemas(registry).Decoder(ctx, typed.Options{})
+		var options typed.Options
+		if layout.Mode == ModeUpsert { // a row's key may have other field names than the given one
+			options.KeySubject = topic + "-key"
+		}
+		decoder = typed.NewSchemas(registry).Decoder(ctx, options)
 		if versions, err = keySchemas(ctx, registry, topic); err != nil {
 			return nil, 0, err
 		}
 	}
 	for _, key := range keys {
-		switch form, err := decodeKey(decoder, key, nil); {
+		switch decoded, err := decodeKey(decoder, key, nil); {
 		case err != nil: // omit err, which quotes the schema id and thus a part of the key
 			return nil, 0, cmp.Or(ctx.Err(), errKeySchema)
-		case form != nil:
-			forms = append(forms, bytes.Clone(form))
+		case decoded != nil:
+			forms = append(forms, decoded...)
 			continue
 		case layout.Schema == SchemaRegistry:
 			unknown++
 		}
 		for _, version := range versions {
-			form, err := decodeKey(decoder, key, version.headers)
+			decoded, err := decodeKey(decoder, key, version.headers)
 			if err != nil {
 				return nil, 0, err
 			}
 			for _, id := range version.ids {
-				if form != nil {
-					forms = append(forms, qualified(id, form))
+				if decoded != nil {
+					forms = append(forms, qualified(id, decoded[0]))
 				}
 			}
 		}
@@ -62,16 +66,17 @@ func TableKeys(ctx context.Context, layout Layout, registry schema.Source, topic
 	return forms, unknown, nil
 }
 
-// decodeKey returns the decoded form of a key, or nil if the key cannot be decoded or decoding does not change it.
-func decodeKey(decoder upsert.Decoder, key []byte, headers []columns.Header) (form []byte, _ error) {
+// decodeKey returns the decoded form of a key, followed by those with the other names of its renamed fields. It returns
+// nil if the key cannot be decoded or decoding does not change it.
+func decodeKey(decoder upsert.Decoder, key []byte, headers []columns.Header) (forms [][]byte, _ error) {
 	event, reason := decoder.Decode(&columns.Record{Key: key, Headers: headers})
 	if typed.EndsRun(reason) {
 		return nil, reason
 	}
-	if reason == nil && !bytes.Equal(event.Record.Key, key) {
-		form = event.Record.Key
+	if reason == nil && event.Record.Key != nil && !bytes.Equal(event.Record.Key, key) {
+		forms = append([][]byte{bytes.Clone(event.Record.Key)}, event.KeyNames.Spellings(event.Record.Key)...)
 	}
-	return form, nil
+	return forms, nil
 }
 
 // qualified prefixes a decoded key with the schema id from its record's header, because the same bytes can mean a

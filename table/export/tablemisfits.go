@@ -40,6 +40,9 @@ func ReportedMisfits(table *iceberg.Table) []columns.Misfit {
 
 func isSplit(m columns.Misfit) bool { return m.Kind == columns.Split }
 
+// isMark reports whether a misfit may count headers in the table's rows.
+func isMark(m columns.Misfit) bool { return m.Kind != "" && m.Kind != columns.Rekeyed }
+
 func misfitsText(table *iceberg.Table) string {
 	if table == nil || table.Properties[keyMisfits] == "" {
 		return ""

@@ -150,7 +150,7 @@ func (u *upsertJob) begin(ctx context.Context) (current time.Time, _ error) {
 		LostEnds:          lostEnds(table, lost).offsets(),
 		Recreated:         recreated || len(earlierTopics(table)) > 0,
 		IgnoreAlterations: plan.Layout.FillDefaults == "false",
-		HasMarks:          slices.ContainsFunc(MisfitsOf(table), func(m columns.Misfit) bool { return m.Kind != "" }),
+		HasMarks:          slices.ContainsFunc(MisfitsOf(table), isMark),
 	}
 	for _, r := range lost {
 		options.From[r.Partition] = r.From

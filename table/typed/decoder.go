@@ -28,7 +28,7 @@ type Options struct {
 	// RawKeys leaves keys unchanged, even if they seem to have a schema id.
 	RawKeys bool
 	// KeySubject is the registry subject of the topic's keys, TOPIC-key. If it is set, the decoder compares the versions
-	// of a Protobuf key's schema to fill connect.Event.KeyZeros.
+	// of a key's schema to fill connect.Event.KeyZeros and KeyNames.
 	KeySubject string
 	// TextKeys is true if the key column is already a string, so that a Sample must not treat undecodable keys as binary.
 	TextKeys bool
@@ -70,6 +70,7 @@ func (d *Decoder) Decode(record *columns.Record) (*connect.Event, error) {
 		return nil, err
 	}
 	event.Key, event.KeySchema, event.KeyZeros = d.key.shape, d.key.schema, d.key.zeros
+	event.KeyNames = d.key.names
 	if d.options.Debezium && event.Record.Tree != nil {
 		event.Row = d.used.shapes.row()
 	}

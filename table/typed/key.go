@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"slices"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/firnlog/firn/internal/jsonscan"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/columns"
@@ -19,13 +17,13 @@ type keyText struct {
 	members [][2][]byte
 	sorted  []byte
 
-	shape    *connect.Shape // the fields of the last key; nil unless it is a Debezium key in Avro or Protobuf
-	schema   any            // the registry schema with which the last key was decoded, or nil
-	compared messageSet
+	shape    *connect.Shape  // the fields of the last key; nil unless it is a Debezium key in Avro or Protobuf
+	schema   any             // the registry schema with which the last key was decoded, or nil
+	compared map[string]bool // the names of the Avro records and Protobuf messages whose versions were compared
 	zeros    map[string]bool
+	names    connect.KeyNames
+	named    map[string]bool // the top-level field names of the compared types
 }
-
-type messageSet map[protoreflect.FullName]bool
 
 func keyFrame(r *columns.Record) (schema.Frame, bool) {
 	return schema.Unframe(r.Key, lastHeader(r, schema.KeyHeader))
@@ -37,7 +35,7 @@ func keyFrame(r *columns.Record) (schema.Frame, bool) {
 func (d *Decoder) decodeKey(frame schema.Frame) ([]byte, error) {
 	text, err := d.read(frame)
 	if err == nil {
-		err = d.learnKeyZeros(d.used)
+		err = d.compareKeyVersions(d.used)
 	}
 	if err != nil {
 		return nil, err

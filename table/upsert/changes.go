@@ -151,9 +151,7 @@ func (c *Changes) Add(record *columns.Record) (reason, err error) {
 		c.noteUnavailable(event)
 	}
 	key := c.identity.ofEvent(event)
-	if event.Record.Value != nil { // a tombstone does not name its source table
-		c.seeKeyFields(event, key)
-	}
+	c.seeKeyFields(event, key, v.place)
 	c.entry = v.append(c.entry[:0])
 	return nil, c.sorted.Add(key, c.entry)
 }

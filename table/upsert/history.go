@@ -30,6 +30,8 @@ type History struct {
 	Scattered bool `json:"scattered,omitempty"`
 	// KeyFields lists the field names seen in record keys, by connect.Event.Source.
 	KeyFields map[string][]string `json:"key_fields,omitempty"`
+	// Rekeyed lists the records whose keys had a new field instead of an earlier one. KeyFields limits their number.
+	Rekeyed []place `json:"rekeyed,omitempty"`
 }
 
 // writable returns a copy of h with its own non-nil maps. The sourceTable values are shared with h.
@@ -37,7 +39,7 @@ func (h *History) writable() History {
 	w := History{
 		Tables: map[string]*sourceTable{}, Holes: map[int32]hole{}, Moves: map[int64]int64{}, Names: map[string]sourceName{},
 		Removals: h.Removals, NewFields: slices.Clone(h.NewFields), Scattered: h.Scattered,
-		KeyFields: map[string][]string{}, Forgotten: h.Forgotten,
+		KeyFields: map[string][]string{}, Forgotten: h.Forgotten, Rekeyed: slices.Clone(h.Rekeyed),
 	}
 	maps.Copy(w.KeyFields, h.KeyFields)
 	maps.Copy(w.Names, h.Names)
@@ -104,8 +106,11 @@ func (r *removals) overrule(k *keys) bool {
 	if len(r.byKey) == 0 || k.last[0].Timestamp >= r.newest {
 		return false
 	}
-	p, removed := r.byKey[hashOf(k.key)]
-	return removed && !k.replaces(p)
+	// An earlier run may have compared the key under other names.
+	return slices.ContainsFunc(append(k.attempt.identity.names.Spellings(k.key), k.key), func(key []byte) bool {
+		p, removed := r.byKey[hashOf(key)]
+		return removed && !k.replaces(p)
+	})
 }
 
 // mayLack reports whether a deletion newer than the record at p may be missing from r, because of maxRemovals or an

@@ -60,7 +60,7 @@ func (a *attempt) markOverlaps(ctx context.Context) error {
 	}
 	// Search all files if rows of vanished keys are to be removed, or if normalized keys cannot be compared with the
 	// files' bounds.
-	if a.witnessed || len(a.identity.zeros) > 0 {
+	if a.witnessed || a.identity.changesKeys() {
 		for i := range a.files {
 			a.files[i].overlaps = true
 		}

@@ -24,8 +24,8 @@ type Result struct {
 	Unchecked int64
 	// Outranked counts the keys whose new records have lost, by their timestamps, to rows that may be of an earlier topic.
 	Outranked int64
-	// Marked counts the values in new rows that got a firn.placeholder or firn.uncertain header. Cleared holds negative
-	// counts for such values that were removed or resolved.
+	// Marked counts the values in new rows that got a firn.placeholder or firn.uncertain header, and the key fields
+	// that may have been renamed. Cleared holds negative counts for such values that were removed or resolved.
 	Marked, Cleared []columns.Misfit
 	// Learnt is the updated History. It must be stored before the commit.
 	Learnt History
@@ -53,7 +53,7 @@ type attempt struct {
 // may affect.
 func (c *Changes) Prepare(ctx context.Context, table *iceberg.Table) (*Result, error) {
 	c.settle()
-	a := &attempt{Changes: c, table: table}
+	a := &attempt{Changes: c, table: table, Result: Result{Marked: c.rekeyed()}}
 	if err := a.chooseFiles(ctx); err != nil {
 		return nil, err
 	}
