@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -46,6 +47,7 @@ func (t *transition) startErasure(cmd command.StartErasure) error {
 		return err
 	}
 	e.Topic, e.Origins, e.Table = topic.Name, t.withOwnOrigin(topic.Origins), settings.ExportOf(topic.Configs).Table
+	t.noteFormerTables(e, e.Table)
 	t.note(t.batch.Scan(state.SpaceTier, state.Prefix([]byte{keyDeletedTopic}), func(key, value []byte) error {
 		marker, err := parseDeletedTopic(kafka.UUID(key[1:]), value)
 		if marker.Name == topic.Name {
@@ -246,6 +248,11 @@ func (t *transition) advanceErasure(cmd command.AdvanceErasure) error {
 	t.observe(cmd.ElapsedMs)
 	if last {
 		e.FinishedAt = cmd.At
+		if e.TableErased {
+			t.noteFormerTables(e, e.Table)
+		} else {
+			t.noteFormerTables(e, "")
+		}
 	}
 	addUnreached(e, cmd.Unreached...)
 	t.enterStage(e, e.Stage+1)
@@ -257,6 +264,14 @@ func addUnreached(e *image.Erasure, copies ...string) {
 		if !slices.Contains(e.Unreached, one) {
 			e.Unreached = append(slices.Clone(e.Unreached), one)
 		}
+	}
+}
+
+// noteFormerTables lists the recorded tables of an erasure's topic as unreached, except the newest one with the given
+// name. It runs at the start, at each confirmation and at the end, because the topic can change its table in between.
+func (t *transition) noteFormerTables(e *image.Erasure, table string) {
+	if topic, _ := t.image.TopicInfoByID(e.TopicID); t.image.Supports(feature.TableLocations) {
+		addUnreached(e, settings.LocationsOf(topic.Configs).Former(table)...)
 	}
 }
 
@@ -272,6 +287,7 @@ func (t *transition) confirmTable(cmd command.ConfirmTable) error {
 		addUnreached(e, "table "+e.Table+", which the cluster no longer maintains")
 	}
 	e.Table, e.TableErased, e.TableRows = cmd.Table, true, e.TableRows+cmd.Rows
+	t.noteFormerTables(e, e.Table)
 	t.storeErasure(e)
 	return nil
 }

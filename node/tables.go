@@ -12,6 +12,7 @@ import (
 
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/cluster/tables"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,14 +39,27 @@ func inheritsSSEC(cfg *config.Config) bool {
 	return err == nil && cfg.Export.Warehouse == "" && warehouse.Query().Get("sse") == "c"
 }
 
-// warnOfNewWarehouse logs a warning if the broker has exported tables to another warehouse before. It keeps the first
-// location in a file, so that the warning returns after each restart until the operator deletes that file.
+// warehouseFile returns the file that holds the location of the broker's warehouse at its first export below
+// feature.TableLocations.
+func warehouseFile(b *base.Base) string { return path.Join(b.Config.DataDir, "export", "warehouse") }
+
+// firstWarehouse returns the location in warehouseFile, or "" if there is none.
+func firstWarehouse(b *base.Base) string {
+	text, _ := vfs.ReadFile(b.FS, warehouseFile(b)) // without it, receipts mention earlier tables in general terms
+	if !strings.Contains(string(text), "://") {
+		return ""
+	}
+	return string(text)
+}
+
+// warnOfNewWarehouse logs a warning if the broker has exported tables to another warehouse before. The warning returns
+// after each restart until the operator deletes warehouseFile.
 func warnOfNewWarehouse(b *base.Base) {
 	current := "the catalog" // a catalog's tables cannot move: their exports fail if the warehouse differs
 	if warehouse, err := storeurl.Parse(warehouseOf(&b.Config)); err == nil && b.Config.Export.Catalog == "" {
 		current = warehouse.Location()
 	}
-	name := path.Join(b.Config.DataDir, "export", "warehouse")
+	name := warehouseFile(b)
 	former, err := vfs.ReadFile(b.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = vfs.MkdirAllDurable(b.FS, path.Dir(name)); err == nil {
@@ -76,7 +90,7 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 		},
 		Permit: func(ctx context.Context) error {
 			err := mayExport(ctx, b, h)
-			if err == nil {
+			if err == nil && !b.Meta.Image().Supports(feature.TableLocations) {
 				checkWarehouse()
 			}
 			return err
@@ -91,10 +105,11 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 			}
 			return err
 		},
-		Confirm: func(ctx context.Context, confirmation command.ConfirmTable) error {
-			_, err := b.Meta.Propose(ctx, confirmation)
+		Propose: func(ctx context.Context, cmd command.Command) error {
+			_, err := b.Meta.Propose(ctx, cmd)
 			return err
 		},
+		CatchUp: b.Meta.CatchUp, FirstWarehouse: func() string { return firstWarehouse(b) },
 	})
 	tables.StatusRPC.Serve(p.questions, manager.Status)
 	b.Registerer.MustRegister(tables.NewCollector(manager))

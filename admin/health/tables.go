@@ -28,6 +28,8 @@ type Table struct {
 	Lacks         int64 // number of records missing from the table: dead letters, and offsets deleted before their export
 	Misfits       int64 // number of misfits; 0 if the user has accepted them
 	InheritsSSEC  bool  // the table inherits SSE-C encryption from the object store
+
+	InFormerWarehouse bool // the table stays in a warehouse that the broker's settings no longer name
 }
 
 func (t Table) failing() bool { return t.Failures >= tableFailures }
@@ -38,7 +40,7 @@ func (t Table) behind() bool {
 
 // Troubled reports whether the table causes a health finding other than the one for InheritsSSEC.
 func (t Table) Troubled() bool {
-	return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 || t.Misfits > 0
+	return t.failing() || t.behind() || t.Waiting || t.Lacks > 0 || t.Misfits > 0 || t.InFormerWarehouse
 }
 
 // tablesWith returns the tables that satisfy has, and a phrase that names them, such as "The {table|tables} of topic
@@ -95,9 +97,14 @@ func (j *judge) tables() {
 	j.find("tables_incomplete", view.Notice, s,
 		the+" {lacks|lack} up to "+human.Count(s.amount, "record")+" that could not be converted, or were deleted first.",
 		describe(s)+" shows the counts and the table's location, which has the dead letters under `_firn/`.")
+	s, the = j.tablesWith(func(t Table) bool { return t.InFormerWarehouse })
+	j.find("tables_former_warehouse", view.Warning, s,
+		the+" {stays|stay} in a former warehouse, which the built-in catalog does not serve.",
+		"Correct `"+settings.ExportWarehouse+"`, or set `"+settings.ExportRelocate+"=true` on each topic to start its table "+
+			"again from the records that the topic still has. "+describe(s)+" shows the location.")
 	s, the = j.tablesWith(func(t Table) bool { return t.InheritsSSEC })
 	j.find("tables_sse_c", view.Notice, s,
 		the+" {inherits|inherit} SSE-C from the object store, so query engines need the key that also decrypts all topics.",
-		"Set `firn.export.warehouse` on all brokers to another location, without `sse=c`. The cluster creates the tables "+
-			"there from the records that the topics still have.")
+		"Set `firn.export.warehouse` on all brokers to another location, without `sse=c`, and `"+settings.ExportRelocate+
+			"=true` on each topic. The cluster creates the tables there from the records that the topics still have.")
 }

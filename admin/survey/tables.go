@@ -16,7 +16,7 @@ func (w *Watch) tables() (troubled []health.Table) {
 		table := health.Table{
 			Topic: s.Topic, Lag: s.Lag, Interval: settings.ExportOf(topic.Configs).Interval, RetentionMs: -1,
 			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],
-			Lacks: s.DeadLetters + s.Missed, InheritsSSEC: s.InheritsSSEC,
+			Lacks: s.DeadLetters + s.Missed, InheritsSSEC: s.InheritsSSEC, InFormerWarehouse: s.InFormerWarehouse,
 		}
 		if len(s.Misfits.Advice) > 0 {
 			table.Misfits = s.Misfits.Count

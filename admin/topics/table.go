@@ -41,7 +41,12 @@ func (a *API) tableOf(ctx context.Context, c *call.Caller, topic *image.Topic) *
 	}
 	if s.InheritsSSEC {
 		shown.Notice = "the table inherits SSE-C from firn.object.store, so query engines cannot read it without the " +
-			"key to all topics: set " + settings.ExportWarehouse + " to another location, without sse=c"
+			"key to all topics: set " + settings.ExportWarehouse + " to another location, without sse=c, and " +
+			settings.ExportRelocate + "=true on the topic"
+	}
+	if s.InFormerWarehouse {
+		shown.Notice = "the table stays in a former warehouse, which the built-in catalog does not serve: correct " +
+			settings.ExportWarehouse + ", or " + tables.RelocateAdvice
 	}
 	if s.State == tables.Unknown || s.State == tables.Paused {
 		shown.LagMs = -1

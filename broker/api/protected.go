@@ -14,10 +14,10 @@ import (
 )
 
 // staysIfOmitted reports whether AlterConfigs keeps the named setting if a request omits it. Otherwise a tool unaware
-// of these settings would remove a legal hold, an undo period, a drill's pause or the schema registry's state.
+// of these settings would remove a legal hold, an undo period, a drill's pause or the cluster's state.
 func staysIfOmitted(name string) bool {
 	return name == settings.Hold || name == settings.UndoMs || name == settings.DefaultUndoMs ||
-		name == settings.ExportPaused || settings.IsRegistryState(name)
+		name == settings.ExportPaused || settings.IsClusterState(name)
 }
 
 // checkProtection validates a change of the settings that protect records, such as legal holds and undo periods.

@@ -40,6 +40,9 @@ func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]s
 	if err := settings.CheckRegistryClient(before, after); err != nil {
 		return err
 	}
+	if err := settings.CheckLocationsClient(before, after); err != nil {
+		return err
+	}
 	if err := img.CheckSettings(image.Registry, image.TopicInfo{Configs: before}, after); err != nil {
 		return err
 	}

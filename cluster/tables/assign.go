@@ -3,6 +3,7 @@ package tables
 import (
 	"slices"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -20,7 +21,7 @@ func Exporter(img *image.Image, topic kafka.TopicID) kafka.BrokerID {
 func ArePaused(img *image.Image) bool { return settings.ExportsPaused(img.BrokerConfig("")) }
 
 // assigned returns the tables that a broker exports.
-func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
+func assigned(img *image.Image, broker kafka.BrokerID, config Config) (tables []Table) {
 	if ArePaused(img) {
 		return nil
 	}
@@ -28,6 +29,9 @@ func assigned(img *image.Image, broker kafka.BrokerID) (tables []Table) {
 		if export := settings.ExportOf(topic.Configs); export.Table != "" && Exporter(img, topic.ID) == broker {
 			table := Table{Topic: topic.Name, TopicID: topic.ID, Export: export, Source: topic.Source}
 			table.Erasure = dueErasure(img, topic, export.Table)
+			if table.Locates = img.Supports(feature.TableLocations); table.Locates {
+				table.FormerWarehouse = config.formerWarehouse(img, topic, export.Table)
+			}
 			if attachment, found := img.Attachment(topic.Source); found {
 				table.SourceStore, table.SourceSchemas = attachment.URL, img.HasSourceSchemas(topic.Name)
 			}

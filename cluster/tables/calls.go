@@ -30,6 +30,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	SuspectCall.Serve(conn, m.suspect)
 	PinCall.Serve(conn, m.pin)
 	ErasedCall.Serve(conn, m.erased)
+	LocateCall.Serve(conn, m.locate)
 	serveSchemas(conn, m.options.Schemas)
 	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
 		if len(request) < 4 {

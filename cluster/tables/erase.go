@@ -35,6 +35,7 @@ type Erasure struct {
 // Erased is the request of ErasedCall.
 type Erased struct {
 	Job  JobID
+	UUID string // the table's id
 	Rows int64
 }
 
@@ -78,6 +79,9 @@ func erasureOf(img *image.Image, id kafka.UUID) *Erasure {
 
 func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err error) {
 	table, err := m.update(erased.Job, nil)
+	if err == nil {
+		err = m.checkErased(table, erased.UUID)
+	}
 	if err != nil {
 		return none, err
 	}
@@ -87,7 +91,7 @@ func (m *Manager) erased(ctx context.Context, erased Erased) (none struct{}, err
 	if _, err := m.options.Pin(ctx, table.TopicID, nil); err != nil {
 		return none, err
 	}
-	return none, m.options.Confirm(ctx, command.ConfirmTable{ID: table.Erasure, Table: table.Table, Rows: erased.Rows})
+	return none, m.options.Propose(ctx, command.ConfirmTable{ID: table.Erasure, Table: table.Table, Rows: erased.Rows})
 }
 
 // WithKeyDecoder starts a separate export process, and calls use with a function that decodes record keys into the

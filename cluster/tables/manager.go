@@ -21,7 +21,7 @@ const (
 	// The backoff before the export process is restarted grows between these bounds. It is reset once a process has run
 	// for restartMax.
 	restartMin, restartMax = time.Second, 30 * time.Second
-	// pinTimeout limits the wait for the metadata quorum when a pin is changed or an erasure is confirmed.
+	// pinTimeout limits the wait for the metadata quorum when a pin, an erasure or a table's location is changed.
 	pinTimeout = 15 * time.Second
 )
 
@@ -49,8 +49,12 @@ type Options struct {
 	Pin   func(ctx context.Context, topic kafka.TopicID, from map[int32]int64) (json.RawMessage, error)
 	// Suspect handles SuspectCall, by which the export process reports a missing or corrupt object.
 	Suspect func(Suspect) error
-	// Confirm records in the metadata that an erasure has been applied to a table.
-	Confirm func(ctx context.Context, confirmation command.ConfirmTable) error
+	// Propose applies a command to the metadata, and CatchUp waits until Image has all earlier ones.
+	Propose func(ctx context.Context, cmd command.Command) error
+	CatchUp func(ctx context.Context) error
+	// FirstWarehouse returns the location of the warehouse that this broker exported to before the metadata recorded
+	// locations, or "".
+	FirstWarehouse func() string
 }
 
 // Manager exports the tables of one broker.
@@ -72,7 +76,7 @@ func New(options Options) *Manager {
 
 // Apply updates this broker's tables after a metadata change.
 func (m *Manager) Apply(img *image.Image, delta image.Delta) {
-	changed := len(delta.ConfigsChanged)+len(delta.TopicsDeleted)+len(delta.ErasuresChanged) > 0
+	changed := len(delta.ConfigsChanged)+len(delta.TopicsDeleted)+len(delta.ErasuresChanged) > 0 || delta.FeaturesChanged
 	if mayAssign(img, delta) || changed && m.hasTasks() {
 		m.assign(img)
 	}
@@ -87,7 +91,7 @@ func (m *Manager) hasTasks() bool {
 // assign updates m.tasks to match the tables that img assigns to this broker. A task keeps its status when export
 // settings change, unless the table's name changes.
 func (m *Manager) assign(img *image.Image) {
-	wanted := assigned(img, m.options.NodeID)
+	wanted := assigned(img, m.options.NodeID, m.options.Config)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before, left := m.tasks, map[kafka.TopicID]*task{}

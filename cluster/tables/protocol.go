@@ -15,7 +15,7 @@ import (
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. A call that names a job fails once the node has cancelled that job.
-// The call numbers 6 to 12 are defined in schemas.go and erase.go.
+// The call numbers 6 to 12 and 14 are defined in schemas.go, erase.go and locations.go.
 const (
 	// PermitCall fails unless the job may write to its table now. The export process calls it before each export run and
 	// each table commit.
@@ -37,7 +37,7 @@ const (
 type JobID uint64
 
 // Config is a node's export configuration. It is the same for all tables, except that an attached topic may override
-// Store and NamedRegistry.
+// Store and NamedRegistry, and any table Warehouse.
 type Config struct {
 	// Warehouse is the URL under which tables are stored. It may be empty if Catalog names an Iceberg catalog.
 	Warehouse, Catalog string
@@ -59,6 +59,10 @@ type Table struct {
 	TopicID kafka.TopicID
 	settings.Export
 	Erasure kafka.UUID // the id of the erasure that must be applied to the table, or zero
+	// Locates is true if the metadata records the table's location. FormerWarehouse then replaces Config.Warehouse if the
+	// table stays in a warehouse that the broker's settings no longer name.
+	Locates         bool
+	FormerWarehouse string
 	// Source and SourceStore are the cluster id and the object store URL of an attached topic's source. SourceSchemas is
 	// true if that cluster's schemas are attached too.
 	Source        kafka.UUID
@@ -69,6 +73,7 @@ type Table struct {
 // of returns the configuration for one table.
 func (c Config) of(table Table) Config {
 	c.Store, c.NamedRegistry = cmp.Or(table.SourceStore, c.Store), c.NamedRegistry && !table.SourceSchemas
+	c.Warehouse = cmp.Or(table.FormerWarehouse, c.Warehouse)
 	return c
 }
 

@@ -50,6 +50,8 @@ type Status struct {
 	Misfits Misfits
 	// InheritsSSEC is true if the node's settings make tables inherit the SSE-C key of the cluster's object store.
 	InheritsSSEC bool
+	// InFormerWarehouse is true if the table stays in a warehouse that the broker's settings no longer name.
+	InFormerWarehouse bool
 }
 
 // task is the state of one table that this broker exports.
@@ -101,6 +103,7 @@ func (t *task) fail(reason string) {
 func (t *task) describe() Status {
 	s := t.status
 	s.Topic, s.Table, s.Lag = t.table.Topic, t.table.Table, time.Since(t.asOf)
+	s.InFormerWarehouse = t.table.FormerWarehouse != ""
 	return s
 }
 

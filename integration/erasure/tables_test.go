@@ -3,8 +3,6 @@
 package erasure
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -97,8 +95,8 @@ func TestErasureReachesTheTableOfATopicThatComesBackUnderAnotherName(t *testing.
 }
 
 // withTable runs a node whose topic t has 20 records in the table web.t.
-func withTable(t *testing.T, body func(*testbed.Cluster, *testbed.LogLines)) {
-	settings := []string{"firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000"}
+func withTable(t *testing.T, body func(*testbed.Cluster, *testbed.LogLines), settings ...string) {
+	settings = append(settings, "firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000")
 	testbed.InCluster(t, 1, 1, settings, func(c *testbed.Cluster) {
 		logs := c.KeepLogs()
 		c.Begin(1)
@@ -149,33 +147,21 @@ func TestTablesThatAreNamedDuringAnErasureLetItFinish(t *testing.T) {
 	})
 }
 
-func TestTablesInAFormerWarehouseAreReported(t *testing.T) {
-	withTable(t, func(c *testbed.Cluster, logs *testbed.LogLines) {
-		settings := slices.Clip(c.Member(1).Settings)
-		for _, step := range []struct {
-			path  string
-			warns bool
-		}{{"/lake/", false}, {"/lake/second", true}, {"/lake/second", true}} {
-			c.Member(1).Settings = append(settings, "firn.export.warehouse="+testbed.SharedStore+step.path)
-			c.Restart(1)
-			c.Sleep(10 * time.Second)
-			if _, warnings := logs.Take(); strings.Contains(fmt.Sprint(warnings), "warehouse has changed") != step.warns {
-				c.Errorf("%+v: %q", step, warnings)
-			}
-		}
-		eraseOneRecord(c)
-		awaitErasure(c, "earlier tables named web.t")
-		c.AwaitRows("second.web.t", 19)
-	})
-}
-
-func TestTablesInAFormerWarehouseLoseErasedRows(t *testing.T) {
-	t.Skip("open defect: the metadata does not record a table's location")
+func TestTablesWithSeveralRowsAtAnOffsetAreNotedForAnErasureByOffset(t *testing.T) {
 	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
-		c.Member(1).Settings = append(c.Member(1).Settings, "firn.export.warehouse="+testbed.SharedStore+"/lake/second")
-		c.Restart(1)
-		eraseOneRecord(c)
-		awaitErasure(c, `"state":"done"`)
-		c.AwaitRows("web.t", 19)
+		const note = "All rows at the given offsets are removed"
+		notes := func(path, format string) bool {
+			status, body := c.HTTP(1, "POST", path+"/t?format="+format, "0:7\n")
+			testbed.ExpectEqual(t, body, status, 200)
+			return strings.Contains(body, note)
+		}
+		testbed.ExpectEqual(t, "noted at first", notes(view.PathErasureDryRun, "offsets"), false)
+		// --continue-after sets this property, and so does an export after the log has lost records.
+		lost := map[string]string{"firn.lost-end": "0:10"}
+		testbed.Try(iceberg.EvolveSchema(c.Ctx(), testbed.TableIn(c.Bucket, "web.t"), nil, lost)).OrFail(t)
+		c.Sleep(10 * time.Second)
+		testbed.ExpectEqual(t, "noted for keys", notes(view.PathErasureDryRun, "text"), false)
+		testbed.ExpectEqual(t, "noted in a dry run", notes(view.PathErasureDryRun, "offsets"), true)
+		testbed.ExpectEqual(t, "noted in an order", notes(view.PathErase, "offsets"), true)
 	})
 }

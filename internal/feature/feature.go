@@ -104,4 +104,6 @@ const (
 	RemovalsInPoints = 11
 	// Restore points record the offsets at which an undo or a quorum recovery has capped committed offsets.
 	CapsInPoints = 11
+	// The metadata records where the managed tables of each topic are.
+	TableLocations = 11
 )

@@ -95,13 +95,13 @@ func (l BrokerLayers) builtIn(name string) (value string, ok bool) {
 }
 
 // DescribeTopic returns the DescribeConfigs entries of a topic, sorted by name. Internal settings appear only if
-// overridden, and the settings that hold the schema registry's state never appear.
+// overridden, and the settings that hold the cluster's state never appear.
 func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 	var entries []Entry
 	for _, setting := range topicIndex.rows {
 		override, overridden := overrides[setting.Name]
-		// Hide the schema registry's state, so that tools that mirror topic configs do not copy it.
-		if setting.Internal && !overridden || IsRegistryState(setting.Name) {
+		// Hide the cluster's state, so that tools that mirror topic configs do not copy it.
+		if setting.Internal && !overridden || IsClusterState(setting.Name) {
 			continue
 		}
 		value := topicValue(setting.Name, overrides, layers.Lookup)

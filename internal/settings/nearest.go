@@ -109,7 +109,7 @@ func nearest(name string, known *index) string {
 	name = strings.ToLower(name)
 	var names []string
 	for _, row := range known.rows {
-		if (!row.Internal || row.Own()) && row.Effect != Removed && !IsRegistryState(row.Name) {
+		if (!row.Internal || row.Own()) && row.Effect != Removed && !IsClusterState(row.Name) {
 			names = append(names, row.Name)
 		}
 	}

@@ -17,7 +17,7 @@ var topicIndex = newIndex(topicSettings())
 
 func topicSettings() []Setting {
 	var settings []Setting
-	for _, s := range settingsOf(topicRows(), slices.Concat(topicLeveledRows(), topicExportRows())) {
+	for _, s := range settingsOf(topicRows(), slices.Concat(topicLeveledRows(), topicExportRows(), locationRows())) {
 		s.ReadOnly = false
 		s.Synonyms = brokerSynonyms(s.Name)
 		if s.Own() {

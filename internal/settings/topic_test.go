@@ -212,7 +212,7 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		"unclean.leader.election.enable": "true", "segment.bytes": "2000000", "firn.remote.delete": "false",
 		RemotePack: "false", Hold: "true", RegistryManaged: "true",
 		"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "0:1",
-		DeadLetters: "true",
+		DeadLetters: "true", ExportRelocate: "true", ExportLocations: "[{}]",
 	}
 	defaults, err := ResolveTopic(nil, NoBroker)
 	if err != nil {
@@ -235,7 +235,8 @@ func TestExactlyTheTopicSettingsOfTheTableAreResolved(t *testing.T) {
 		got, err := ResolveTopic(map[string]string{setting.Name: value}, NoBroker)
 		table := map[string]string{ExportTable: "a.b"}
 		before := ExportOf(table)
-		if table[setting.Name] = value; err != nil || got == defaults && ExportOf(table) == before {
+		if table[setting.Name] = value; err != nil || got == defaults && ExportOf(table) == before &&
+			!Relocates(table) && LocationsOf(table) == nil {
 			t.Errorf("%s=%s changes nothing, error %v", setting.Name, value, err)
 		}
 	}

@@ -104,6 +104,10 @@ func (e *Export) Erase(ctx context.Context, request Request, erasure Erasure) (r
 	return rows, nil
 }
 
+// ReusesOffsets reports whether a table may have several rows at one offset, because it has rows of an earlier topic or
+// of records that the log has lost.
+func ReusesOffsets(table *iceberg.Table) bool { return table.Properties[keyLostEnd] != "" }
+
 // lostEnds returns, for each partition, the end of the highest exported range that the log has lost. It combines the
 // table's keyLostEnd property with the newly found ranges in diverged.
 func lostEnds(table *iceberg.Table, diverged []Range) (ends Marks) {

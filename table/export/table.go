@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 )
@@ -70,6 +71,12 @@ type TablePlan struct {
 
 // IsOwn reports whether an export has written to a table.
 func IsOwn(table *iceberg.Table) bool { return table.Properties[keyVersion] != "" }
+
+// HasTopic reports whether a table's export position is in a topic.
+func HasTopic(table *iceberg.Table, topic kafka.TopicID) bool {
+	p, _, _ := positionOf(table) // the export reports a damaged position
+	return cmp.Or(p.topicID, table.Properties[keyTopicID]) == topic.Hex()
+}
 
 // Loaded returns the table as it was last seen, or nil if it has not been loaded or does not exist.
 func (t *Table) Loaded() *iceberg.Table { return t.loaded }

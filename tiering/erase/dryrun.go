@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -40,6 +41,15 @@ func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	default:
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
 			"one for each key after starting the erasure.")
+	}
+	topic, _ := img.TopicInfoByID(id)
+	tables, table := settings.LocationsOf(topic.Configs), settings.ExportOf(topic.Configs).Table
+	if current, _ := tables.Current(table); byOffset && current.ReusesOffsets {
+		notes = append(notes, "Table "+table+" also has rows of an earlier topic or of lost records, which can have the "+
+			"same offsets. All rows at the given offsets are removed: erase by key to keep the others.")
+	}
+	for _, former := range tables.Former(table) {
+		notes = append(notes, "The erasure does not reach "+former+". Delete any rows there yourself.")
 	}
 	return notes
 }

@@ -54,7 +54,8 @@ func (r *run) erase(ctx context.Context, request export.Request, order *tables.E
 		return errors.New("the table was not found, so the erasure waits until the export has found or created it")
 	}
 	if err == nil {
-		_, err = tables.ErasedCall.Call(ctx, r.node, tables.Erased{Job: r.job.ID, Rows: rows})
+		erased := tables.Erased{Job: r.job.ID, UUID: r.destination.Loaded().UUID, Rows: rows}
+		_, err = tables.ErasedCall.Call(ctx, r.node, erased)
 	}
 	return err
 }

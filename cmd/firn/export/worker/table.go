@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/table/catalog"
 	"github.com/firnlog/firn/table/export"
-	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/source"
 )
 
@@ -55,7 +54,7 @@ func (t *table) open(ctx context.Context) (err error) {
 		return err
 	}
 	t.destination = &export.Table{
-		Catalog: permitted{t.handle, t.permit}, SelfMaintained: t.handle.SelfMaintained, ASCIINames: t.handle.ASCIINames,
+		Catalog: permitted{t.handle, t}, SelfMaintained: t.handle.SelfMaintained, ASCIINames: t.handle.ASCIINames,
 	}
 	return nil
 }
@@ -146,19 +145,4 @@ func (t *table) schemas(_ context.Context, layout export.Layout) (schema.Source,
 		return nil, errors.New("the table has used a registry's URL: set firn.console.schema.registry.url on every broker")
 	}
 	return tables.Schemas{Node: t.node, Table: t.job.Table}, nil
-}
-
-// permitted wraps a catalog to ask the node for permission before each commit, because a restored cluster may supersede
-// this one during a run.
-type permitted struct {
-	iceberg.Catalog
-	permit func(context.Context) error
-}
-
-// Commit implements iceberg.Catalog.
-func (p permitted) Commit(ctx context.Context, base *iceberg.Table, commit iceberg.Commit) (*iceberg.Table, error) {
-	if err := p.permit(ctx); err != nil {
-		return nil, err
-	}
-	return p.Catalog.Commit(ctx, base, commit)
 }

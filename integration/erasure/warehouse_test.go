@@ -1,0 +1,153 @@
+//go:build integration
+
+package erasure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/firnlog/firn"
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/settings"
+)
+
+const (
+	inLake   = "the former table web.t at " + testbed.SharedStore + "/lake/web/t"
+	inSecond = "the former table web.t at " + testbed.SharedStore + "/lake/second/web/t"
+	relocate = settings.ExportRelocate + "=true"
+)
+
+// setWarehouse gives node 1 another warehouse for its next start.
+func setWarehouse(c *testbed.Cluster, path string) {
+	m := c.Member(1)
+	m.Settings = append(slices.DeleteFunc(slices.Clone(m.Settings), func(setting string) bool {
+		return strings.HasPrefix(setting, settings.ExportWarehouse)
+	}), settings.ExportWarehouse+"="+testbed.SharedStore+path)
+}
+
+// expectFormer waits for the only erasure, and checks the former tables that its receipt names.
+func expectFormer(c *testbed.Cluster, want ...string) {
+	c.Helper()
+	awaitErasure(c, `"state":"done"`)
+	unreached := testbed.GetJSON[view.Erasures](c, 1, view.PathErasures).Erasures[0].Receipt.Unreached
+	got := slices.DeleteFunc(unreached, func(line string) bool { return !strings.HasPrefix(line, "the former") })
+	if !slices.Equal(got, want) {
+		c.Errorf("the receipt names %q, want %q", got, want)
+	}
+}
+
+func TestTablesInAFormerWarehouseAreReportedBelowLevel11(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, logs *testbed.LogLines) {
+		for _, step := range []struct {
+			path  string
+			warns bool
+		}{{"/lake/", false}, {"/lake/second", true}, {"/lake/second", true}} {
+			setWarehouse(c, step.path)
+			c.Restart(1)
+			c.Sleep(10 * time.Second)
+			if _, warnings := logs.Take(); strings.Contains(fmt.Sprint(warnings), "warehouse has changed") != step.warns {
+				c.Errorf("%+v: %q", step, warnings)
+			}
+		}
+		eraseOneRecord(c)
+		awaitErasure(c, "earlier tables named web.t")
+		c.AwaitRows("second.web.t", 19)
+
+		c.RaiseLevel(feature.TableLocations) // the broker still knows its first warehouse
+		c.Sleep(10 * time.Second)
+		_, estimate := c.HTTP(1, "POST", view.PathErasureDryRun+"/t?format=offsets", "0:8\n")
+		testbed.ExpectWords(t, estimate, inLake+", if it exists")
+	}, "firn.initial.version=10")
+}
+
+func TestTablesInAFormerWarehouseLoseErasedRows(t *testing.T) {
+	for _, level := range []int{10, feature.TableLocations} { // at level 10, the table is older than its record
+		withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+			if level < feature.TableLocations {
+				c.Configure(1, "t", "firn.export.interval.ms=86400000")
+				c.Sleep(10 * time.Second)
+				c.RaiseLevel(feature.TableLocations)
+				c.Sleep(10 * time.Second)
+			}
+			setWarehouse(c, "/lake/second")
+			c.Restart(1)
+			eraseOneRecord(c)
+			expectFormer(c)
+			c.AwaitRows("web.t", 19)
+			testbed.ExpectWords(t, c.Findings(1), "warning tables_former_warehouse: The table of topic t", relocate)
+		}, fmt.Sprint("firn.initial.version=", level))
+	}
+}
+
+func TestTablesThatWereRelocatedOrRenamedAreNamedInTheReceipt(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		setWarehouse(c, "/lake/second")
+		c.Restart(1)
+		c.Configure(1, "t", relocate)
+		c.AwaitRows("second.web.t", 20)
+
+		setWarehouse(c, "/lake/third") // the permission was for one move
+		c.Restart(1)
+		c.ProduceBatches("t", 0, 20, 5)
+		c.AwaitRows("second.web.t", 25)
+
+		// AlterConfigs replaces all settings, as some management tools do.
+		c.Must(testbed.Try(c.Admin().AlterTopicConfigsState(c.Ctx(), []kadm.AlterConfig{
+			{Name: "remote.storage.enable", Value: new("true")}, {Name: settings.ExportTable, Value: new("web.new")},
+		}, "t")).OrFail(t)[0].Err)
+		c.AwaitRows("third.web.new", 25)
+		forget := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: settings.ExportLocations}}
+		testbed.ExpectWords(t, testbed.Try(c.Admin().AlterTopicConfigs(c.Ctx(), forget, "t")).OrFail(t)[0].ErrMessage,
+			"is set by the cluster")
+
+		_, estimate := c.HTTP(1, "POST", view.PathErasureDryRun+"/t?format=offsets", "0:7\n")
+		testbed.ExpectWords(t, estimate, "does not reach "+inLake, "does not reach "+inSecond)
+		eraseOneRecord(c)
+		expectFormer(c, inLake, inSecond)
+		c.AwaitRows("third.web.new", 24)
+	})
+}
+
+// The restored cluster may be a copy that got its own warehouse in order to leave the original's tables alone.
+func TestTablesInAnotherWarehouseThanARestoredClustersHoldUpAnErasure(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		c.Sleep(20 * time.Second)
+		c.Stop(1)
+		c.Wipe(1)
+		setWarehouse(c, "/lake/second")
+		c.Restore(1, firn.RestoreOptions{})
+		c.Begin(1)
+		eraseOneRecord(c)
+		awaitErasure(c, "the topic has table web.t at "+testbed.SharedStore+"/lake/web/t, but the broker has another")
+		c.Configure(1, "t", relocate)
+		expectFormer(c, inLake)
+		c.AwaitRows("second.web.t", 19)
+		c.AwaitRows("web.t", 20)
+	}, "firn.tier.roll.ms=2000", "firn.tier.checkpoint.interval.ms=2000")
+}
+
+// The destination's table has no rows to erase, which must not pass for the erasure of the recorded table.
+func TestTablesThatCannotBeRelocatedHoldUpAnErasure(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		setWarehouse(c, "/lake/second")
+		c.Restart(1)
+		c.Configure(1, "t", "firn.export.table=")
+		c.CreateTopic("other", 1, map[string]string{settings.ExportTable: "web.t", settings.ExportIntervalMs: "2000"})
+		c.ProduceBatches("other", 0, 0, 3)
+		c.AwaitRows("second.web.t", 3)
+		c.Configure(1, "other", "firn.export.table=")
+		c.Configure(1, "t", "firn.export.table=web.t", relocate)
+		eraseOneRecord(c)
+		c.Sleep(5 * time.Minute)
+		awaitErasure(c, "belongs to another topic")
+		c.Configure(1, "t", "firn.export.table=")
+		expectFormer(c, inLake)
+	})
+}
