@@ -151,3 +151,23 @@ func TestTablesThatCannotBeRelocatedHoldUpAnErasure(t *testing.T) {
 		expectFormer(c, inLake)
 	})
 }
+
+func TestTablesInAFormerCatalogHoldUpAnErasureUntilTheyAreRelocated(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		others := slices.Clip(c.Member(1).Settings)
+		c.Member(1).Settings = append(others, settings.ExportCatalog+"=http://one")
+		c.Restart(1)
+		c.AwaitTable(1, "t", "failing", relocate)
+		c.Configure(1, "t", relocate)
+		c.AwaitRows("one.web.t", 20)
+
+		const inOne = "table web.t at " + testbed.SharedStore + "/lake/one/web/t in the catalog http://one"
+		c.Member(1).Settings = append(others, settings.ExportCatalog+"=http://two")
+		c.Restart(1)
+		eraseOneRecord(c)
+		awaitErasure(c, "the topic has "+inOne)
+		c.Configure(1, "t", relocate)
+		expectFormer(c, inLake, "the former "+inOne)
+		c.AwaitRows("two.web.t", 19)
+	})
+}

@@ -37,13 +37,16 @@ func (e *Exports) addTo(deps firn.Dependencies, host string) firn.Dependencies {
 		FS: vfs.NewMem(), Runner: export.Runner{Host: host}, IsDead: func(export.Runner) bool { return false },
 		OpenTable: func(ctx context.Context, options catalog.Options) (*catalog.Handle, error) {
 			name := strings.TrimPrefix(options.To, SharedStore+"/lake/")
+			if host, found := strings.CutPrefix(options.Catalog, "http://"); found { // a directory stands in for it
+				name = host + "." + options.Table
+			}
 			if name == "sick/hangs" {
 				<-ctx.Done()
 			}
 			if strings.HasPrefix(name, "sick/") {
 				return nil, fmt.Errorf("%s is out of order", name)
 			}
-			return &catalog.Handle{Catalog: hidingCatalog{TableIn(warehouse, name), &e.NotFound}}, nil
+			return &catalog.Handle{Catalog: hidingCatalog{TableIn(warehouse, name), &e.NotFound}, URI: options.Catalog}, nil
 		},
 		OpenBucket: func(context.Context, string) (objectstore.Bucket, func() error, error) {
 			return countedGetter{deps.Bucket, &e.BucketReads}, func() error { return nil }, nil
