@@ -61,7 +61,7 @@ func TestAFailingSeedPrintsItsReplayCommand(t *testing.T) {
 		}
 		return outcome{cpu: 4 * time.Second}
 	})
-	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITH=same-lineage WITHOUT=a BREAK=no-fence TRACE=",
+	expect(t, output, "seed 7 fails in ledgers: it is wrong", "make simulate FIRST=7 SEEDS=1 WITH=replicas-agree WITHOUT=a BREAK=no-fence TRACE=",
 		"3 of 4 seeds pass", "3.0 s of CPU", "error: failing seeds: 7 (ledgers)")
 }
 
