@@ -24,11 +24,7 @@ var errNoAuthorizer = fmt.Errorf("no authorizer is configured on this broker, so
 
 // describeACLs serves DescribeAcls v1–v3. It first tries to catch up with the metadata, so that the response includes
 // changes that other brokers have acknowledged.
-func (h *Handlers) describeACLs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeACLsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeACLs(req *wire.Request, request *kmsg.DescribeACLsRequest) wire.Reply {
 	if h.caller(req).unchecked() {
 		return rejected(req, request, errNoAuthorizer)
 	}
@@ -70,11 +66,7 @@ func aclFilter(asked *kmsg.DeleteACLsRequestFilter) access.Filter {
 }
 
 // createACLs serves CreateAcls v1–v3. The valid ACLs of a request take effect atomically.
-func (h *Handlers) createACLs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrCreateACLsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) createACLs(req *wire.Request, request *kmsg.CreateACLsRequest) wire.Reply {
 	c := h.caller(req)
 	if c.unchecked() {
 		return rejected(req, request, errNoAuthorizer)
@@ -110,11 +102,7 @@ func createdACL(asked *kmsg.CreateACLsRequestCreation) access.ACL {
 }
 
 // deleteACLs serves DeleteAcls v1–v3. An ACL that several filters match is listed with each.
-func (h *Handlers) deleteACLs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDeleteACLsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) deleteACLs(req *wire.Request, request *kmsg.DeleteACLsRequest) wire.Reply {
 	c := h.caller(req)
 	if c.unchecked() {
 		return rejected(req, request, errNoAuthorizer)

@@ -14,11 +14,7 @@ import (
 // addOffsetsToTxn serves AddOffsetsToTxn v0–v4: it adds the group's __consumer_offsets partition to the transaction,
 // without contacting the group coordinator. It creates that topic if necessary, because a producer may send this
 // request before any consumer has connected.
-func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAddOffsetsToTxnRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) addOffsetsToTxn(req *wire.Request, request *kmsg.AddOffsetsToTxnRequest) wire.Reply {
 	if err := h.caller(req).needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
 		return rejected(req, request, err)
 	}
@@ -28,7 +24,7 @@ func (h *Handlers) addOffsetsToTxn(_ context.Context, req *wire.Request) wire.Re
 		return resp
 	}
 	if promise, ok := h.addOffsets(request); ok {
-		return awaitOutcomes(req, []*txn.Promise{promise}, response)
+		return awaitAll(req, []*txn.Promise{promise}, response)
 	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		made, cancel := context.WithTimeout(ctx, metadataTimeout)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -20,11 +18,7 @@ const addPartitionsManyFrom = 4
 
 // addPartitionsToTxn serves AddPartitionsToTxn v0–v5. v0–v3 come from clients and are for one transaction; v4 and v5
 // are sent by brokers on behalf of clients (KIP-890). If one partition is rejected, none is added.
-func (h *Handlers) addPartitionsToTxn(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrAddPartitionsToTxnRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) addPartitionsToTxn(req *wire.Request, request *kmsg.AddPartitionsToTxnRequest) wire.Reply {
 	transactions, client := request.Transactions, h.caller(req)
 	if req.Version < addPartitionsManyFrom {
 		transactions = []kmsg.AddPartitionsToTxnRequestTransaction{oneTransaction(request)}
@@ -40,7 +34,7 @@ func (h *Handlers) addPartitionsToTxn(_ context.Context, req *wire.Request) wire
 		calls[i] = newAddPartitionsCall(&transactions[i], req.Version)
 		promises[i] = calls[i].begin(h, client)
 	}
-	return awaitOutcomes(req, promises, func(outcomes []txn.Outcome) kmsg.Response {
+	return awaitAll(req, promises, func(outcomes []txn.Outcome) kmsg.Response {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 		for i, call := range calls {
 			call.fail(outcomes[i].Err)

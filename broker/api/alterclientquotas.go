@@ -13,11 +13,7 @@ import (
 )
 
 // alterClientQuotas serves AlterClientQuotas v0–v1 (KIP-546). Each entity is changed as a whole or not at all.
-func (h *Handlers) alterClientQuotas(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAlterClientQuotasRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterClientQuotas(req *wire.Request, request *kmsg.AlterClientQuotasRequest) wire.Reply {
 	resp, change := planQuotas(request.Entries)
 	if request.ValidateOnly || len(change.Quotas) == 0 {
 		return now(req, resp)

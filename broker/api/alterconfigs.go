@@ -16,11 +16,7 @@ import (
 // alterConfigs serves AlterConfigs v0–v2, which old clients still use. The request replaces the resource's overrides,
 // so it runs as an incremental change that deletes the unlisted settings, except those for which staysIfOmitted is
 // true.
-func (h *Handlers) alterConfigs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrAlterConfigsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterConfigs(req *wire.Request, request *kmsg.AlterConfigsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	local := aboutBroker(req)
 	return later(req, func(ctx context.Context) kmsg.Response {

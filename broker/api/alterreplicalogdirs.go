@@ -21,11 +21,7 @@ const longestMovedName = 255 - len(".0123456789abcdef0123456789abcdef-future")
 
 // alterReplicaLogDirs serves AlterReplicaLogDirs v1–v2 (KIP-113). It responds once the moves are accepted;
 // DescribeLogDirs shows their progress. If a partition is listed twice, the last entry wins.
-func (h *Handlers) alterReplicaLogDirs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAlterReplicaLogDirsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterReplicaLogDirs(req *wire.Request, request *kmsg.AlterReplicaLogDirsRequest) wire.Reply {
 	destinations := map[kafka.TopicPartition]string{}
 	for _, dir := range request.Dirs {
 		for _, topic := range dir.Topics {

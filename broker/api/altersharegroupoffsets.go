@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,11 +16,7 @@ import (
 
 // alterShareGroupOffsets serves AlterShareGroupOffsets v0, which sets the start offsets of a share group that has no
 // members. The group's delivery state in those partitions is discarded.
-func (h *Handlers) alterShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAlterShareGroupOffsetsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterShareGroupOffsets(req *wire.Request, request *kmsg.AlterShareGroupOffsetsRequest) wire.Reply {
 	c, group := h.caller(req), h.groupNamed(request.GroupID)
 	if err := c.need(access.Read, acl.Group(group)); err != nil {
 		return rejected(req, request, err)

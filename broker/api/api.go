@@ -215,6 +215,25 @@ func decode[T kmsg.Request](req *wire.Request, into T) (T, error) {
 	return into, wire.BoundedDecode(req, into)
 }
 
+// requestPointer is a pointer to a request of kmsg.
+type requestPointer[T any] interface {
+	*T
+	kmsg.Request
+	Default()
+}
+
+// decoded returns a route that decodes the request for handle. A malformed request closes the connection.
+func decoded[T any, P requestPointer[T]](handle func(*wire.Request, P) wire.Reply) route {
+	return func(_ context.Context, req *wire.Request) wire.Reply {
+		request := P(new(T))
+		request.Default()
+		if _, err := decode(req, request); err != nil {
+			return malformed(err)
+		}
+		return handle(req, request)
+	}
+}
+
 // fail converts an error to a response's error code and message. The message is nil for a success or a bare code. It
 // omits the code's description, because clients add their own.
 func fail(err error) (code int16, message *string) {

@@ -24,13 +24,13 @@ func await(req *wire.Request, promised *promise) wire.Reply {
 	return awaitAll(req, []*promise{promised}, func(bodies []kmsg.Response) kmsg.Response { return bodies[0] })
 }
 
-// awaitAll returns a reply that waits for one or more promises and merges their responses. The reply counts as ready
+// awaitAll returns a reply that waits for several promises and merges their results. The reply counts as ready
 // once promised[0] resolves; the connection's writer then waits for the rest, which resolve at about the same time. A
 // client that disconnects gets no response.
-func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.Response) kmsg.Response) wire.Reply {
+func awaitAll[T any](req *wire.Request, promised []*coordinator.Promise[T], merge func([]T) kmsg.Response) wire.Reply {
 	key := req.Key
 	reply := later(req, func(ctx context.Context) kmsg.Response {
-		bodies := make([]kmsg.Response, len(promised))
+		bodies := make([]T, len(promised))
 		for i, one := range promised {
 			select {
 			case <-one.Done():
@@ -41,7 +41,9 @@ func awaitAll(req *wire.Request, promised []*promise, merge func(bodies []kmsg.R
 		}
 		return merge(bodies)
 	})
-	reply.Wait = promised[0].Done()
+	if len(promised) > 0 {
+		reply.Wait = promised[0].Done()
+	}
 	return reply
 }
 

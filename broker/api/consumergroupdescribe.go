@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -13,11 +11,7 @@ import (
 
 // consumerGroupDescribe serves ConsumerGroupDescribe v0–v1 (KIP-848): consumer groups with their members' current and
 // target assignments. v1 adds the member type. It does not describe classic groups.
-func (h *Handlers) consumerGroupDescribe(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrConsumerGroupDescribeRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) consumerGroupDescribe(req *wire.Request, request *kmsg.ConsumerGroupDescribeRequest) wire.Reply {
 	c := h.caller(req)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrConsumerGroupDescribeResponse())

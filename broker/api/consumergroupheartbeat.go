@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -12,11 +10,7 @@ import (
 
 // consumerGroupHeartbeat serves ConsumerGroupHeartbeat v0–v1, which handles membership and assignment in the consumer
 // group protocol (KIP-848). In v1, members can subscribe by regular expression, and choose their own member ids.
-func (h *Handlers) consumerGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrConsumerGroupHeartbeatRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) consumerGroupHeartbeat(req *wire.Request, request *kmsg.ConsumerGroupHeartbeatRequest) wire.Reply {
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.Group)); err != nil {
 		return rejected(req, request, err)

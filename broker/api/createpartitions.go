@@ -18,11 +18,7 @@ import (
 
 // createPartitions serves CreatePartitions v0–v3. A topic's Count is its new total number of partitions, not the number
 // to add.
-func (h *Handlers) createPartitions(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrCreatePartitionsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) createPartitions(req *wire.Request, request *kmsg.CreatePartitionsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)

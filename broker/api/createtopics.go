@@ -35,11 +35,7 @@ const maxCreatedPartitions = 100_000
 // createTopics serves CreateTopics v2–v7. A partition count or replication factor of −1 selects the broker's default
 // (KIP-464). The response includes the topic's settings from v5 (KIP-525) and its id from v7, and is sent once this
 // broker serves the topic.
-func (h *Handlers) createTopics(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrCreateTopicsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) createTopics(req *wire.Request, request *kmsg.CreateTopicsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
@@ -14,10 +12,7 @@ import (
 const noTokens = int16(kafka.DelegationTokenRequestNotAllowed)
 
 // createDelegationToken serves CreateDelegationToken v1–v3.
-func (h *Handlers) createDelegationToken(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrCreateDelegationTokenRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) createDelegationToken(req *wire.Request, _ *kmsg.CreateDelegationTokenRequest) wire.Reply {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.ErrorCode = noTokens
 	resp.PrincipalType, resp.PrincipalName = "User", "ANONYMOUS"
@@ -27,30 +22,21 @@ func (h *Handlers) createDelegationToken(_ context.Context, req *wire.Request) w
 }
 
 // renewDelegationToken serves RenewDelegationToken v1–v2.
-func (h *Handlers) renewDelegationToken(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrRenewDelegationTokenRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) renewDelegationToken(req *wire.Request, _ *kmsg.RenewDelegationTokenRequest) wire.Reply {
 	resp := kmsg.NewPtrRenewDelegationTokenResponse()
 	resp.ErrorCode, resp.ExpiryTimestamp = noTokens, -1
 	return now(req, resp)
 }
 
 // expireDelegationToken serves ExpireDelegationToken v1–v2.
-func (h *Handlers) expireDelegationToken(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrExpireDelegationTokenRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) expireDelegationToken(req *wire.Request, _ *kmsg.ExpireDelegationTokenRequest) wire.Reply {
 	resp := kmsg.NewPtrExpireDelegationTokenResponse()
 	resp.ErrorCode, resp.ExpiryTimestamp = noTokens, -1
 	return now(req, resp)
 }
 
 // describeDelegationToken serves DescribeDelegationToken v1–v3.
-func (h *Handlers) describeDelegationToken(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrDescribeDelegationTokenRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeDelegationToken(req *wire.Request, _ *kmsg.DescribeDelegationTokenRequest) wire.Reply {
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	resp.ErrorCode = noTokens
 	return now(req, resp)

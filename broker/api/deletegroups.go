@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -13,11 +11,7 @@ import (
 
 // deleteGroups serves DeleteGroups v0–v3: it deletes empty groups and their offsets. v3 adds an error message field,
 // which Kafka uses only for failures of its plugins.
-func (h *Handlers) deleteGroups(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDeleteGroupsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) deleteGroups(req *wire.Request, request *kmsg.DeleteGroupsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDeleteGroupsResponse())

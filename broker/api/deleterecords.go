@@ -18,11 +18,7 @@ import (
 // deleteRecords serves DeleteRecords v0–v2, which advances the log start offset. An offset of −1 means the high
 // watermark. The handler waits for earlier appends to be committed, so that records acknowledged with acks=1 can be
 // deleted.
-func (h *Handlers) deleteRecords(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrDeleteRecordsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) deleteRecords(req *wire.Request, request *kmsg.DeleteRecordsRequest) wire.Reply {
 	var denied []kmsg.DeleteRecordsResponseTopic
 	request.Topics, denied = authorizeDeleteRecords(h.caller(req), request.Topics)
 	var written ownWrites

@@ -2,8 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -14,19 +12,15 @@ import (
 
 // deleteShareGroupOffsets serves DeleteShareGroupOffsets v0, which deletes an empty share group's offsets for all
 // partitions of the given topics.
-func (h *Handlers) deleteShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDeleteShareGroupOffsetsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) deleteShareGroupOffsets(req *wire.Request, request *kmsg.DeleteShareGroupOffsetsRequest) wire.Reply {
 	c, who, group := h.caller(req), whoOf(req.Conn), h.groupNamed(request.GroupID)
 	if err := c.need(access.Delete, acl.Group(group)); err != nil {
 		return rejected(req, request, err)
 	}
 	topics := make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(request.Topics))
 	for i, asked := range request.Topics {
-		topics[i].Topic = asked.Topic
-		topics[i].TopicID, err = readableTopic(c, h.options.Metadata.Image(), asked.Topic)
+		id, err := readableTopic(c, h.options.Metadata.Image(), asked.Topic)
+		topics[i].Topic, topics[i].TopicID = asked.Topic, id
 		topics[i].ErrorCode, topics[i].ErrorMessage = fail(err)
 	}
 	promised := h.options.Groups.DeleteShareStates(group, topics)

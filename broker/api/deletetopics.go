@@ -21,11 +21,7 @@ import (
 
 // deleteTopics serves DeleteTopics v1–v6. Topics are identified by name, or from v6 also by id. It responds once this
 // broker no longer serves the topics, without waiting for the deletion of remote segments.
-func (h *Handlers) deleteTopics(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrDeleteTopicsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) deleteTopics(req *wire.Request, request *kmsg.DeleteTopicsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	request.Topics = deletedTopics(request)
 	return h.mutating(req, func(ctx context.Context) kmsg.Response {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,11 +14,7 @@ import (
 )
 
 // describeClientQuotas serves DescribeClientQuotas v0–v1 (KIP-546).
-func (h *Handlers) describeClientQuotas(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeClientQuotasRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeClientQuotas(req *wire.Request, request *kmsg.DescribeClientQuotasRequest) wire.Reply {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	filter, err := parseQuotaFilter(request)
 	if err != nil {

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/audit"
@@ -29,11 +27,7 @@ const (
 
 // describeCluster serves DescribeCluster v0–v2. It supports only the broker endpoint type, because clients cannot
 // connect to firn's controllers.
-func (h *Handlers) describeCluster(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeClusterRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeCluster(req *wire.Request, request *kmsg.DescribeClusterRequest) wire.Reply {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = authorizedOperationsUnknown
 	if req.Version >= 1 && request.EndpointType != endpointBrokers {

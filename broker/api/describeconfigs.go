@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,11 +17,7 @@ import (
 
 // describeConfigs serves DescribeConfigs v1–v4 for topics, brokers, broker loggers and groups. It returns the named
 // settings, or all settings if none are named, each with its source and, on request, its synonyms.
-func (h *Handlers) describeConfigs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeConfigsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeConfigs(req *wire.Request, request *kmsg.DescribeConfigsRequest) wire.Reply {
 	c := h.caller(req)
 	img := h.options.Metadata.Image()
 	type resource struct {

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -15,11 +13,7 @@ const allGroupOperations int32 = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 // describeGroups serves DescribeGroups v0–v6: groups of the classic protocol with their members. From v6 on a group
 // that does not exist is an error; earlier versions report it as Dead (KIP-1043).
-func (h *Handlers) describeGroups(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeGroupsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeGroups(req *wire.Request, request *kmsg.DescribeGroupsRequest) wire.Reply {
 	c := h.caller(req)
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrDescribeGroupsResponse())

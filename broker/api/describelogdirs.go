@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,11 +23,7 @@ type LogDirectory struct {
 
 // describeLogDirs serves DescribeLogDirs v1–v5, which returns the size of each replica in each log directory. A null
 // topic list means all topics.
-func (h *Handlers) describeLogDirs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeLogDirsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeLogDirs(req *wire.Request, request *kmsg.DescribeLogDirsRequest) wire.Reply {
 	wanted := map[kafka.TopicPartition]bool{}
 	for _, topic := range request.Topics {
 		for _, partition := range topic.Partitions {

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -13,11 +11,7 @@ import (
 
 // describeProducers serves DescribeProducers v0 (KIP-664), which returns the producer state of the requested
 // partitions.
-func (h *Handlers) describeProducers(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeProducersRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeProducers(req *wire.Request, request *kmsg.DescribeProducersRequest) wire.Reply {
 	resp, named := kmsg.NewPtrDescribeProducersResponse(), repeats[kafka.TopicPartition]{}
 	for i := range request.Topics {
 		topic := kmsg.NewDescribeProducersResponseTopic()

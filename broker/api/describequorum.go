@@ -38,11 +38,7 @@ type Quorum interface {
 
 // describeQuorum serves DescribeQuorum v0–v2 (KIP-595). It presents the metadata quorum like a KRaft quorum, with
 // offsets derived from raft log indexes.
-func (h *Handlers) describeQuorum(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeQuorumRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeQuorum(req *wire.Request, request *kmsg.DescribeQuorumRequest) wire.Reply {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	resp.ErrorMessage = new(string) // empty on success, as in Kafka
 	if !asksForQuorum(request) {

@@ -24,11 +24,8 @@ type shareLag struct {
 
 // describeShareGroupOffsets serves DescribeShareGroupOffsets v0–v1: the start offsets of share groups, and from v1
 // their lag (KIP-1226). An unknown group, topic or partition has the offset -1 and no error.
-func (h *Handlers) describeShareGroupOffsets(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeShareGroupOffsetsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeShareGroupOffsets(req *wire.Request, request *kmsg.DescribeShareGroupOffsetsRequest,
+) wire.Reply {
 	response, lags := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), shareLags{}
 	named, groups := repeats[string]{}, map[string]*shareOffsets{}
 	for _, asked := range request.Groups {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,11 +19,7 @@ const maxDescribedPartitions = 2000
 // describeTopicPartitions serves DescribeTopicPartitions v0 (KIP-966), which returns topic metadata in pages. An empty
 // topic list means all topics. The optional cursor is the start of the page, and must refer to one of the requested
 // topics.
-func (h *Handlers) describeTopicPartitions(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrDescribeTopicPartitionsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeTopicPartitions(req *wire.Request, request *kmsg.DescribeTopicPartitionsRequest) wire.Reply {
 	page := describedPage{
 		image: h.options.Metadata.Image(), response: kmsg.NewPtrDescribeTopicPartitionsResponse(),
 		caller: h.caller(req), left: min(maxDescribedPartitions, max(int(request.ResponsePartitionLimit), 1)),

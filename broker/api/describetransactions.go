@@ -14,11 +14,7 @@ import (
 )
 
 // describeTransactions serves DescribeTransactions v0 (KIP-664).
-func (h *Handlers) describeTransactions(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeTransactionsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeTransactions(req *wire.Request, request *kmsg.DescribeTransactionsRequest) wire.Reply {
 	if question, found := wire.QuestionIn(request); found && h.options.Questions != nil {
 		return h.question(req, question)
 	}

@@ -31,11 +31,7 @@ const (
 
 // electLeaders serves ElectLeaders v0–v2, for preferred and unclean elections. Null topics mean all partitions, and
 // the response then lists only those that needed an election.
-func (h *Handlers) electLeaders(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrElectLeadersRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) electLeaders(req *wire.Request, request *kmsg.ElectLeadersRequest) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -16,11 +14,7 @@ const endTxnBumpsFrom = 5
 
 // endTxn serves EndTxn v0–v5. It responds once the outcome is decided, and the markers are written afterwards. v5
 // returns the producer id and epoch for the next transaction (KIP-890).
-func (h *Handlers) endTxn(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrEndTxnRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) endTxn(req *wire.Request, request *kmsg.EndTxnRequest) wire.Reply {
 	if err := h.caller(req).need(access.Write, acl.TransactionalID(request.TransactionalID)); err != nil {
 		return rejected(req, request, err)
 	}
@@ -30,7 +24,7 @@ func (h *Handlers) endTxn(_ context.Context, req *wire.Request) wire.Reply {
 	}
 	producer := txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}
 	promise := h.options.Transactions.End(request.TransactionalID, producer, request.Commit, version)
-	return awaitOutcomes(req, []*txn.Promise{promise}, func(outcomes []txn.Outcome) kmsg.Response {
+	return awaitAll(req, []*txn.Promise{promise}, func(outcomes []txn.Outcome) kmsg.Response {
 		resp := kmsg.NewPtrEndTxnResponse()
 		resp.ErrorCode = txnCode(outcomes[0].Err, request.Version, producerFencedFrom)
 		resp.ProducerID, resp.ProducerEpoch = outcomes[0].Producer.ID, outcomes[0].Producer.Epoch

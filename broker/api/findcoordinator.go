@@ -29,11 +29,7 @@ const (
 // findCoordinator serves FindCoordinator v0–v6. The coordinator is the leader of the internal topic partition that the
 // key hashes to. The request waits until that topic is created and, for up to loadingTimeout, until the coordinator has
 // loaded, because clients use it at once. From v4, a request can contain several keys.
-func (h *Handlers) findCoordinator(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrFindCoordinatorRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) findCoordinator(req *wire.Request, request *kmsg.FindCoordinatorRequest) wire.Reply {
 	topicName, err := topicOfCoordinator(request, h.level())
 	if err != nil {
 		return now(req, h.coordinators(req.Conn, request, nil, func(string) error { return err }))

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -11,11 +9,7 @@ import (
 )
 
 // heartbeat serves Heartbeat v0–v4. v3 adds static membership.
-func (h *Handlers) heartbeat(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrHeartbeatRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) heartbeat(req *wire.Request, request *kmsg.HeartbeatRequest) wire.Reply {
 	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
 		return rejected(req, request, err)
 	}

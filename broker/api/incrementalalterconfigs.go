@@ -21,11 +21,7 @@ import (
 
 // incrementalAlterConfigs serves IncrementalAlterConfigs v0–v1 (KIP-339), which sets, deletes, appends to or subtracts
 // from individual settings and leaves the rest unchanged. The changes to each resource are atomic.
-func (h *Handlers) incrementalAlterConfigs(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrIncrementalAlterConfigsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) incrementalAlterConfigs(req *wire.Request, request *kmsg.IncrementalAlterConfigsRequest) wire.Reply {
 	c, who := h.caller(req), whoOf(req.Conn)
 	local := aboutBroker(req)
 	return later(req, func(ctx context.Context) kmsg.Response {

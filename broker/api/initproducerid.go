@@ -16,11 +16,7 @@ import (
 // it already has an id and asks for an epoch bump (v3, KIP-360). A transactional producer is initialized by its
 // transaction coordinator. v6, which adds two-phase commit (KIP-939), is not supported: see
 // docs/reference/compatibility.md.
-func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrInitProducerIDRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) initProducerID(req *wire.Request, request *kmsg.InitProducerIDRequest) wire.Reply {
 	if err := needProducerID(h.caller(req), request.TransactionalID); err != nil {
 		return now(req, producerIDError(err, req.Version))
 	}
@@ -32,6 +28,7 @@ func (h *Handlers) initProducerID(_ context.Context, req *wire.Request) wire.Rep
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
+		var err error
 		if request.TransactionalID == nil {
 			owner, err = h.idempotentProducer(ctx)
 		} else {

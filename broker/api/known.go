@@ -9,19 +9,18 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// decodeNamed is like decode, but also catches up with the metadata if the request names an unknown topic or partition,
-// asks for all topics, or needs this broker to lead a partition that it does not lead. The client may have newer
-// metadata from another broker, and many clients give up on an unknown topic. This blocks subsequent requests on the
-// connection, whose responses would have to wait for this one anyway.
-func decodeNamed[T kmsg.Request](h *Handlers, req *wire.Request, into T) (T, error) {
-	request, err := decode(req, into)
-	if err == nil {
+// decodedNamed is like decoded, but first catches up with the metadata if the request names an unknown topic or
+// partition, asks for all topics, or needs this broker to lead a partition that it does not lead. The client may have
+// newer metadata from another broker, and many clients give up on an unknown topic. This blocks subsequent requests on
+// the connection, whose responses would have to wait for this one anyway.
+func decodedNamed[T any, P requestPointer[T]](h *Handlers, handle func(*wire.Request, P) wire.Reply) route {
+	return decoded(func(req *wire.Request, request P) wire.Reply {
 		asked := named{handlers: h, image: h.options.Metadata.Image()}
 		if asked.look(request); asked.missing {
 			h.catchUp(req.Conn)
 		}
-	}
-	return request, err
+		return handle(req, request)
+	})
 }
 
 // catchUp brings this broker's metadata up to date. If it returns false, the image may be stale.

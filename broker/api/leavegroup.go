@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -12,11 +10,7 @@ import (
 
 // leaveGroup serves LeaveGroup v0–v5. From v3 on, a request can remove several members, and name static members by
 // instance id (KIP-345).
-func (h *Handlers) leaveGroup(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrLeaveGroupRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) leaveGroup(req *wire.Request, request *kmsg.LeaveGroupRequest) wire.Reply {
 	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
 		return rejected(req, request, err)
 	}

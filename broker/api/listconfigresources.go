@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"slices"
 	"strconv"
 
@@ -19,11 +18,7 @@ const resourceClientMetrics int8 = 16
 // listConfigResources serves ListConfigResources v0–v1 (KIP-1142), which lists the resources that DescribeConfigs can
 // describe. Only groups with config overrides are listed. v0 covers only client metrics resources, so its response is
 // always empty.
-func (h *Handlers) listConfigResources(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrListConfigResourcesRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) listConfigResources(req *wire.Request, request *kmsg.ListConfigResourcesRequest) wire.Reply {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	if req.Version == 0 {
 		return now(req, resp)

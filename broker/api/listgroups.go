@@ -13,11 +13,7 @@ import (
 
 // listGroups serves ListGroups v0–v5, which lists the groups that this broker coordinates. v4 filters by state
 // (KIP-518), and v5 by type (KIP-848). The reply is deferred, because reading the coordinators' state may block.
-func (h *Handlers) listGroups(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrListGroupsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) listGroups(req *wire.Request, request *kmsg.ListGroupsRequest) wire.Reply {
 	c := h.caller(req)
 	return later(req, func(context.Context) kmsg.Response {
 		resp := h.options.Groups.List(request)

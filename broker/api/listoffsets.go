@@ -27,11 +27,7 @@ const partitionsAtOnce = 64
 // earliest, −3 max timestamp (KIP-734), −4 earliest local (KIP-405), −5 latest tiered (KIP-1005) and −6 earliest
 // pending upload (KIP-1023). A lookup that can reach the log end first waits until earlier appends are committed.
 // Lookups in the object store do not block the connection's reader, and have their own timeout (KAFKA-15859).
-func (h *Handlers) listOffsets(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrListOffsetsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) listOffsets(req *wire.Request, request *kmsg.ListOffsetsRequest) wire.Reply {
 	var denied []kmsg.ListOffsetsResponseTopic
 	request.Topics, denied = topicsToList(h.caller(req), request.Topics)
 	timeout := h.options.RemoteListOffsetsTimeout()

@@ -19,11 +19,7 @@ import (
 
 // listTransactions serves ListTransactions v0–v2, which lists the transactional ids that this broker coordinates. v1
 // filters by transaction duration, and v2 by a regular expression (RE2) that the whole id must match.
-func (h *Handlers) listTransactions(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrListTransactionsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) listTransactions(req *wire.Request, request *kmsg.ListTransactionsRequest) wire.Reply {
 	c := h.caller(req)
 	// Another broker asks about the transactions in these __transaction_state partitions.
 	if journals := wire.InquiredJournals(request); len(journals) > 0 {

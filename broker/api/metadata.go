@@ -17,11 +17,7 @@ import (
 // metadata serves Metadata v0–v13. A null topic list (in v0, an empty one) means all topics. Topics are identified by
 // name, or from v12 also by id. If both auto.create.topics.enable and the request allow it, missing topics are created
 // with the broker's defaults.
-func (h *Handlers) metadata(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrMetadataRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) metadata(req *wire.Request, request *kmsg.MetadataRequest) wire.Reply {
 	if namesIDsTooEarly(request) {
 		return now(req, rejectedMetadata(request))
 	}

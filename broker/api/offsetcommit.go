@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
@@ -21,11 +20,7 @@ const offsetTopicIDsFrom = 10
 
 // offsetCommit serves OffsetCommit v2–v10. v9 carries the member epoch of KIP-848, v10 topic ids. Topics and
 // partitions that do not exist are rejected here; the group's coordinator validates the rest.
-func (h *Handlers) offsetCommit(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrOffsetCommitRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) offsetCommit(req *wire.Request, request *kmsg.OffsetCommitRequest) wire.Reply {
 	// A commit without a generation may come from an admin tool, which may have mangled a group id that is not UTF-8.
 	// Members send the exact id.
 	if request.Generation < 0 {

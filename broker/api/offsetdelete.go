@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,11 +14,7 @@ import (
 
 // offsetDelete serves OffsetDelete v0 (KIP-496). It deletes a group's offsets for topics to which no member
 // subscribes.
-func (h *Handlers) offsetDelete(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrOffsetDeleteRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) offsetDelete(req *wire.Request, request *kmsg.OffsetDeleteRequest) wire.Reply {
 	img := h.options.Metadata.Image()
 	var unknown []kmsg.OffsetDeleteResponseTopic
 	known := *request

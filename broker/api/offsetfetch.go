@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,11 +23,7 @@ const (
 // offsetFetch serves OffsetFetch v1–v10, which returns committed offsets. An unknown group, or a partition without a
 // committed offset, yields offset −1 and no error. v7 adds stable offsets (KIP-447), v8 several groups per request
 // (KIP-709), v9 the member id and epoch (KIP-848), and v10 topic ids.
-func (h *Handlers) offsetFetch(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrOffsetFetchRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) offsetFetch(req *wire.Request, request *kmsg.OffsetFetchRequest) wire.Reply {
 	c := h.caller(req)
 	img, asked, stale := h.options.Metadata.Image(), fetchedGroups(request), false
 	limitRepeatedPartitions(asked)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
@@ -13,11 +11,7 @@ import (
 // offsetForLeaderEpoch serves OffsetForLeaderEpoch v2–v4 (KIP-101, KIP-320), which returns the end offset of a leader
 // epoch. The epoch history reaches back to the log start offset, so it covers records that are only in the object
 // store.
-func (h *Handlers) offsetForLeaderEpoch(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrOffsetForLeaderEpochRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) offsetForLeaderEpoch(req *wire.Request, request *kmsg.OffsetForLeaderEpochRequest) wire.Reply {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range request.Topics {
 		asked := &request.Topics[i]

@@ -14,11 +14,8 @@ import (
 
 // alterPartitionAssignments serves AlterPartitionReassignments v0–v1 (KIP-455): it starts, changes or cancels
 // reassignments, which the controller completes later. v1 can forbid a change of the replication factor (KIP-860).
-func (h *Handlers) alterPartitionAssignments(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAlterPartitionAssignmentsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterPartitionAssignments(req *wire.Request, request *kmsg.AlterPartitionAssignmentsRequest,
+) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)
@@ -118,11 +115,8 @@ func (h *Handlers) commitMoves(ctx context.Context, decision *command.MoveDecisi
 
 // listPartitionReassignments serves ListPartitionReassignments v0. A null topic list means all partitions. Partitions
 // that do not exist or are not being reassigned are omitted.
-func (h *Handlers) listPartitionReassignments(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrListPartitionReassignmentsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) listPartitionReassignments(req *wire.Request, request *kmsg.ListPartitionReassignmentsRequest,
+) wire.Reply {
 	return later(req, func(ctx context.Context) kmsg.Response {
 		_ = h.options.Metadata.CatchUp(ctx) // without a controller, use the local image
 		img := h.options.Metadata.Image()

@@ -184,7 +184,7 @@ func TestRequestTimeIsChargedToClientsAndNotToBrokers(t *testing.T) {
 		n.setQuota("user", "request_percentage", 10)
 		n.handlers.routes[wire.KeyMetadata] = func(ctx context.Context, req *wire.Request) wire.Reply {
 			time.Sleep(1050 * time.Millisecond)
-			return n.handlers.metadata(ctx, req)
+			return decodedNamed(n.handlers, n.handlers.metadata)(ctx, req)
 		}
 		req := kmsg.NewPtrMetadataRequest()
 		if got := ask[*kmsg.MetadataResponse](n, req, 12).ThrottleMillis; got != 500 {

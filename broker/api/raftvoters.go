@@ -18,11 +18,7 @@ const maxVoterWait = 20 * time.Second
 
 // addRaftVoter serves AddRaftVoter v0–v1 (KIP-853). As in Kafka, it responds once the node is a voter. From v1 on, a
 // client can skip the wait; the node then need not be running or have a directory id.
-func (h *Handlers) addRaftVoter(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAddRaftVoterRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) addRaftVoter(req *wire.Request, request *kmsg.AddRaftVoterRequest) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		resp := kmsg.NewPtrAddRaftVoterResponse()
@@ -60,11 +56,7 @@ func (h *Handlers) addVoter(ctx context.Context, request *kmsg.AddRaftVoterReque
 }
 
 // removeRaftVoter serves RemoveRaftVoter v0 (KIP-853).
-func (h *Handlers) removeRaftVoter(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrRemoveRaftVoterRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) removeRaftVoter(req *wire.Request, request *kmsg.RemoveRaftVoterRequest) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
@@ -10,20 +8,14 @@ import (
 )
 
 // saslHandshake rejects SaslHandshake v0–v1 on a listener without SASL.
-func (h *Handlers) saslHandshake(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrSASLHandshakeRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) saslHandshake(req *wire.Request, _ *kmsg.SASLHandshakeRequest) wire.Reply {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = int16(kafka.IllegalSASLState)
 	return now(req, resp)
 }
 
 // saslAuthenticate rejects SaslAuthenticate v0–v2 on a listener without SASL.
-func (h *Handlers) saslAuthenticate(_ context.Context, req *wire.Request) wire.Reply {
-	if _, err := decode(req, kmsg.NewPtrSASLAuthenticateRequest()); err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) saslAuthenticate(req *wire.Request, _ *kmsg.SASLAuthenticateRequest) wire.Reply {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = int16(kafka.IllegalSASLState)
 	resp.ErrorMessage = kmsg.StringPtr("this listener does not use SASL: connect without it")

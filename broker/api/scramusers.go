@@ -17,11 +17,8 @@ import (
 )
 
 // describeUserSCRAMCredentials serves DescribeUserScramCredentials v0 (KIP-554). An empty user list means all users.
-func (h *Handlers) describeUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) describeUserSCRAMCredentials(req *wire.Request, request *kmsg.DescribeUserSCRAMCredentialsRequest,
+) wire.Reply {
 	var users []string
 	times := map[string]int{}
 	for _, user := range request.Users {
@@ -86,11 +83,8 @@ type userChange struct {
 
 // alterUserSCRAMCredentials serves AlterUserScramCredentials v0. The request is not forwarded to the controller,
 // because its salted passwords are enough to log in. Only the keys derived from them leave this broker.
-func (h *Handlers) alterUserSCRAMCredentials(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrAlterUserSCRAMCredentialsRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) alterUserSCRAMCredentials(req *wire.Request, request *kmsg.AlterUserSCRAMCredentialsRequest,
+) wire.Reply {
 	changes, who := userChanges(request), whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)

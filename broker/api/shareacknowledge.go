@@ -13,11 +13,7 @@ import (
 )
 
 // shareAcknowledge serves ShareAcknowledge v1–v2 (KIP-932). The response waits until the changes are committed.
-func (h *Handlers) shareAcknowledge(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrShareAcknowledgeRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) shareAcknowledge(req *wire.Request, request *kmsg.ShareAcknowledgeRequest) wire.Reply {
 	asked := share.Request{Epoch: request.ShareSessionEpoch, Renews: request.IsRenewAck}
 	for _, topic := range request.Topics {
 		for _, partition := range topic.Partitions {

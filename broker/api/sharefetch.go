@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"time"
 
@@ -15,11 +14,7 @@ import (
 
 // shareFetch serves ShareFetch v1–v2 (KIP-932). v2 adds an exact record limit (KIP-1206) and the renewal of acquisition
 // locks (KIP-1222).
-func (h *Handlers) shareFetch(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrShareFetchRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) shareFetch(req *wire.Request, request *kmsg.ShareFetchRequest) wire.Reply {
 	asked, err := h.shareFetchRequest(req, request)
 	if err != nil {
 		return rejected(req, request, err)

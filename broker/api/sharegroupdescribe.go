@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -11,11 +9,7 @@ import (
 )
 
 // shareGroupDescribe serves ShareGroupDescribe v1: share groups with their members and assignments.
-func (h *Handlers) shareGroupDescribe(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrShareGroupDescribeRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) shareGroupDescribe(req *wire.Request, request *kmsg.ShareGroupDescribeRequest) wire.Reply {
 	if len(request.GroupIDs) == 0 {
 		return now(req, kmsg.NewPtrShareGroupDescribeResponse())
 	}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -11,11 +9,7 @@ import (
 )
 
 // shareGroupHeartbeat serves ShareGroupHeartbeat v1 (KIP-932): membership and assignment of share groups.
-func (h *Handlers) shareGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrShareGroupHeartbeatRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) shareGroupHeartbeat(req *wire.Request, request *kmsg.ShareGroupHeartbeatRequest) wire.Reply {
 	c := h.caller(req)
 	if err := c.need(access.Read, acl.Group(request.GroupID)); err != nil {
 		return rejected(req, request, err)

@@ -13,20 +13,12 @@ import (
 
 // readShareGroupState serves ReadShareGroupState v0, with which a partition's leader loads a share group's state for
 // that partition.
-func (h *Handlers) readShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrReadShareGroupStateRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) readShareGroupState(req *wire.Request, request *kmsg.ReadShareGroupStateRequest) wire.Reply {
 	return await(req, h.options.Groups.ReadShareState(request))
 }
 
 // writeShareGroupState serves WriteShareGroupState v0–v1, with which a partition's leader stores acknowledgements.
-func (h *Handlers) writeShareGroupState(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrWriteShareGroupStateRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) writeShareGroupState(req *wire.Request, request *kmsg.WriteShareGroupStateRequest) wire.Reply {
 	return await(req, h.options.Groups.WriteShareState(request))
 }
 

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,11 +16,7 @@ import (
 const descriptionNotStored = 1
 
 // streamsGroupDescribe serves StreamsGroupDescribe v0–v1 (KIP-1071). v1 adds the assignor's name.
-func (h *Handlers) streamsGroupDescribe(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrStreamsGroupDescribeRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) streamsGroupDescribe(req *wire.Request, request *kmsg.StreamsGroupDescribeRequest) wire.Reply {
 	if len(request.Groups) == 0 {
 		return now(req, kmsg.NewPtrStreamsGroupDescribeResponse())
 	}

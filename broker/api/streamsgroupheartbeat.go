@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -19,11 +18,7 @@ import (
 // streamsGroupHeartbeat serves StreamsGroupHeartbeat v0–v1 (KIP-1071). If the coordinator reports missing internal
 // topics, the handler creates them before it responds. A creation error is appended to the detail of the
 // MISSING_INTERNAL_TOPICS status.
-func (h *Handlers) streamsGroupHeartbeat(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrStreamsGroupHeartbeatRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) streamsGroupHeartbeat(req *wire.Request, request *kmsg.StreamsGroupHeartbeatRequest) wire.Reply {
 	if err := h.admitStreamsHeartbeat(req, request); err != nil {
 		response := streams.NewResponse().StreamsGroupHeartbeatResponse
 		response.ErrorCode, response.ErrorMessage = fail(err)

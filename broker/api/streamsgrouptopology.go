@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,11 +14,8 @@ import (
 
 // updateTopologyDescription rejects StreamsGroupTopologyDescriptionUpdate v0 (KIP-1331), like Kafka without a plugin.
 // Clients send it only when a heartbeat response requests it, which never happens.
-func (h *Handlers) updateTopologyDescription(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) updateTopologyDescription(req *wire.Request, request *kmsg.StreamsGroupTopologyDescriptionUpdateRequest,
+) wire.Reply {
 	return rejected(req, request, cmp.Or(h.caller(req).need(access.Read, acl.Group(request.Group)),
 		fmt.Errorf("firn does not store topology descriptions: %w", kafka.UnsupportedVersion)))
 }

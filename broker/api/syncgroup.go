@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"
@@ -11,11 +9,7 @@ import (
 )
 
 // syncGroup serves SyncGroup v0–v5. v3 adds static membership, and v5 the protocol type and name (KIP-559).
-func (h *Handlers) syncGroup(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrSyncGroupRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) syncGroup(req *wire.Request, request *kmsg.SyncGroupRequest) wire.Reply {
 	if err := h.caller(req).need(access.Read, acl.Group(request.Group)); err != nil {
 		return rejected(req, request, err)
 	}

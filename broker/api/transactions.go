@@ -1,14 +1,6 @@
 package api
 
-import (
-	"context"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/firnlog/firn/broker/txn"
-	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/kafka"
-)
+import "github.com/firnlog/firn/internal/kafka"
 
 // The transaction.version that a request's API version implies. Version 2 (KIP-890) has an epoch for each
 // transaction, and adds partitions implicitly.
@@ -32,25 +24,4 @@ func txnCode(err error, version int16, knownFrom int16) int16 {
 		code = kafka.InvalidProducerEpoch
 	}
 	return int16(code)
-}
-
-// awaitOutcomes returns a reply that waits for the results of the transaction coordinator.
-func awaitOutcomes(req *wire.Request, promises []*txn.Promise, response func([]txn.Outcome) kmsg.Response) wire.Reply {
-	key := req.Key
-	reply := later(req, func(ctx context.Context) kmsg.Response {
-		outcomes := make([]txn.Outcome, len(promises))
-		for i, promise := range promises {
-			select {
-			case <-promise.Done():
-				outcomes[i] = promise.Value()
-			case <-ctx.Done():
-				return kmsg.ResponseForKey(key) // the client has disconnected
-			}
-		}
-		return response(outcomes)
-	})
-	if len(promises) > 0 {
-		reply.Wait = promises[0].Done()
-	}
-	return reply
 }

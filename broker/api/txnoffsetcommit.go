@@ -24,11 +24,7 @@ const (
 // txnOffsetCommit serves TxnOffsetCommit v0–v6. The offsets take effect when the producer's transaction commits. v3
 // adds fencing by group generation (KIP-447). The transaction is first verified with its coordinator, without blocking
 // the connection's reader.
-func (h *Handlers) txnOffsetCommit(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrTxnOffsetCommitRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) txnOffsetCommit(req *wire.Request, request *kmsg.TxnOffsetCommitRequest) wire.Reply {
 	c := h.caller(req)
 	if err := c.needOffsetsInTransaction(request.TransactionalID, request.Group); err != nil {
 		return now(req, transactionalResponse(group.CommitRejected(plainCommit(request), kafka.CodeOf(err))))

@@ -16,11 +16,7 @@ import (
 // unregisterBroker serves UnregisterBroker v0. It refuses if the broker is alive, or may hold the only copy of records
 // of a leaderless partition or of a deleted topic that awaits its last upload. As in Kafka, an unregistered broker
 // stays in the replica assignments.
-func (h *Handlers) unregisterBroker(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrUnregisterBrokerRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) unregisterBroker(req *wire.Request, request *kmsg.UnregisterBrokerRequest) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)

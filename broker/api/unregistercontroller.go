@@ -13,11 +13,7 @@ import (
 // unregisterController serves UnregisterController v0. It only validates the controller id and changes nothing: firn's
 // controllers have no registration apart from their quorum membership, and the quorum drops a former voter
 // automatically once it has stopped.
-func (h *Handlers) unregisterController(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrUnregisterControllerRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) unregisterController(req *wire.Request, request *kmsg.UnregisterControllerRequest) wire.Reply {
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()

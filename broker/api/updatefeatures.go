@@ -24,11 +24,7 @@ const (
 )
 
 // updateFeatures serves UpdateFeatures v0–v2. If any update in the request is invalid, none is applied.
-func (h *Handlers) updateFeatures(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decode(req, kmsg.NewPtrUpdateFeaturesRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) updateFeatures(req *wire.Request, request *kmsg.UpdateFeaturesRequest) wire.Reply {
 	who := whoOf(req.Conn)
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := within(ctx, request.TimeoutMillis)

@@ -14,11 +14,7 @@ import (
 // writeTxnMarkers serves WriteTxnMarkers v1–v2, with which coordinators on other brokers end transactions, and
 // administrators abort hanging ones (KIP-664). v2 adds the transaction version (KIP-1228). The markers are appended
 // immediately, so that many requests share a flush.
-func (h *Handlers) writeTxnMarkers(_ context.Context, req *wire.Request) wire.Reply {
-	request, err := decodeNamed(h, req, kmsg.NewPtrWriteTxnMarkersRequest())
-	if err != nil {
-		return malformed(err)
-	}
+func (h *Handlers) writeTxnMarkers(req *wire.Request, request *kmsg.WriteTxnMarkersRequest) wire.Reply {
 	appended := h.options.Replicas.AppendMarkers(markersOf(request), metadataTimeout)
 	reply := later(req, func(context.Context) kmsg.Response { return markersResponse(request, appended.Errs()) })
 	reply.Wait = appended.Done()
