@@ -1,6 +1,9 @@
 package retention
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 // metrics counts what retention does:
 //
@@ -19,24 +22,25 @@ type metrics struct {
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
+	factory := promauto.With(registry)
 	m := &metrics{
-		logStartMoves: prometheus.NewCounter(prometheus.CounterOpts{
+		logStartMoves: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_retention_log_start_moves_total",
 			Help: "Times that retention advanced a log start offset.",
 		}),
-		failures: prometheus.NewCounter(prometheus.CounterOpts{
+		failures: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_retention_failures_total",
 			Help: "Retention runs over one log that failed and will be retried.",
 		}),
-		deletedBytes: prometheus.NewCounterVec(prometheus.CounterOpts{
+		deletedBytes: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_retention_deleted_bytes_total",
 			Help: "Bytes of the segments deleted by retention, by reason.",
 		}, []string{"reason"}),
-		deletedSegments: prometheus.NewCounterVec(prometheus.CounterOpts{
+		deletedSegments: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "firn_retention_deleted_segments_total",
 			Help: "Segments deleted by retention, by reason.",
 		}, []string{"reason"}),
-		retainedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
+		retainedBytes: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_retention_retained_bytes",
 			Help: "Size of all logs after the last retention run. Data in both tiers counts once.",
 		}),
@@ -45,21 +49,15 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		m.deletedBytes.WithLabelValues(Reason(reason).String())
 		m.deletedSegments.WithLabelValues(Reason(reason).String())
 	}
-	if registry != nil {
-		registry.MustRegister(m.logStartMoves, m.failures, m.deletedBytes, m.deletedSegments, m.retainedBytes)
-	}
 	return m
 }
 
 func newEvictedBytes(registry prometheus.Registerer) prometheus.Counter {
-	counter := prometheus.NewCounter(prometheus.CounterOpts{
+	factory := promauto.With(registry)
+	return factory.NewCounter(prometheus.CounterOpts{
 		Name: "firn_retention_evicted_bytes_total",
 		Help: "Bytes of uploaded local segments that were deleted early because a disk was short of space.",
 	})
-	if registry != nil {
-		registry.MustRegister(counter)
-	}
-	return counter
 }
 
 // deleted counts deleted segments in the metrics, and returns their total size.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/firnlog/firn/broker/wire"
 )
@@ -59,14 +60,10 @@ const (
 
 func newMetrics(registry prometheus.Registerer, s *Server) *metrics {
 	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "firn_server_" + name, Help: help})
-		registry.MustRegister(c)
-		return c
+		return promauto.With(registry).NewCounter(prometheus.CounterOpts{Name: "firn_server_" + name, Help: help})
 	}
 	perListener := func(name, help string) *prometheus.CounterVec {
-		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"listener"})
-		registry.MustRegister(c)
-		return c
+		return promauto.With(registry).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"listener"})
 	}
 	m := &metrics{
 		rejected: counter("connections_refused_total", "Connections closed because their address exceeded its "+

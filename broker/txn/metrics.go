@@ -1,6 +1,9 @@
 package txn
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 // metrics holds the transaction counters:
 //
@@ -12,22 +15,19 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
-	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
+	factory := promauto.With(registerer)
+	ended := factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "firn_transactions_ended_total",
 		Help: "Transactions completed by this coordinator, by outcome.",
 	}, []string{"outcome"})
-	m := &metrics{
+	return &metrics{
 		committed: ended.WithLabelValues("committed"),
 		aborted:   ended.WithLabelValues("aborted"),
-		timedOut: prometheus.NewCounter(prometheus.CounterOpts{
+		timedOut: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_transactions_timed_out_total",
 			Help: "Transactions aborted because they timed out.",
 		}),
 	}
-	if registerer != nil {
-		registerer.MustRegister(ended, m.timedOut)
-	}
-	return m
 }
 
 // ended counts a completed transaction: as committed if state is PrepareCommit, and otherwise as aborted.

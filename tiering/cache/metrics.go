@@ -1,6 +1,9 @@
 package cache
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	hits, misses, fills, evictions, corrupt, failures prometheus.Counter
@@ -8,13 +11,14 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
+	factory := promauto.With(registerer)
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: "firn_tier_cache_" + name, Help: help})
+		return factory.NewCounter(prometheus.CounterOpts{Name: "firn_tier_cache_" + name, Help: help})
 	}
 	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "firn_tier_cache_" + name, Help: help})
+		return factory.NewGauge(prometheus.GaugeOpts{Name: "firn_tier_cache_" + name, Help: help})
 	}
-	m := metrics{
+	return metrics{
 		hits:      counter("hits_total", "Chunks that were found in the disk cache."),
 		misses:    counter("misses_total", "Chunks that were not found in the disk cache."),
 		fills:     counter("fills_total", "Chunks written to the disk cache."),
@@ -24,8 +28,4 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 		bytes:     gauge("bytes", "Size of the disk cache in bytes."),
 		off:       gauge("off", "1 while the cache accepts no writes because its disk has failed or is full."),
 	}
-	if registerer != nil {
-		registerer.MustRegister(m.hits, m.misses, m.fills, m.evictions, m.corrupt, m.failures, m.bytes, m.off)
-	}
-	return m
 }

@@ -1,6 +1,9 @@
 package checkpoint
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	written    prometheus.Counter
@@ -14,29 +17,26 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
-	m := metrics{
-		written: prometheus.NewCounter(prometheus.CounterOpts{
+	factory := promauto.With(registerer)
+	return metrics{
+		written: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoints_total", Help: "Cluster checkpoints written to the bucket."}),
-		errors: prometheus.NewCounter(prometheus.CounterOpts{
+		errors: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoint_errors_total", Help: "Checkpoints that failed and will be retried."}),
-		repairs: prometheus.NewCounter(prometheus.CounterOpts{
+		repairs: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoint_repairs_total", Help: "Missing or corrupt checkpoint objects that were replaced."}),
-		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+		bytes: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_checkpoint_bytes_total", Help: "Bytes of checkpoints written to the bucket."}),
-		index: prometheus.NewGauge(prometheus.GaugeOpts{
+		index: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_checkpoint_index", Help: "Metadata log index that the latest checkpoint covers."}),
-		lastTime: prometheus.NewGauge(prometheus.GaugeOpts{
+		lastTime: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_checkpoint_last_timestamp_seconds",
 			Help: "Unix time at which the checkpoint in the bucket was last known to be up to date."}),
-		superseded: prometheus.NewGauge(prometheus.GaugeOpts{
+		superseded: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_superseded",
 			Help: "1 while another cluster owns this cluster's prefix in the bucket, so that nothing is uploaded."}),
-		notOwner: prometheus.NewGauge(prometheus.GaugeOpts{
+		notOwner: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_not_owner",
 			Help: "1 while the bucket is the wrong one, is ahead of the node or belongs to another cluster."}),
 	}
-	if registerer != nil {
-		registerer.MustRegister(m.written, m.errors, m.repairs, m.bytes, m.index, m.lastTime, m.superseded, m.notOwner)
-	}
-	return m
 }

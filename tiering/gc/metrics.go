@@ -1,6 +1,9 @@
 package gc
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	deleted  prometheus.Counter
@@ -11,22 +14,19 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
-	m := metrics{
-		deleted: prometheus.NewCounter(prometheus.CounterOpts{
+	factory := promauto.With(registerer)
+	return metrics{
+		deleted: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_gc_deleted_objects_total", Help: "Objects deleted because no log refers to them."}),
-		pending: prometheus.NewGauge(prometheus.GaugeOpts{
+		pending: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_gc_pending", Help: "Objects, and failed uploads that may have left one, waiting to be deleted."}),
-		pins: prometheus.NewGauge(prometheus.GaugeOpts{
+		pins: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_gc_pins", Help: "Bulk reads that are pinning objects, reported by the controller."}),
-		requests: prometheus.NewCounter(prometheus.CounterOpts{
+		requests: factory.NewCounter(prometheus.CounterOpts{
 			Name: "kafka_server_brokertopicmetrics_remotedeleterequests_total",
 			Help: "Delete requests. One request may delete many objects."}),
-		errors: prometheus.NewCounter(prometheus.CounterOpts{
+		errors: factory.NewCounter(prometheus.CounterOpts{
 			Name: "kafka_server_brokertopicmetrics_remotedeleteerrors_total",
 			Help: "Garbage collection rounds that failed and will be retried."}),
 	}
-	if registerer != nil {
-		registerer.MustRegister(m.deleted, m.pending, m.pins, m.requests, m.errors)
-	}
-	return m
 }

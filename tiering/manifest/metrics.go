@@ -1,6 +1,9 @@
 package manifest
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	loads   prometheus.Counter
@@ -9,16 +12,13 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
-	m := metrics{
-		loads: prometheus.NewCounter(prometheus.CounterOpts{
+	factory := promauto.With(registerer)
+	return metrics{
+		loads: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_manifest_loads_total", Help: "Sealed manifest objects loaded from the object store."}),
-		corrupt: prometheus.NewCounter(prometheus.CounterOpts{
+		corrupt: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_manifest_corrupt_total", Help: "Sealed manifest objects that were corrupt."}),
-		cached: prometheus.NewGauge(prometheus.GaugeOpts{
+		cached: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "firn_tier_manifest_cache_bytes", Help: "Memory used by manifests and their sealed objects."}),
 	}
-	if registerer != nil {
-		registerer.MustRegister(m.loads, m.corrupt, m.cached)
-	}
-	return m
 }

@@ -1,6 +1,9 @@
 package merge
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	merges  prometheus.Counter
@@ -10,18 +13,15 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
-	m := metrics{
-		merges: prometheus.NewCounter(prometheus.CounterOpts{
+	factory := promauto.With(registerer)
+	return metrics{
+		merges: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_merges_total", Help: "Objects created by merging small adjacent objects."}),
-		objects: prometheus.NewCounter(prometheus.CounterOpts{
+		objects: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_merged_objects_total", Help: "Small objects replaced by merges."}),
-		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+		bytes: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_merged_bytes_total", Help: "Bytes of batches rewritten by merges."}),
-		errors: prometheus.NewCounter(prometheus.CounterOpts{
+		errors: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_merge_errors_total", Help: "Merges that failed and will be retried."}),
 	}
-	if registerer != nil {
-		registerer.MustRegister(m.merges, m.objects, m.bytes, m.errors)
-	}
-	return m
 }

@@ -1,6 +1,9 @@
 package verify
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	objects  prometheus.Counter
@@ -9,20 +12,18 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
+	factory := promauto.With(registerer)
 	m := metrics{
-		objects: prometheus.NewCounter(prometheus.CounterOpts{
+		objects: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_verify_objects_total", Help: "Objects in the bucket that were checked against the manifest."}),
-		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+		bytes: factory.NewCounter(prometheus.CounterOpts{
 			Name: "firn_tier_verify_bytes_total", Help: "Bytes of objects read for verification."}),
-		findings: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		findings: factory.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firn_tier_verify_findings", Help: "Findings of the last completed verification, by kind."},
 			[]string{"kind"}),
 	}
 	for _, kind := range Kinds() {
 		m.findings.WithLabelValues(string(kind)).Set(0)
-	}
-	if registerer != nil {
-		registerer.MustRegister(m.objects, m.bytes, m.findings)
 	}
 	return m
 }

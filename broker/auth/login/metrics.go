@@ -1,6 +1,9 @@
 package login
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 // metrics are the authentication metrics of one listener. A node without SASL registers none.
 type metrics struct {
@@ -18,9 +21,7 @@ func newMetrics(registry prometheus.Registerer, listener string) *metrics {
 	const kafka = "kafka_server_socket_server_metrics_"
 	labels := prometheus.Labels{"listener": listener}
 	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
-		registry.MustRegister(c)
-		return c
+		return promauto.With(registry).NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
 	}
 	m := &metrics{
 		first: outcomes{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/cluster/link/source"
@@ -45,9 +46,7 @@ type Copier struct {
 // New returns a Copier, which is idle until Run is called.
 func New(options Options) *Copier {
 	counter := func(name, help string) *prometheus.CounterVec {
-		vec := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"link"})
-		options.Registerer.MustRegister(vec)
-		return vec
+		return promauto.With(options.Registerer).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"link"})
 	}
 	return &Copier{
 		options: options, tasks: map[string]*task{}, partitions: map[*replica.Partition]*partition{},
