@@ -74,7 +74,7 @@ func apiRoutes(b *base.Base, h *history, p *partitions, deps Dependencies) []cal
 		}).Routes(),
 		p.reports.pack.Routes(), p.reports.drop.Routes(), warehouseRoutes(b, h, deps),
 		restore.New(restore.Options{
-			Cluster: cluster, Nodes: p.reports.tier.Nodes, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir,
+			Cluster: cluster, Bucket: h.bucket, Store: store, DataDir: cfg.DataDir,
 			Directory: strings.HasPrefix(cfg.ObjectStore, "file:"), Risks: p.reports.health.Risks, Replay: NewReplay,
 		}).Routes(),
 		(&security.API{Cluster: cluster, Authorizer: b.Authorizer, PlainUsers: plainUsers}).Routes(),

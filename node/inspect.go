@@ -71,9 +71,6 @@ func (i Inspector) DeletedTopics() ([]command.DeletedTopic, error) {
 	return i.node.base.Meta.DeletedTopics()
 }
 
-// Pins lists the offset ranges that bulk reads and exports protect from garbage collection.
-func (i Inspector) Pins() ([]command.Pin, error) { return i.node.base.Meta.Pins() }
-
 // Health returns the node's response to GET /api/v1/health for a fully authorized caller.
 func (i Inspector) Health(ctx context.Context) view.Health {
 	all := func(string) bool { return true }

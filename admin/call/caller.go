@@ -120,11 +120,6 @@ func (c *Caller) Audit(what string, attrs ...any) {
 	c.rules.Audit.Changed(c.Who, what, append([]any{"api", c.route}, attrs...)...)
 }
 
-// Send runs a Kafka request on this node, on behalf of the caller.
-func (c *Caller) Send(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
-	return c.SendTo(ctx, c.rules.NodeID, request)
-}
-
 // SendTo runs a Kafka request on a broker, on behalf of the caller. The request's version must be set. SendTo returns
 // after any quota throttling has ended.
 func (c *Caller) SendTo(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error) {

@@ -185,7 +185,3 @@ func (g *described) ifEmpty(action view.Action) view.Action {
 }
 
 const hasMembers = "the group has active members: stop them first"
-
-func comparePartitions(a, b kafka.TopicPartition) int {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}

@@ -25,7 +25,7 @@ func (a *API) group(r *http.Request, c *call.Caller) (view.Group, error) {
 		return view.Group{}, err
 	}
 	partitions := slices.AppendSeq(slices.Collect(maps.Keys(g.committed)), maps.Keys(g.owners))
-	slices.SortFunc(partitions, comparePartitions)
+	slices.SortFunc(partitions, kafka.TopicPartition.Compare)
 	group := survey.Group{Name: g.name, State: g.state, Type: g.kind, Members: len(g.members)}
 	var progress survey.Share
 	if g.kind == typeShare {
@@ -94,7 +94,7 @@ func choiceOf(r *http.Request) (records.PartitionChoice, error) {
 
 // chosen returns the selected partitions that have an offset, sorted.
 func (o offsets) chosen(choice records.PartitionChoice) []kafka.TopicPartition {
-	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(o), comparePartitions),
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(o), kafka.TopicPartition.Compare),
 		func(tp kafka.TopicPartition) bool { return !choice.Has(tp.Topic, tp.Partition) })
 }
 

@@ -141,8 +141,9 @@ func (t *Tier) ownVerification() view.Verification {
 	}
 	if compared := progress.Metadata; compared != nil && progress.Compared {
 		shown.Metadata = &view.MetadataComparison{
-			Index: int64(compared.Index), Compared: nodeIDs(compared.Compared), Missing: nodeIDs(compared.Missing),
-			Differing: nodeIDs(compared.Differing), Kinds: append([]string{}, compared.Kinds...),
+			Index: int64(compared.Index), Compared: kafka.BrokerNumbers(compared.Compared),
+			Missing: kafka.BrokerNumbers(compared.Missing), Differing: kafka.BrokerNumbers(compared.Differing),
+			Kinds: append([]string{}, compared.Kinds...),
 		}
 	}
 	for kind, count := range progress.Found {
@@ -155,12 +156,4 @@ func (t *Tier) ownVerification() view.Verification {
 		})
 	}
 	return shown
-}
-
-func nodeIDs(nodes []kafka.BrokerID) []int32 {
-	ids := make([]int32, len(nodes))
-	for i, id := range nodes {
-		ids[i] = int32(id)
-	}
-	return ids
 }

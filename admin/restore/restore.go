@@ -34,7 +34,6 @@ const maxInexact = 100
 // Options configure an API.
 type Options struct {
 	Cluster survey.Cluster
-	Nodes   *survey.Nodes
 	Risks   *survey.Risks
 	Bucket  objectstore.Bucket
 	Replay  planning.NewReplay

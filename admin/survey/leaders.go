@@ -180,7 +180,7 @@ type leaderLog struct {
 func (l *Leaders) askLogs(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition) (
 	LogStates, error,
 ) {
-	told, err := leaderLogsRPC.Call(ctx, l.Brokers, leader, byTopic(partitions))
+	told, err := leaderLogsRPC.Call(ctx, l.Brokers, leader, kafka.ByTopic(partitions))
 	logs := LogStates{}
 	for _, tp := range partitions {
 		if log, led := told[tp.Topic][tp.Partition]; led {
@@ -219,7 +219,7 @@ func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolatio
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.SetVersion(offsetsVersion)
 	request.IsolationLevel = int8(isolation)
-	for topic, numbers := range byTopic(partitions) {
+	for topic, numbers := range kafka.ByTopic(partitions) {
 		asked := kmsg.NewListOffsetsRequestTopic()
 		asked.Topic = topic
 		for _, number := range numbers {
@@ -232,21 +232,13 @@ func offsetsRequest(partitions []kafka.TopicPartition, timestamp int64, isolatio
 	return request
 }
 
-func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
-	topics := map[string][]int32{}
-	for _, tp := range partitions {
-		topics[tp.Topic] = append(topics[tp.Topic], tp.Partition)
-	}
-	return topics
-}
-
 // sizes sets Bytes for each entry in logs, from a DescribeLogDirs request to the leader.
 func (l *Leaders) sizes(ctx context.Context, leader kafka.BrokerID, partitions []kafka.TopicPartition,
 	logs LogStates,
 ) error {
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.SetVersion(logDirsVersion)
-	for topic, numbers := range byTopic(partitions) {
+	for topic, numbers := range kafka.ByTopic(partitions) {
 		request.Topics = append(request.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: numbers})
 	}
 	response, err := l.Peers.Send(ctx, leader, request)

@@ -59,7 +59,8 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 	for i, p := range f.topic.Partitions {
 		log := f.logs.Of(f.topic.ID, int32(i))
 		partition := view.TopicPartition{
-			Partition: int32(i), Leader: int32(p.Leader), Replicas: numbers(p.Replicas), ISR: numbers(p.ISR),
+			Partition: int32(i), Leader: int32(p.Leader),
+			Replicas: kafka.BrokerNumbers(p.Replicas), ISR: kafka.BrokerNumbers(p.ISR),
 			Start: log.Start, LocalStart: log.LocalStart, End: log.End, LocalBytes: log.Bytes,
 		}
 		if p.Tier != nil {
@@ -69,14 +70,6 @@ func (a *API) topic(r *http.Request, c *call.Caller) (view.Topic, error) {
 		shown.Oldest, shown.Newest = survey.Earlier(shown.Oldest, log.Oldest), max(shown.Newest, log.Newest)
 	}
 	return shown, nil
-}
-
-func numbers(brokers []kafka.BrokerID) []int32 {
-	ids := make([]int32, len(brokers))
-	for i, id := range brokers {
-		ids[i] = int32(id)
-	}
-	return ids
 }
 
 const internalTopic = "this is an internal topic, in which the brokers store groups or transactions"

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -39,7 +38,7 @@ func (h *Handlers) alterReplicaLogDirs(req *wire.Request, request *kmsg.AlterRep
 func (h *Handlers) moveAll(who audit.Who, destinations map[kafka.TopicPartition]string) kmsg.Response {
 	directories := h.options.LogDirectories()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	for _, tp := range slices.SortedFunc(maps.Keys(destinations), byName) {
+	for _, tp := range slices.SortedFunc(maps.Keys(destinations), kafka.TopicPartition.Compare) {
 		if len(resp.Topics) == 0 || resp.Topics[len(resp.Topics)-1].Topic != tp.Topic {
 			topic := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			topic.Topic = tp.Topic
@@ -97,9 +96,4 @@ func (h *Handlers) checkCordoned(value string) error {
 		return fmt.Errorf("%w: %w", err, kafka.InvalidRequest)
 	}
 	return nil
-}
-
-// byName orders partitions by topic and number.
-func byName(a, b kafka.TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }

@@ -80,7 +80,7 @@ func (h *Handlers) replicasByDirectory() map[kafka.UUID][]replicaInDirectory {
 func sizes(
 	replicas []replicaInDirectory, wanted func(kafka.TopicPartition) bool,
 ) []kmsg.DescribeLogDirsResponseDirTopic {
-	slices.SortFunc(replicas, func(a, b replicaInDirectory) int { return byName(a.topicPartition, b.topicPartition) })
+	slices.SortFunc(replicas, func(a, b replicaInDirectory) int { return a.topicPartition.Compare(b.topicPartition) })
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, r := range replicas {
 		tp := r.topicPartition

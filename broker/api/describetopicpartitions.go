@@ -132,8 +132,8 @@ func (p *describedPage) topic(name string, first int32) (more bool) {
 		partition.Partition = from.Partition // Unlike in Metadata, a leaderless partition has leader −1 but no error code.
 		partition.LeaderID, partition.LeaderEpoch = from.Leader, from.LeaderEpoch
 		partition.Replicas, partition.ISR, partition.OfflineReplicas = from.Replicas, from.ISR, from.OfflineReplicas
-		partition.EligibleLeaderReplicas = brokerIDs(topic.Partitions[i].Eligible)
-		partition.LastKnownELR = brokerIDs(lastKnownEligible(topic.Partitions[i]))
+		partition.EligibleLeaderReplicas = kafka.BrokerNumbers(topic.Partitions[i].Eligible)
+		partition.LastKnownELR = kafka.BrokerNumbers(lastKnownEligible(topic.Partitions[i]))
 		result.Partitions = append(result.Partitions, partition)
 	}
 	p.response.Topics = append(p.response.Topics, result)

@@ -254,7 +254,7 @@ func metadataTopic(img *image.Image, topic *image.Topic) kmsg.MetadataResponseTo
 		partition := kmsg.NewMetadataResponseTopicPartition()
 		partition.Partition = int32(i)
 		partition.Leader, partition.LeaderEpoch = int32(spec.Leader), int32(spec.Epoch)
-		partition.Replicas, partition.ISR = brokerIDs(spec.Replicas), brokerIDs(spec.ISR)
+		partition.Replicas, partition.ISR = kafka.BrokerNumbers(spec.Replicas), kafka.BrokerNumbers(spec.ISR)
 		for _, replica := range spec.Replicas {
 			if broker, alive := img.Alive(replica); !alive || !broker.Serves(spec.Directory(replica)) {
 				partition.OfflineReplicas = append(partition.OfflineReplicas, int32(replica))
@@ -266,12 +266,4 @@ func metadataTopic(img *image.Image, topic *image.Topic) kmsg.MetadataResponseTo
 		result.Partitions[i] = partition
 	}
 	return result
-}
-
-func brokerIDs(ids []kafka.BrokerID) []int32 {
-	plain := make([]int32, len(ids))
-	for i, id := range ids {
-		plain[i] = int32(id)
-	}
-	return plain
 }

@@ -156,8 +156,8 @@ func reassignmentsOf(
 	for _, number := range asked.Partitions {
 		if p, found := img.Partition(kafka.TopicPartition{Topic: asked.Topic, Partition: number}); found && p.Moving() {
 			result := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-			result.Partition, result.Replicas = number, brokerIDs(p.Replicas)
-			result.AddingReplicas, result.RemovingReplicas = brokerIDs(p.Adding), brokerIDs(p.Removing)
+			result.Partition, result.Replicas = number, kafka.BrokerNumbers(p.Replicas)
+			result.AddingReplicas, result.RemovingReplicas = kafka.BrokerNumbers(p.Adding), kafka.BrokerNumbers(p.Removing)
 			topic.Partitions = append(topic.Partitions, result)
 		}
 	}

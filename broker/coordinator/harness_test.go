@@ -165,7 +165,6 @@ type memoryStore struct {
 	mu      sync.Mutex
 	keys    map[string]string
 	history []map[string]string
-	fail    error
 }
 
 func newMemoryStore() *memoryStore {
@@ -199,9 +198,6 @@ func (s *memoryStore) Scan(prefix []byte, visit func(key, value []byte) error) e
 func (s *memoryStore) Write(changes []Change) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.fail != nil {
-		return s.fail
-	}
 	for _, change := range changes {
 		if change.Value == nil {
 			delete(s.keys, string(change.Key))

@@ -34,8 +34,6 @@ const (
 	LogOverhead = atLeaderEpoch
 	// HeaderSize is the size of a batch without records, including LogOverhead.
 	HeaderSize = atRecords
-	// MinBatchSize is the size of an empty batch, which is only a header. Compaction leaves such batches behind.
-	MinBatchSize = HeaderSize
 	// PrefixSize is the number of leading bytes of a batch that SizeOf needs: up to and including the magic byte.
 	PrefixSize = atMagic + 1
 	// Magic is the only version of the format that firn stores.

@@ -18,7 +18,6 @@ type BuilderOptions struct {
 	BaseOffset    int64
 	LeaderEpoch   kafka.LeaderEpoch
 	Codec         Codec
-	Level         int // the compression level, as in compression.CODEC.level; 0 is DefaultLevel
 	TimestampType TimestampType
 	ProducerID    int64
 	ProducerEpoch int16
@@ -101,7 +100,7 @@ func (b *Builder) Build() Batch {
 	if b.opts.Codec != None {
 		batch = append(make([]byte, 0, len(b.data)), b.data[:HeaderSize]...)
 		var err error
-		batch, err = b.compressor.append(batch, b.data[HeaderSize:], b.opts.Codec, b.opts.Level)
+		batch, err = b.compressor.append(batch, b.data[HeaderSize:], b.opts.Codec, DefaultLevel)
 		invariant.Check(err == nil, "compress into memory with %s: %v", b.opts.Codec, err)
 	}
 	b.writeHeader(batch)

@@ -45,7 +45,7 @@ func FuzzNext(f *testing.F) {
 				}
 				return
 			}
-			if len(batch) < MinBatchSize || len(batch)+len(next) != len(rest) || batch.Size() != len(batch) {
+			if len(batch) < HeaderSize || len(batch)+len(next) != len(rest) || batch.Size() != len(batch) {
 				t.Fatalf("a batch of %d bytes, and %d of %d remain", len(batch), len(next), len(rest))
 			}
 			_ = batch.VerifyCRC()

@@ -81,7 +81,6 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 	c := &connection{server: s, conn: conn}
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.info = &wire.Conn{
-		ID:       s.lastID.Add(1),
 		Listener: listenerName,
 		Local:    conn.LocalAddr(),
 		Remote:   conn.RemoteAddr(),

@@ -44,11 +44,10 @@ type Server struct {
 	slots          *connectionSlots
 	pacer          *pacer
 	rate           addressRate
-	requests       *memory.Pool  // the memory budget for requests being read or handled
-	responseMemory *memory.Pool  // the memory budget for unsent responses
-	ofLogins       *memory.Pool  // memory for the requests of unauthenticated clients
-	draining       chan struct{} // closed when shutdown begins
-	lastID         atomic.Uint64
+	requests       *memory.Pool   // the memory budget for requests being read or handled
+	responseMemory *memory.Pool   // the memory budget for unsent responses
+	ofLogins       *memory.Pool   // memory for the requests of unauthenticated clients
+	draining       chan struct{}  // closed when shutdown begins
 	serving        sync.WaitGroup // all connections, including idle ones
 	resting        resting
 	// heavyResponseBytes counts the bytes of catch-up reads in unsent responses. They are limited separately, and not

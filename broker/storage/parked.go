@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -182,9 +181,7 @@ func (m *Manager) Parked() []ParkedLog {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var list []ParkedLog
-	for _, id := range slices.SortedFunc(maps.Keys(m.parked), func(a, b kafka.TopicIDPartition) int {
-		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
-	}) {
+	for _, id := range slices.SortedFunc(maps.Keys(m.parked), kafka.TopicIDPartition.Compare) {
 		list = append(list, ParkedLog{ID: id, Unsure: !strings.HasSuffix(m.parked[id].dirName, parkedDirSuffix)})
 	}
 	return list

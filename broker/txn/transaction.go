@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -77,7 +76,7 @@ func (t Transaction) exhausted() bool { return t.Epoch >= lastEpoch }
 
 // has reports whether a partition is in the transaction.
 func (t Transaction) has(tp kafka.TopicPartition) bool {
-	_, found := slices.BinarySearchFunc(t.Partitions, tp, comparePartitions)
+	_, found := slices.BinarySearchFunc(t.Partitions, tp, kafka.TopicPartition.Compare)
 	return found
 }
 
@@ -93,13 +92,9 @@ func (t Transaction) without(done []kafka.TopicPartition) Transaction {
 	return t
 }
 
-func comparePartitions(a, b kafka.TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
 // union returns the partitions of both lists, sorted and without duplicates.
 func union(some, more []kafka.TopicPartition) []kafka.TopicPartition {
 	all := slices.Concat(some, more)
-	slices.SortFunc(all, comparePartitions)
+	slices.SortFunc(all, kafka.TopicPartition.Compare)
 	return slices.Compact(all)
 }

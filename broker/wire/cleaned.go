@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // cleanedTag is a firn-specific tagged field in Fetch that holds a compacted partition's cleaned offset (int64), up to
@@ -21,14 +23,9 @@ func SetCleaned(tags *kmsg.Tags, offset int64) {
 
 // Cleaned returns the cleaned offset (see cleanedTag) from the tags of a partition in a Fetch request or response, or 0
 // if it is absent.
-func Cleaned(tags *kmsg.Tags) (offset int64) {
-	if tags.Len() == 0 {
-		return 0
+func Cleaned(tags *kmsg.Tags) int64 {
+	if value := kafka.Tagged(tags, cleanedTag); len(value) == 8 {
+		return max(0, int64(binary.BigEndian.Uint64(value)))
 	}
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == cleanedTag && len(value) == 8 {
-			offset = max(0, int64(binary.BigEndian.Uint64(value)))
-		}
-	})
-	return offset
+	return 0
 }

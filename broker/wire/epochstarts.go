@@ -27,15 +27,10 @@ func (e *fetchEncoder) epochStarts(starts epochs.History) {
 
 // EpochStarts returns the leader epoch start offsets in a partition of a Fetch response, or nil if it has none.
 func EpochStarts(tags *kmsg.Tags) (starts epochs.History) {
-	if tags.Len() == 0 {
-		return nil
+	for value := kafka.Tagged(tags, epochStartsTag); len(value) >= epochStartSize; value = value[epochStartSize:] {
+		starts = append(starts, epochs.Start{
+			Epoch: kafka.LeaderEpoch(binary.BigEndian.Uint32(value)), StartOffset: int64(binary.BigEndian.Uint64(value[4:])),
+		})
 	}
-	tags.Each(func(tag uint32, value []byte) {
-		for ; tag == epochStartsTag && len(value) >= epochStartSize; value = value[epochStartSize:] {
-			starts = append(starts, epochs.Start{
-				Epoch: kafka.LeaderEpoch(binary.BigEndian.Uint32(value)), StartOffset: int64(binary.BigEndian.Uint64(value[4:])),
-			})
-		}
-	})
 	return starts
 }

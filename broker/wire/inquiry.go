@@ -32,7 +32,7 @@ func NewInquiry(journals map[int32]kafka.LeaderEpoch, producers []int64) *kmsg.L
 // The result is empty for an ordinary ListTransactions request.
 func InquiredJournals(request *kmsg.ListTransactionsRequest) map[int32]kafka.LeaderEpoch {
 	journals := map[int32]kafka.LeaderEpoch{}
-	for rest := inquiryField(&request.UnknownTags); len(rest) >= journalSize; rest = rest[journalSize:] {
+	for rest := kafka.Tagged(&request.UnknownTags, inquiryTag); len(rest) >= journalSize; rest = rest[journalSize:] {
 		journals[int32(binary.BigEndian.Uint32(rest))] = kafka.LeaderEpoch(binary.BigEndian.Uint32(rest[4:]))
 	}
 	return journals
@@ -56,16 +56,7 @@ func InquiredRecords(response *kmsg.ListTransactionsResponse) (records [][]byte,
 		return nil, code
 	}
 	for i := range response.TransactionStates {
-		records = append(records, inquiryField(&response.TransactionStates[i].UnknownTags))
+		records = append(records, kafka.Tagged(&response.TransactionStates[i].UnknownTags, inquiryTag))
 	}
 	return records, nil
-}
-
-func inquiryField(tags *kmsg.Tags) (field []byte) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == inquiryTag {
-			field = value
-		}
-	})
-	return field
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // localStartTag is a firn-specific tagged field in a partition of a follower's Fetch request. It holds the follower's
@@ -17,13 +19,8 @@ func SetLocalStart(tags *kmsg.Tags, offset int64) {
 
 // LocalStart returns the local log start offset in a partition of a request, and whether it is present.
 func LocalStart(tags *kmsg.Tags) (offset int64, found bool) {
-	if tags.Len() == 0 {
-		return 0, false
+	if value := kafka.Tagged(tags, localStartTag); len(value) == 8 {
+		return int64(binary.BigEndian.Uint64(value)), true
 	}
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == localStartTag && len(value) == 8 {
-			offset, found = int64(binary.BigEndian.Uint64(value)), true
-		}
-	})
-	return offset, found
+	return 0, false
 }

@@ -41,7 +41,7 @@ func (q Question) Request() *kmsg.DescribeTransactionsRequest {
 // QuestionIn extracts the internal RPC from a DescribeTransactions request. found is false for an ordinary client
 // request. q.Bytes aliases the request.
 func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bool) {
-	field := inquiryField(&request.UnknownTags)
+	field := kafka.Tagged(&request.UnknownTags, inquiryTag)
 	if len(field) < questionHeaderSize {
 		return Question{}, false
 	}
@@ -68,7 +68,7 @@ func NewQuestionResponse(result []byte, err error) *kmsg.DescribeTransactionsRes
 
 // QuestionResult decodes a response from NewQuestionResponse. The result aliases the response.
 func QuestionResult(response *kmsg.DescribeTransactionsResponse) ([]byte, error) {
-	field := inquiryField(&response.UnknownTags)
+	field := kafka.Tagged(&response.UnknownTags, inquiryTag)
 	if len(field) < resultHeaderSize {
 		return nil, rpc.ErrUnsupported
 	}

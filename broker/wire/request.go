@@ -33,7 +33,6 @@ type Request struct {
 
 // Conn holds the state of a client connection that handlers may use.
 type Conn struct {
-	ID       uint64
 	Listener string // name of the listener, as in `listeners`
 	Local    net.Addr
 	Remote   net.Addr

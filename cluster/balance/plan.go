@@ -61,13 +61,8 @@ func Make(cluster Cluster, goal Goal) Plan {
 	}
 	p.evenLeaders()
 	plan.Moves = p.moves()
-	slices.SortFunc(plan.Stuck, func(a, b Stuck) int { return Compare(a.Partition, b.Partition) })
+	slices.SortFunc(plan.Stuck, func(a, b Stuck) int { return a.Partition.Compare(b.Partition) })
 	return plan
-}
-
-// Compare orders partitions by topic and number.
-func Compare(a, b kafka.TopicPartition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 // planner holds the working assignment while a plan is built.
@@ -163,7 +158,7 @@ func (p *planner) takePartitions(cluster Cluster) {
 		if a.weight != b.weight {
 			return cmp.Compare(a.weight, b.weight)
 		}
-		return cmp.Or(cmp.Compare(int(a.ID.Partition)*b.siblings, int(b.ID.Partition)*a.siblings), Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(int(a.ID.Partition)*b.siblings, int(b.ID.Partition)*a.siblings), a.ID.Compare(b.ID))
 	})
 }
 
@@ -220,7 +215,7 @@ func (p *planner) moves() []Move {
 			moves = append(moves, one.MoveTo(target))
 		}
 	}
-	slices.SortFunc(moves, func(a, b Move) int { return Compare(a.Partition, b.Partition) })
+	slices.SortFunc(moves, func(a, b Move) int { return a.Partition.Compare(b.Partition) })
 	Interleave(moves)
 	return moves
 }

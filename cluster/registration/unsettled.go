@@ -1,8 +1,6 @@
 package registration
 
 import (
-	"bytes"
-	"cmp"
 	"maps"
 	"slices"
 
@@ -60,9 +58,7 @@ func (u *unsettled) none() bool { return !u.brokers && !u.settings && len(u.part
 
 // named returns the keys of u.partitions, sorted by topic id and partition.
 func (u *unsettled) named() []kafka.TopicIDPartition {
-	return slices.SortedFunc(maps.Keys(u.partitions), func(a, b kafka.TopicIDPartition) int {
-		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
-	})
+	return slices.SortedFunc(maps.Keys(u.partitions), kafka.TopicIDPartition.Compare)
 }
 
 // unsettle adds partitions for the controller to re-examine.

@@ -39,9 +39,8 @@ func (s bucketShell) withoutBroker(t *testing.T, line string) outcome {
 }
 
 const (
-	// historyEnd is where the history of each partition of topic "history" ends in the bucket, of logEnd.
+	// historyEnd is where the history of each partition of topic "history" ends in the bucket. Its log ends at 32.
 	historyEnd = 24
-	logEnd     = 32
 	// historyBegin is the time of the first record: past the markers' times, which are now, so that only rounds roll.
 	historyBegin = 4_000_000_000_000
 	roundMs      = 3_600_000

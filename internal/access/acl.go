@@ -51,8 +51,8 @@ func (a ACL) Validate() error {
 	return nil
 }
 
-// covers reports whether the ACL's pattern matches a resource name.
-func (a ACL) covers(name string) bool {
+// Covers reports whether the ACL's pattern matches a resource name.
+func (a ACL) Covers(name string) bool {
 	if a.Pattern == Prefixed {
 		return strings.HasPrefix(name, a.Resource.Name)
 	}
@@ -97,7 +97,7 @@ func (f Filter) matchesResource(a ACL) bool {
 	case f.Type != AnyResource && f.Type != a.Resource.Type:
 		return false
 	case f.Pattern == Match:
-		return f.Name == nil || a.covers(*f.Name)
+		return f.Name == nil || a.Covers(*f.Name)
 	}
 	return (f.Pattern == AnyPattern || f.Pattern == a.Pattern) && anyOr(f.Name, a.Resource.Name)
 }

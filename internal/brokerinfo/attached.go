@@ -19,7 +19,7 @@ func (s Source) AddTo(topic *kmsg.MetadataResponseTopic) {
 
 // SourceIn returns the source of a topic, if it is attached.
 func SourceIn(topic *kmsg.MetadataResponseTopic) (source Source, found bool) {
-	value := field(&topic.UnknownTags)
+	value := kafka.Tagged(&topic.UnknownTags, tag)
 	if len(value) < len(source.Cluster) {
 		return source, false
 	}

@@ -3,7 +3,11 @@
 // nodes and the command line read them. The package does no I/O. See docs/internals/format.md for the layouts.
 package brokerinfo
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
 
 // tag is the number of this package's first tagged field. Package httpaddr uses 10,000 in DescribeCluster.
 const tag = 10_001
@@ -12,13 +16,4 @@ const tag = 10_001
 func Ask(request *kmsg.Tags) { request.Set(tag, []byte{1}) }
 
 // Asked reports whether a request was marked by Ask.
-func Asked(request *kmsg.Tags) bool { return field(request) != nil }
-
-func field(tags *kmsg.Tags) (found []byte) {
-	tags.Each(func(number uint32, value []byte) {
-		if number == tag {
-			found = value
-		}
-	})
-	return found
-}
+func Asked(request *kmsg.Tags) bool { return kafka.Tagged(request, tag) != nil }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 const followerSize = 28 // bytes of an encoded Follower
@@ -32,7 +34,7 @@ func AddFollowers(partition *kmsg.ListOffsetsResponseTopicPartition, followers [
 
 // FollowersIn returns the followers that AddFollowers put into a ListOffsets response.
 func FollowersIn(partition *kmsg.ListOffsetsResponseTopicPartition) (followers []Follower) {
-	for rest := field(&partition.UnknownTags); len(rest) >= followerSize; rest = rest[followerSize:] {
+	for rest := kafka.Tagged(&partition.UnknownTags, tag); len(rest) >= followerSize; rest = rest[followerSize:] {
 		followers = append(followers, Follower{
 			Broker: int32(binary.BigEndian.Uint32(rest)), EndOffset: int64(binary.BigEndian.Uint64(rest[4:])),
 			Records: int64(binary.BigEndian.Uint64(rest[12:])), Millis: int64(binary.BigEndian.Uint64(rest[20:])),

@@ -1,6 +1,10 @@
 package brokerinfo
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
+)
 
 // The tagged fields in which a Metadata response names the cluster link that copies a topic, and the link's source
 // cluster.
@@ -17,16 +21,11 @@ func AddLink(topic *kmsg.MetadataResponseTopic, link, sourceCluster string) {
 }
 
 // LinkIn returns the link's name that AddLink has set, or "".
-func LinkIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkTag) }
+func LinkIn(topic *kmsg.MetadataResponseTopic) string {
+	return string(kafka.Tagged(&topic.UnknownTags, linkTag))
+}
 
 // LinkSourceIn returns the cluster id that AddLink has set, or "".
-func LinkSourceIn(topic *kmsg.MetadataResponseTopic) string { return topicField(topic, linkSourceTag) }
-
-func topicField(topic *kmsg.MetadataResponseTopic, wanted uint32) (text string) {
-	topic.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == wanted {
-			text = string(value)
-		}
-	})
-	return text
+func LinkSourceIn(topic *kmsg.MetadataResponseTopic) string {
+	return string(kafka.Tagged(&topic.UnknownTags, linkSourceTag))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/skip"
 )
 
@@ -26,7 +27,7 @@ func AskLookup(partition *kmsg.ListOffsetsRequestTopicPartition, lookup skip.Loo
 // LookupAsked returns the lookup that AskLookup put into a request, with at most skip.MaxTerms terms. Its values alias
 // the request. A malformed field counts as none.
 func LookupAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (lookup skip.Lookup, asked bool) {
-	value, _ := taggedField(&partition.UnknownTags, lookupTag)
+	value := kafka.Tagged(&partition.UnknownTags, lookupTag)
 	if len(value) < 24 {
 		return lookup, false
 	}
@@ -47,7 +48,7 @@ func LookupAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (lookup skip.
 
 // DetachLookup replaces a request's lookup with a copy, so that it outlives the request's buffer.
 func DetachLookup(partition *kmsg.ListOffsetsRequestTopicPartition) {
-	if value, found := taggedField(&partition.UnknownTags, lookupTag); found {
+	if value, found := kafka.LookUpTag(&partition.UnknownTags, lookupTag); found {
 		partition.UnknownTags.Set(lookupTag, bytes.Clone(value))
 	}
 }
@@ -67,7 +68,7 @@ func AddAnswer(partition *kmsg.ListOffsetsResponseTopicPartition, answer skip.An
 
 // AnswerIn returns what AddAnswer put into a response. Without the field, as from Kafka, nothing is skipped.
 func AnswerIn(partition *kmsg.ListOffsetsResponseTopicPartition) skip.Answer {
-	value, _ := taggedField(&partition.UnknownTags, lookupTag)
+	value := kafka.Tagged(&partition.UnknownTags, lookupTag)
 	if len(value) < 24 {
 		return skip.Answer{}
 	}

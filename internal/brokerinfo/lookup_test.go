@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/skip"
 )
 
@@ -18,7 +19,7 @@ func TestALookupSurvivesTheWireAndMalformedOnesAreIgnored(t *testing.T) {
 	if got, asked := LookupAsked(&partition); !asked || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	whole, _ := taggedField(&partition.UnknownTags, lookupTag)
+	whole := kafka.Tagged(&partition.UnknownTags, lookupTag)
 	for size := range whole {
 		partition.UnknownTags.Set(lookupTag, whole[:size])
 		if got, asked := LookupAsked(&partition); asked && len(got.Terms) > 1 {

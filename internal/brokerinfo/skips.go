@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/skip"
 )
 
@@ -23,7 +24,7 @@ func AskSkips(partition *kmsg.ListOffsetsRequestTopicPartition, query skip.Query
 
 // SkipsAsked returns the query that AskSkips put into a request, if there is one.
 func SkipsAsked(partition *kmsg.ListOffsetsRequestTopicPartition) (query skip.Query, asked bool) {
-	value, _ := taggedField(&partition.UnknownTags, skipsTag)
+	value := kafka.Tagged(&partition.UnknownTags, skipsTag)
 	if len(value) < 24 {
 		return query, false
 	}
@@ -41,7 +42,7 @@ func AddSkips(partition *kmsg.ListOffsetsResponseTopicPartition, skips skip.List
 
 // SkipsIn returns the offset ranges that AddSkips put into a response, or nil if the response lacks the field.
 func SkipsIn(partition *kmsg.ListOffsetsResponseTopicPartition) skip.List {
-	value, found := taggedField(&partition.UnknownTags, skipsTag)
+	value, found := kafka.LookUpTag(&partition.UnknownTags, skipsTag)
 	if !found {
 		return nil
 	}
@@ -54,15 +55,6 @@ func rangesIn(value []byte) skip.List {
 		skips = skips.Add(numberAt(value, 0), numberAt(value, 8))
 	}
 	return skips
-}
-
-func taggedField(tags *kmsg.Tags, wanted uint32) (value []byte, found bool) {
-	tags.Each(func(number uint32, each []byte) {
-		if number == wanted {
-			value, found = each, true
-		}
-	})
-	return value, found
 }
 
 func appendNumbers(dst []byte, numbers ...int64) []byte {

@@ -27,7 +27,7 @@ func (s Status) AddTo(response *kmsg.DescribeClusterResponse) {
 
 // StatusIn returns the status in a response, if it has one.
 func StatusIn(response *kmsg.DescribeClusterResponse) (status Status, found bool) {
-	value := field(&response.UnknownTags)
+	value := kafka.Tagged(&response.UnknownTags, tag)
 	if len(value) < statusSize {
 		return Status{}, false
 	}

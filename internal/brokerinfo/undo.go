@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // Forever is the undo period of a deleted topic whose objects are kept indefinitely.
@@ -17,7 +19,7 @@ func AddUndo(topic *kmsg.DeleteTopicsResponseTopic, ms int64) {
 
 // UndoIn returns the undo period that AddUndo put into a response. If found is false, the topic cannot be brought back.
 func UndoIn(topic *kmsg.DeleteTopicsResponseTopic) (ms int64, found bool) {
-	value := field(&topic.UnknownTags)
+	value := kafka.Tagged(&topic.UnknownTags, tag)
 	if len(value) < 8 {
 		return 0, false
 	}
@@ -37,11 +39,8 @@ func AddKeptStart(partition *kmsg.ListOffsetsResponseTopicPartition, offset int6
 // KeptStartIn returns the offset that AddKeptStart put into a response. If the field is absent, as with brokers that do
 // not support undo, it returns partition.Offset.
 func KeptStartIn(partition *kmsg.ListOffsetsResponseTopicPartition) int64 {
-	offset := partition.Offset
-	partition.UnknownTags.Each(func(number uint32, value []byte) {
-		if number == keptTag && len(value) >= 8 {
-			offset = int64(binary.BigEndian.Uint64(value))
-		}
-	})
-	return offset
+	if value := kafka.Tagged(&partition.UnknownTags, keptTag); len(value) >= 8 {
+		return int64(binary.BigEndian.Uint64(value))
+	}
+	return partition.Offset
 }

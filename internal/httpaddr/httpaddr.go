@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // ClusterHeader is the HTTP header in which a client names the cluster that it expects at a discovered address. Behind
@@ -99,7 +101,9 @@ func requestWith(tag uint32) *kmsg.DescribeClusterRequest {
 }
 
 // Asks reports whether a request was built by Request.
-func Asks(request *kmsg.DescribeClusterRequest) bool { return field(&request.UnknownTags, tag) != nil }
+func Asks(request *kmsg.DescribeClusterRequest) bool {
+	return kafka.Tagged(&request.UnknownTags, tag) != nil
+}
 
 // Tell adds p to a DescribeCluster response as the address of the HTTP listener.
 func (p Place) Tell(response *kmsg.DescribeClusterResponse) { p.addTo(response, tag) }
@@ -115,15 +119,6 @@ func PlaceFrom(response *kmsg.DescribeClusterResponse) (place Place, found bool)
 }
 
 func placeIn(response *kmsg.DescribeClusterResponse, tag uint32) (place Place, found bool) {
-	err := json.Unmarshal(field(&response.UnknownTags, tag), &place)
+	err := json.Unmarshal(kafka.Tagged(&response.UnknownTags, tag), &place)
 	return place, err == nil && place.Address+place.Problem != ""
-}
-
-func field(tags *kmsg.Tags, tag uint32) (found []byte) {
-	tags.Each(func(number uint32, value []byte) {
-		if number == tag {
-			found = value
-		}
-	})
-	return found
 }

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/firnlog/firn/internal/kafka"
 )
 
 // registryTag is the tagged field for the schema registry's address. Package brokerinfo uses 10,001.
@@ -19,7 +21,7 @@ func RegistryRequest() *kmsg.DescribeClusterRequest { return requestWith(registr
 
 // AsksForRegistry reports whether a request is a RegistryRequest.
 func AsksForRegistry(request *kmsg.DescribeClusterRequest) bool {
-	return field(&request.UnknownTags, registryTag) != nil
+	return kafka.Tagged(&request.UnknownTags, registryTag) != nil
 }
 
 // TellRegistry adds the address of the schema registry to a response.

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -13,6 +15,15 @@ type BrokerID int32
 
 // NoBroker means no broker, for example as the leader of an offline partition.
 const NoBroker BrokerID = -1
+
+// BrokerNumbers returns broker ids as Kafka's messages and the JSON API have them. The result is never nil.
+func BrokerNumbers(ids []BrokerID) []int32 {
+	numbers := make([]int32, len(ids))
+	for i, id := range ids {
+		numbers[i] = int32(id)
+	}
+	return numbers
+}
 
 // LeaderEpoch is a partition's leader epoch (KIP-101), which increases with each change of leader. −1 means unknown.
 type LeaderEpoch int32
@@ -69,6 +80,20 @@ func (tp TopicPartition) String() string {
 	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
 }
 
+// Compare orders partitions by topic name and number.
+func (tp TopicPartition) Compare(other TopicPartition) int {
+	return cmp.Or(cmp.Compare(tp.Topic, other.Topic), cmp.Compare(tp.Partition, other.Partition))
+}
+
+// ByTopic groups the numbers of partitions by their topic.
+func ByTopic(partitions []TopicPartition) map[string][]int32 {
+	numbers := map[string][]int32{}
+	for _, tp := range partitions {
+		numbers[tp.Topic] = append(numbers[tp.Topic], tp.Partition)
+	}
+	return numbers
+}
+
 // TopicIDPartition identifies a partition by topic id, so that it cannot refer to a recreated topic of the same name.
 type TopicIDPartition struct {
 	ID        TopicID
@@ -78,4 +103,9 @@ type TopicIDPartition struct {
 // String formats the partition as id:partition.
 func (tp TopicIDPartition) String() string {
 	return tp.ID.String() + ":" + strconv.Itoa(int(tp.Partition))
+}
+
+// Compare orders partitions by topic id and number.
+func (tp TopicIDPartition) Compare(other TopicIDPartition) int {
+	return cmp.Or(bytes.Compare(tp.ID[:], other.ID[:]), cmp.Compare(tp.Partition, other.Partition))
 }

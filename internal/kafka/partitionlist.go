@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,9 +13,7 @@ const maxListedTopics, maxListedRanges = 10, 8
 // ListPartitions formats partitions compactly for a log line, as in "events-3 orders-[0-11,14]", and truncates a long
 // list. It sorts its argument in place.
 func ListPartitions(partitions []TopicPartition) string {
-	slices.SortFunc(partitions, func(a, b TopicPartition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(partitions, TopicPartition.Compare)
 	var topics []string
 	for len(partitions) > 0 && len(topics) < maxListedTopics {
 		count := 1

@@ -75,11 +75,16 @@ func (s *steadyStore) Get(ctx context.Context, key string, offset int64, dst []b
 	return n, nil
 }
 
+type storeUsage struct {
+	Requests, MostInFlight int
+	Bytes                  int64
+}
+
 // usage returns the requests, their bytes and the most at a time since its last call.
-func (s *steadyStore) usage() objectstoretest.DistantUsage {
+func (s *steadyStore) usage() storeUsage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	usage := objectstoretest.DistantUsage{Requests: s.requests, Bytes: s.bytes, MostInFlight: s.most}
+	usage := storeUsage{Requests: s.requests, Bytes: s.bytes, MostInFlight: s.most}
 	s.requests, s.bytes, s.most = 0, 0, 0
 	return usage
 }

@@ -35,12 +35,8 @@ func (v *Verifier) partitions(request Request) []kafka.TopicIDPartition {
 			}
 		}
 	}
-	slices.SortFunc(todo, comparePartitions)
+	slices.SortFunc(todo, kafka.TopicIDPartition.Compare)
 	return todo
-}
-
-func comparePartitions(a, b kafka.TopicIDPartition) int {
-	return cmp.Or(slices.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
 // note calls change on the current verification's progress, with v.mu held.

@@ -28,7 +28,7 @@ func (v *Verifier) verify(ctx context.Context) error {
 	at := v.Progress()
 	all := v.partitions(at.Request)
 	cursor := kafka.TopicIDPartition{ID: at.Topic, Partition: at.Partition}
-	done, _ := slices.BinarySearchFunc(all, cursor, comparePartitions)
+	done, _ := slices.BinarySearchFunc(all, cursor, kafka.TopicIDPartition.Compare)
 	v.note(func(p *Progress) { p.Partitions, p.Verified, p.Err = len(all), done, "" })
 	todo := func(yield func(*partition, error) bool) {
 		for _, tp := range all[done:] {

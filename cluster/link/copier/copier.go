@@ -45,8 +45,9 @@ type Copier struct {
 
 // New returns a Copier, which is idle until Run is called.
 func New(options Options) *Copier {
+	factory := promauto.With(options.Registerer)
 	counter := func(name, help string) *prometheus.CounterVec {
-		return promauto.With(options.Registerer).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"link"})
+		return factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"link"})
 	}
 	return &Copier{
 		options: options, tasks: map[string]*task{}, partitions: map[*replica.Partition]*partition{},

@@ -1,7 +1,6 @@
 package copier
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -122,8 +121,7 @@ func (t *task) all() []*partition {
 	defer t.mu.Unlock()
 	if t.sorted == nil {
 		t.sorted = slices.SortedFunc(maps.Keys(t.partitions), func(a, b *partition) int {
-			one, other := a.TopicPartition(), b.TopicPartition()
-			return cmp.Or(cmp.Compare(one.Topic, other.Topic), cmp.Compare(one.Partition, other.Partition))
+			return a.TopicPartition().Compare(b.TopicPartition())
 		})
 	}
 	return t.sorted

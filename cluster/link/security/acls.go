@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
@@ -77,7 +76,7 @@ func overlap(a, b access.ACL) bool {
 	}
 	return a.Resource.Type == b.Resource.Type &&
 		(a.Principal == b.Principal || a.Principal == access.Everybody || b.Principal == access.Everybody) &&
-		(covers(a, b.Resource.Name) || covers(b, a.Resource.Name)) &&
+		(a.Covers(b.Resource.Name) || b.Covers(a.Resource.Name)) &&
 		restricts(a.Operation, b.Operation)
 }
 
@@ -87,13 +86,6 @@ func restricts(denied, allowed access.Operation) bool {
 	return denied == allowed || denied == access.All || allowed == access.All ||
 		denied == access.Describe && slices.Contains(describing, allowed) ||
 		denied == access.DescribeConfigs && allowed == access.AlterConfigs
-}
-
-func covers(rule access.ACL, name string) bool {
-	if rule.Pattern == access.Prefixed {
-		return strings.HasPrefix(name, rule.Resource.Name)
-	}
-	return rule.Resource.Name == name || rule.Resource.Name == access.Wildcard
 }
 
 // openTopics returns the sorted names of this cluster's own topics that no ACL covers.
@@ -115,7 +107,7 @@ func closes(img *image.Image, rule access.ACL, open []string) bool {
 		return len(img.RulesOn(nil, rule.Resource)) == 0
 	case rule.Resource.Type == access.Topic:
 		at, _ := slices.BinarySearch(open, rule.Resource.Name)
-		return at < len(open) && covers(rule, open[at])
+		return at < len(open) && rule.Covers(open[at])
 	}
 	return false
 }

@@ -71,7 +71,7 @@ func (c *Client) Decide(ctx context.Context, open []OpenTransaction) []Decision 
 	var running errgroup.Group
 	running.SetLimit(maxParallel)
 	tails := map[partition]*tail{}
-	for _, tp := range slices.SortedFunc(maps.Keys(byPartition), comparePartitions) {
+	for _, tp := range slices.SortedFunc(maps.Keys(byPartition), partition.Compare) {
 		rest := &tail{committed: map[int64]bool{}, missing: map[int64]int64{}}
 		tails[tp] = rest
 		running.Go(func() error { return c.scan(scanning, byPartition[tp], rest) })

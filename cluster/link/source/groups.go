@@ -193,7 +193,7 @@ func (l *commitList) add(topic string, index int32, offset int64, epoch int32, m
 func (l *commitList) result(code int16) Result[[]Commit] {
 	switch err := cmp.Or(errorOf(code), l.Err); err {
 	case nil:
-		slices.SortFunc(l.Value, func(a, b Commit) int { return comparePartitions(a.TopicPartition, b.TopicPartition) })
+		slices.SortFunc(l.Value, func(a, b Commit) int { return a.TopicPartition.Compare(b.TopicPartition) })
 		return Result[[]Commit]{Value: l.Value}
 	case kafka.GroupIDNotFound:
 		return Result[[]Commit]{}

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -72,7 +71,7 @@ func (c *Client) Offsets(ctx context.Context, partitions []kafka.TopicPartition,
 func (c *Client) EpochEnds(ctx context.Context, epochs map[kafka.TopicPartition]kafka.LeaderEpoch,
 ) map[kafka.TopicPartition]Result[Offset] {
 	type result = Result[Offset]
-	partitions := slices.SortedFunc(maps.Keys(epochs), comparePartitions)
+	partitions := slices.SortedFunc(maps.Keys(epochs), partition.Compare)
 	return route(ctx, c, partitions, c.leaders, func(line *Line, keys []partition, found map[partition]result) error {
 		request := &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1}
 		for name, indexes := range byTopic(keys) {
@@ -169,8 +168,4 @@ func byTopic(partitions []partition) iter.Seq2[string, []int32] {
 			}
 		}
 	}
-}
-
-func comparePartitions(a, b partition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }

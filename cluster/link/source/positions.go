@@ -31,7 +31,7 @@ func (c *Client) Resolve(ctx context.Context, metadata *Metadata, groups map[str
 		}
 		return nil
 	})
-	starts := c.Offsets(ctx, slices.SortedFunc(maps.Keys(unstarted), comparePartitions), Start)
+	starts := c.Offsets(ctx, slices.SortedFunc(maps.Keys(unstarted), partition.Compare), Start)
 	ends := c.allEpochEnds(ctx, older)
 	eachCommit(metadata, groups, func(commit *Commit, _ kafka.LeaderEpoch) error {
 		tp := commit.TopicPartition

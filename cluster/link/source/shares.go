@@ -21,7 +21,7 @@ func (c *Client) ShareStarts(ctx context.Context, groups []string) map[string]Re
 			}
 		}
 	}
-	ends := c.Offsets(ctx, slices.SortedFunc(maps.Keys(partitions), comparePartitions), End)
+	ends := c.Offsets(ctx, slices.SortedFunc(maps.Keys(partitions), partition.Compare), End)
 	for id, result := range c.describeShares(ctx, slices.Sorted(maps.Keys(again))) {
 		for i, start := range result.Value {
 			if end := ends[start.TopicPartition]; start.finished && end.Err == nil {

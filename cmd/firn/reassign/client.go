@@ -153,7 +153,7 @@ type moves map[kafka.TopicPartition]balance.Move
 
 func (m moves) sorted() []balance.Move {
 	return slices.SortedFunc(maps.Values(m), func(a, b balance.Move) int {
-		return balance.Compare(a.Partition, b.Partition)
+		return a.Partition.Compare(b.Partition)
 	})
 }
 
@@ -223,7 +223,7 @@ func (c *Client) elect(partitions []kafka.TopicPartition) (elected int, err erro
 	const atOnce = 1000
 	for some := range slices.Chunk(partitions, atOnce) {
 		request := kmsg.NewPtrElectLeadersRequest()
-		for topic, numbers := range byTopic(some) {
+		for topic, numbers := range kafka.ByTopic(some) {
 			request.Topics = append(request.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: numbers})
 		}
 		response, err := ask(c, request, func(r *kmsg.ElectLeadersResponse) error { return kerr.ErrorForCode(r.ErrorCode) })
@@ -239,14 +239,6 @@ func (c *Client) elect(partitions []kafka.TopicPartition) (elected int, err erro
 		}
 	}
 	return elected, nil
-}
-
-func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
-	numbers := map[string][]int32{}
-	for _, p := range partitions {
-		numbers[p.Topic] = append(numbers[p.Topic], p.Partition)
-	}
-	return numbers
 }
 
 // convert converts ids to another type. An empty list becomes nil, which in a request cancels a move.

@@ -92,7 +92,7 @@ func reportMove(move balance.Move) MoveReport {
 func reportDirectories(dirs map[replica]string) []DirectoryMove {
 	reported := []DirectoryMove{}
 	for _, at := range slices.SortedFunc(maps.Keys(dirs), func(a, b replica) int {
-		return cmp.Or(balance.Compare(a.partition, b.partition), cmp.Compare(a.broker, b.broker))
+		return cmp.Or(a.partition.Compare(b.partition), cmp.Compare(a.broker, b.broker))
 	}) {
 		reported = append(reported, DirectoryMove{at.partition.Topic, at.partition.Partition, int32(at.broker), dirs[at]})
 	}

@@ -61,7 +61,7 @@ func (c *Client) Survey() (*Survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(placed), balance.Compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(placed), kafka.TopicPartition.Compare) {
 		p := placed[id]
 		if move, is := s.moving[id]; is {
 			p.Replicas = move.To
@@ -131,7 +131,7 @@ func (s *Survey) Broker(id kafka.BrokerID) *Broker {
 // partition returns the partition with the given id, or nil if there is none.
 func (s *Survey) partition(id kafka.TopicPartition) *balance.Partition {
 	at, found := slices.BinarySearchFunc(s.Partitions, id, func(p balance.Partition, id kafka.TopicPartition) int {
-		return balance.Compare(p.ID, id)
+		return p.ID.Compare(id)
 	})
 	if !found {
 		return nil

@@ -66,7 +66,7 @@ func Plan(s *Survey, spec Spec) (*Work, error) {
 			work.elect = append(work.elect, p.ID)
 		}
 	}
-	slices.SortFunc(work.elect, balance.Compare)
+	slices.SortFunc(work.elect, kafka.TopicPartition.Compare)
 	work.elect = slices.Compact(work.elect)
 	return work, nil
 }

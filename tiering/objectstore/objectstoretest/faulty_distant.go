@@ -14,10 +14,8 @@ import (
 // but 200 ms for one request in a hundred and 1 s for one in a thousand. Each request transfers DistantBytesPerSecond,
 // however many run concurrently.
 type Distant struct {
-	mu       sync.Mutex // guards the fields below
-	rng      *rand.Rand
-	inFlight int
-	usage    DistantUsage
+	mu  sync.Mutex // guards the fields below
+	rng *rand.Rand
 }
 
 const (
@@ -26,13 +24,6 @@ const (
 	// DistantRoundTrip is the median time to first byte of a Distant store.
 	DistantRoundTrip = 30 * time.Millisecond
 )
-
-// DistantUsage counts the requests to a Distant store.
-type DistantUsage struct {
-	Requests     int
-	Bytes        int64
-	MostInFlight int
-}
 
 // NewDistant returns a model to pass to At. The seed determines its random latencies.
 func NewDistant(seed uint64) *Distant { return &Distant{rng: rand.New(rand.NewPCG(seed, 0))} }
@@ -50,26 +41,8 @@ func (d *Distant) FirstByte() time.Duration {
 	return 20*time.Millisecond + time.Duration(d.rng.Int64N(int64(20*time.Millisecond)))
 }
 
-// TakeUsage returns the usage counters and resets them.
-func (d *Distant) TakeUsage() DistantUsage {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	usage := d.usage
-	d.usage = DistantUsage{MostInFlight: d.inFlight}
-	return usage
-}
-
-// serve counts a request of the given size and sleeps for its modeled duration.
+// serve sleeps for the modeled duration of a request of the given size.
 func (d *Distant) serve(ctx context.Context, bytes int64) error {
-	d.mu.Lock()
-	d.inFlight++
-	d.usage = DistantUsage{d.usage.Requests + 1, d.usage.Bytes + bytes, max(d.usage.MostInFlight, d.inFlight)}
-	d.mu.Unlock()
-	defer func() {
-		d.mu.Lock()
-		d.inFlight--
-		d.mu.Unlock()
-	}()
 	if err := retry.Sleep(ctx, d.FirstByte()); err != nil {
 		return err
 	}
