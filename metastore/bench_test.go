@@ -32,36 +32,15 @@ func BenchmarkStart(b *testing.B) {
 	dir := b.TempDir()
 	for b.Loop() {
 		start := time.Now()
-		db, err := state.Open(state.Options{FS: vfs.Default, Dir: dir + "/state", Logger: quiet()})
-		if err != nil {
-			b.Fatal(err)
-		}
-		s, err := Open(Options{FS: vfs.Default, Dir: dir + "/raft", NodeID: 1, State: db, Logger: quiet()})
-		if err != nil {
-			b.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(context.Background())
-		done := make(chan error, 1)
-		go func() { done <- s.Run(ctx) }()
-		if err := s.WaitReady(ctx); err != nil {
-			b.Fatal(err)
-		}
+		_, _, stop := onRealDisk(b, dir)
 		b.ReportMetric(float64(time.Since(start).Milliseconds()), "ms/ready")
-		cancel()
-		if err := <-done; err != nil {
-			b.Fatal(err)
-		}
-		if err := s.Close(); err != nil {
-			b.Fatal(err)
-		}
-		closeState(b, db)
+		stop()
 	}
 }
 
 // onRealDisk has a node alone lead its quorum until it is stopped.
-func onRealDisk(b *testing.B) (s *Store, db *state.DB, stop func()) {
+func onRealDisk(b *testing.B, dir string) (s *Store, db *state.DB, stop func()) {
 	b.Helper()
-	dir := b.TempDir()
 	db, err := state.Open(state.Options{FS: vfs.Default, Dir: dir + "/state", Logger: quiet()})
 	if err != nil {
 		b.Fatal(err)
@@ -90,7 +69,7 @@ func onRealDisk(b *testing.B) (s *Store, db *state.DB, stop func()) {
 
 // BenchmarkPropose measures proposals of many callers at once on a real disk, which share its syncs.
 func BenchmarkPropose(b *testing.B) {
-	s, _, stop := onRealDisk(b)
+	s, _, stop := onRealDisk(b, b.TempDir())
 	b.SetParallelism(32)
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
@@ -105,7 +84,7 @@ func BenchmarkPropose(b *testing.B) {
 
 // BenchmarkSnapshot measures how long commits take, on a real disk, while a snapshot of 100 MB is written.
 func BenchmarkSnapshot(b *testing.B) {
-	s, db, stop := onRealDisk(b)
+	s, db, stop := onRealDisk(b, b.TempDir())
 	defer stop()
 	entries := db.Space(state.SpaceTier)
 	for i := range uint64(500_000) { // of manifests

@@ -104,6 +104,12 @@ func (c *cluster) start(id kafka.BrokerID, prepare ...func(*Options)) *member {
 	return m
 }
 
+func (c *cluster) startEach(ids ...kafka.BrokerID) {
+	for _, id := range ids {
+		c.start(id)
+	}
+}
+
 // stop ends a node in order; its disk stays.
 func (c *cluster) stop(id kafka.BrokerID) {
 	c.t.Helper()

@@ -15,9 +15,7 @@ import (
 // meanwhile, and all nodes go by the leader's clock.
 func TestWaitsAreNeverShortenedByAnElection(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		first := c.ready()
 		c.voting(1, 2, 3)
 		c.create(1, "a")
@@ -55,9 +53,7 @@ func TestWaitsAreNeverShortenedByAnElection(t *testing.T) {
 
 func TestEveryNodeGivesTheExactErrorAndResult(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.create(1, "a")
 		tp := kafka.TopicIDPartition{ID: id("a")}
@@ -81,9 +77,7 @@ func TestEveryNodeGivesTheExactErrorAndResult(t *testing.T) {
 // A leader that stops in order hands over, so that nobody waits for a time-out.
 func TestALeaderThatStopsHandsOver(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		leader := c.ready()
 		c.voting(1, 2, 3)
 		c.create(1, "a")
@@ -104,9 +98,7 @@ func TestALeaderThatStopsHandsOver(t *testing.T) {
 // A leader that is removed from the voters makes the change and steps down.
 func TestALeaderCanBeRemoved(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		leader := c.ready()
 		c.voting(1, 2, 3)
 		leader.propose(command.AlterVoters{Remove: []kafka.BrokerID{leader.id}})

@@ -17,9 +17,7 @@ func TestTheFounderDies(t *testing.T) {
 		for _, after := range []int{0, 10, 50, 200, 400, 600, 800, 2000} {
 			t.Run(fmt.Sprint(wiped, " after ", after, " ms"), func(t *testing.T) {
 				inCluster(t, 3, func(t *testing.T, c *cluster) {
-					for id := range kafka.BrokerID(3) {
-						c.start(id + 1)
-					}
+					c.startEach(1, 2, 3)
 					time.Sleep(time.Duration(after) * time.Millisecond)
 					synctest.Wait() // the votes must not change between the count and the crash
 					votes := c.votes(1)

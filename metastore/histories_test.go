@@ -107,9 +107,7 @@ func TestNodesWithOtherSettingsFormNothing(t *testing.T) {
 
 func TestACutOffLeaderIsReplacedAndComesBack(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		old := c.ready()
 		c.voting(1, 2, 3)
 		c.create(1, "before")
@@ -148,9 +146,7 @@ func TestACutOffLeaderIsReplacedAndComesBack(t *testing.T) {
 
 func TestTwoOfThreeAreLostAndComeBack(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.create(2, "before")
@@ -170,9 +166,7 @@ func TestTwoOfThreeAreLostAndComeBack(t *testing.T) {
 // else B would lead without what A and C had acknowledged.
 func TestAWipedVoterDoesNotVote(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.stop(2)
@@ -253,9 +247,7 @@ func testGrowth(t *testing.T, c *cluster) {
 // A removed voter stays out, whatever its settings say and with or without its disk.
 func TestARemovedVoterStaysOut(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.nodes[2].propose(command.AlterVoters{Remove: []kafka.BrokerID{3}})
@@ -279,9 +271,7 @@ func TestARemovedVoterStaysOut(t *testing.T) {
 // A broker that is no voter does not listen: it opens the connections over which it follows the log.
 func TestABrokerWithoutAListenerFollows(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.start(7)
 		first := c.ready()
 		c.voting(1, 2, 3)
@@ -300,9 +290,7 @@ func TestABrokerWithoutAListenerFollows(t *testing.T) {
 // A second process with the id of a node that runs is kept out: its disk is another one.
 func TestASecondNodeWithTheSameIDIsKeptOut(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.start(9, func(options *Options) {

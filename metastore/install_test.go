@@ -17,9 +17,7 @@ import (
 
 // leaveBehind stops a leader with uncommitted entries. Its successor creates ten topics and compacts its log.
 func (c *cluster) leaveBehind(tail int) (former, leader *member) {
-	for id := kafka.BrokerID(1); id <= 3; id++ {
-		c.start(id)
-	}
+	c.startEach(1, 2, 3)
 	c.ready()
 	c.voting(1, 2, 3)
 	c.create(1, "first")

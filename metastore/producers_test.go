@@ -1,10 +1,6 @@
 package metastore
 
-import (
-	"testing"
-
-	"github.com/firnlog/firn/internal/kafka"
-)
+import "testing"
 
 // The producer ids of a new cluster begin at a place of their own, where every client's numbers are exact: its log may
 // one day be joined with another cluster's.
@@ -12,9 +8,7 @@ func TestProducerIDsOfNewClustersBeginApart(t *testing.T) {
 	begins := map[int64]bool{}
 	for range 3 {
 		inCluster(t, 3, func(t *testing.T, c *cluster) {
-			for id := kafka.BrokerID(1); id <= 3; id++ {
-				c.start(id)
-			}
+			c.startEach(1, 2, 3)
 			first := c.ready().store.Image().NextProducerID
 			if first%(1<<32) != 0 || first < 0 || first >= 1<<53 {
 				t.Errorf("the first producer id is %d", first)

@@ -24,9 +24,7 @@ func (c *cluster) quorum(id kafka.BrokerID) image.Quorum {
 
 func TestEachNodeTellsWhereTheQuorumStands(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		c.start(7)
 		leader := c.ready()
 		c.voting(1, 2, 3)
@@ -59,9 +57,7 @@ func TestEachNodeTellsWhereTheQuorumStands(t *testing.T) {
 
 func TestTheQuorumTellsOfALaggardAndOfALostLeader(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		leader := c.ready()
 		c.voting(1, 2, 3)
 		away, other := leader.id%3+1, (leader.id+1)%3+1
@@ -86,9 +82,7 @@ func TestTheQuorumTellsOfALaggardAndOfALostLeader(t *testing.T) {
 
 func TestOperatorsChangeWhoVotes(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := range kafka.BrokerID(3) {
-			c.start(id + 1)
-		}
+		c.startEach(1, 2, 3)
 		leader := c.ready()
 		c.voting(1, 2, 3)
 		follower := c.nodes[leader.id%3+1].store

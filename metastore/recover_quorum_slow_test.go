@@ -15,9 +15,7 @@ import (
 // What a recovery writes is either whole, or nothing of it counts, or the node says that it must be given again.
 func TestARecoveryIsCutShort(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.create(2, "events")

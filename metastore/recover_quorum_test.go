@@ -148,9 +148,7 @@ func (c *cluster) afterwards(disk *vfs.MemFS) string {
 // The recovery asks who is alive.
 func TestARecoveryAsksTheVoters(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		c.stop(3)

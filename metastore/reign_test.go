@@ -14,9 +14,7 @@ import (
 // A node that is cut off takes itself for the leader for a while. Who confirms its reign is not deceived.
 func TestALeaderThatIsCutOffCannotConfirmItsReign(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.ready()
 		c.voting(1, 2, 3)
 		first := c.leader()

@@ -11,9 +11,7 @@ import (
 )
 
 func (c *cluster) startThree() *member {
-	for id := kafka.BrokerID(1); id <= 3; id++ {
-		c.start(id)
-	}
+	c.startEach(1, 2, 3)
 	c.ready()
 	c.voting(1, 2, 3)
 	return c.leader()

@@ -44,9 +44,7 @@ func TestAVoterElectsANodeWhosePromotionItHasMissed(t *testing.T) {
 		t.Run(history, func(t *testing.T) {
 			inCluster(t, 3, func(t *testing.T, c *cluster) {
 				c.listening = voterList(4)
-				for id := range kafka.BrokerID(3) {
-					c.start(id + 1)
-				}
+				c.startEach(1, 2, 3)
 				c.ready()
 				c.voting(1, 2, 3)
 				if history == "unknown" {

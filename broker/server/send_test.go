@@ -82,26 +82,19 @@ func TestRegionsOnPlainTCPAreSentWithoutBeingRead(t *testing.T) {
 func TestSmallRegionsAreReadAndSentWithTheirSurroundings(t *testing.T) {
 	s := newSegment(t, 100_000)
 	regions := [][2]int64{{0, 1}, {50_000, smallRegion}, {99_999, 1}}
-	var references counted
-	server := start(t, network.TCP(), regionServer(s, &references, regions))
-	client := server.dial()
-	for i, region := range regions {
-		client.send(request(int32(i)))
-		s.check(t, client.expect(int32(i)), region)
-	}
-	_ = client.Close()
-	server.stop()
-	if got := testutil.ToFloat64(server.metrics.listener("PLAINTEXT").bytesSendfile); got != 0 {
-		t.Errorf("%v bytes went by sendfile", got)
-	}
-	references.check(t)
+	expectRead(t, network.TCP(), s, regions)
 }
 
 func TestRegionsOnOtherConnectionsAreRead(t *testing.T) {
 	s := newSegment(t, 2<<20)
 	regions := [][2]int64{{0, 2 << 20}, {1, copyBuffer}, {1, copyBuffer + 1}, {7, 100}}
+	expectRead(t, network.NewMemory(), s, regions)
+}
+
+// expectRead checks that regions arrive, and that none goes by sendfile.
+func expectRead(t *testing.T, over network.Network, s segment, regions [][2]int64) {
 	var references counted
-	server := start(t, network.NewMemory(), regionServer(s, &references, regions))
+	server := start(t, over, regionServer(s, &references, regions))
 	client := server.dial()
 	for i, region := range regions {
 		client.send(request(int32(i)))

@@ -14,9 +14,7 @@ import (
 // A leader asks the controller for fewer in-sync replicas, and then for more. It sees both when it has the answer.
 func TestALeaderAsksForOtherInSyncReplicas(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		leader := c.nodes[c.controller().id%3+1]
 		other := c.nodes[leader.id%3+1]

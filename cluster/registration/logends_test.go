@@ -13,9 +13,7 @@ import (
 // most leads.
 func TestAfterAPowerCutOfAllTheLongestLogLeads(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		var replicas []kafka.BrokerID
 		var directories []kafka.UUID
@@ -28,9 +26,7 @@ func TestAfterAPowerCutOfAllTheLongestLogLeads(t *testing.T) {
 		for _, n := range c.nodes {
 			n.stop()
 		}
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		begun := time.Now()
 		for {
 			partition, _ := c.nodes[1].store.Image().Partition(kafka.TopicPartition{Topic: "t"})

@@ -108,6 +108,12 @@ func (c *cluster) start(id kafka.BrokerID) *node {
 	return n
 }
 
+func (c *cluster) startEach(ids ...kafka.BrokerID) {
+	for _, id := range ids {
+		c.start(id)
+	}
+}
+
 // run starts the parts of a node; stop ends them in reverse order.
 func (n *node) run(t *testing.T, db *state.DB, registrar *Registrar) {
 	var stops []func()
@@ -214,9 +220,7 @@ func TestANodeAloneIsRegisteredAsEver(t *testing.T) {
 
 func TestBrokersOfAClusterComeAndGo(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		if level := c.nodes[1].store.Image().FeatureLevel(Feature); level != command.Level1 {
 			t.Errorf("a new cluster has level %d of %s", level, Feature)
@@ -287,9 +291,7 @@ func TestTheTopicsOfANodeThatGetsCompanyWantReplicas(t *testing.T) {
 // As far as brokers are concerned: what the dead controller led has a leader within a session and two seconds.
 func TestTheNextControllerFencesItsPredecessor(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		lead := c.controller()
 		next := c.nodes[lead.id%3+1]
@@ -328,9 +330,7 @@ func TestTheNextControllerFencesItsPredecessor(t *testing.T) {
 // is not there.
 func TestATopicThatComesLateIsSettled(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		lead := c.controller()
 		gone, other := c.nodes[lead.id%3+1], c.nodes[(lead.id+1)%3+1]

@@ -33,9 +33,7 @@ func TestRegistrarFencesNobodyAfterItsTerm(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		decided, resume := make(chan struct{}), make(chan struct{})
 		c.metadata = func(n *node) Metadata { return pausing{n.store, decided, resume} }
-		for id := kafka.BrokerID(1); id <= 3; id++ {
-			c.start(id)
-		}
+		c.startEach(1, 2, 3)
 		c.brokers(1, "1, 2, 3")
 		time.Sleep(sessionTimeout)
 		former := c.controller().id

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -17,23 +16,11 @@ import (
 func startWithKeyStore(t *testing.T, keyStore []byte) (broker, http string) {
 	dir := t.TempDir()
 	broker = fmt.Sprint("localhost:", freeRange(t, 1))
-	cfg, err := node.LoadConfig(node.Sources{DataDir: filepath.Join(dir, "data"), Set: []string{
+	running := runNode(t, node.Sources{DataDir: filepath.Join(dir, "data"), Set: []string{
 		"listeners=SSL://" + broker, "advertised.listeners=SSL://" + broker,
 		"firn.http.listener=localhost:0", "firn.http.security.listener=ssl",
 		"ssl.keystore.location=" + certtest.Write(dir, "node.pem", keyStore),
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, err := node.Start(t.Context(), cfg, node.Dependencies{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := running.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
 	return broker, strings.Replace(running.HTTPAddr(), "127.0.0.1", "localhost", 1)
 }
 

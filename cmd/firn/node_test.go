@@ -20,10 +20,17 @@ import (
 // startNode runs a broker of this process and returns its two addresses.
 func startNode(t *testing.T, settings ...string) (broker, http string) {
 	t.Helper()
-	cfg, err := node.LoadConfig(node.Sources{DataDir: t.TempDir(), Set: append([]string{
+	running := runNode(t, node.Sources{DataDir: t.TempDir(), Set: append([]string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0",
 		"log.retention.check.interval.ms=100", "firn.backup.interval.ms=0",
 	}, settings...)})
+	return running.Addr(), running.HTTPAddr()
+}
+
+// runNode runs a node of this process until the test ends.
+func runNode(t *testing.T, sources node.Sources) *node.Node {
+	t.Helper()
+	cfg, err := node.LoadConfig(sources)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +43,7 @@ func startNode(t *testing.T, settings ...string) (broker, http string) {
 			t.Error(err)
 		}
 	})
-	return running.Addr(), running.HTTPAddr()
+	return running
 }
 
 // ok runs a command line against the node; it must succeed.

@@ -64,7 +64,7 @@ func startSecured(t *testing.T, settings ...string) secured {
 	expect(t, 0, "user add admin --data-dir data")
 	expect(t, 0, "user add gone --data-dir data")
 	expect(t, 0, "user delete gone --data-dir data")
-	cfg, err := node.LoadConfig(node.Sources{DataDir: "data", Set: append([]string{
+	running := runNode(t, node.Sources{DataDir: "data", Set: append([]string{
 		"listeners=SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0",
 		"firn.http.listener=127.0.0.1:0", "firn.http.security.listener=sasl_ssl",
 		"ssl.keystore.location=node.pem", "ssl.truststore.location=ca.pem", "listener.name.ssl.ssl.client.auth=required",
@@ -76,18 +76,6 @@ func startSecured(t *testing.T, settings ...string) secured {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 	}, settings...)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, err := node.Start(t.Context(), cfg, node.Dependencies{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := running.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
 	addresses := running.Addrs()
 	s := secured{addresses[0], addresses[1], addresses[2], addresses[3], running.HTTPAddr()}
 	s.properties("admin")

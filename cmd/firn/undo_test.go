@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -15,22 +14,10 @@ import (
 
 func startNodeAtLevel(t *testing.T, level int16) shell {
 	t.Helper()
-	cfg, err := node.LoadConfig(node.Sources{DataDir: t.TempDir(), Set: []string{
+	running := runNode(t, node.Sources{DataDir: t.TempDir(), Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "firn.http.listener=127.0.0.1:0", "log.retention.check.interval.ms=100",
 		fmt.Sprint("firn.initial.version=", level),
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, err := node.Start(t.Context(), cfg, node.Dependencies{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := running.Stop(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
 	return shell{broker: running.Addr(), http: running.HTTPAddr()}
 }
 

@@ -31,12 +31,8 @@ func contents(c *testbed.Cluster, bucket objectstore.Bucket, key string) []byte 
 	return data
 }
 
-func keysIn(c *testbed.Cluster, bucket objectstore.Bucket, prefix string) (keys []string) {
-	c.Must(bucket.List(c.Ctx(), prefix, "", func(object objectstore.ObjectInfo) error {
-		keys = append(keys, object.Key)
-		return nil
-	}))
-	return keys
+func keysIn(c *testbed.Cluster, bucket objectstore.Bucket, prefix string) []string {
+	return c.Keys(bucket, strings.HasPrefix, prefix)
 }
 
 func mirror(c *testbed.Cluster, from, to objectstore.Bucket) {

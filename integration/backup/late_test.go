@@ -5,7 +5,6 @@ package backup
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -266,19 +265,6 @@ func TestLateUploadLeavesAnAdoptedObjectToGarbageCollection(t *testing.T) {
 	})
 }
 
-// archivedPrefix fails the reads below a prefix as S3 does for an archive class.
-type archivedPrefix struct {
-	objectstore.Bucket
-	prefix string
-}
-
-func (b archivedPrefix) Get(ctx context.Context, key string, at int64, dst []byte) (int, error) {
-	if strings.HasPrefix(key, b.prefix) {
-		return 0, fmt.Errorf("get %s: %w", key, objectstore.ErrArchived)
-	}
-	return b.Bucket.Get(ctx, key, at, dst)
-}
-
 // A forced restore plans again after its claim, because of late uploads.
 func TestLateUploadCheckOfAForcedRestoreNeedsNoCheckpointOfAPredecessor(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
@@ -294,7 +280,7 @@ func TestLateUploadCheckOfAForcedRestoreNeedsNoCheckpointOfAPredecessor(t *testi
 		loseAllDisks(c)
 		root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
 		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
-		deps.Bucket = archivedPrefix{c.Bucket, root[:strings.LastIndexByte(root, '/')+1]}
+		deps.Bucket = testbed.ArchivedBelow(c.Bucket, root[:strings.LastIndexByte(root, '/')+1])
 		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
 	})
 }

@@ -119,7 +119,7 @@ func TestRepeatedRestoreNeedsNoCheckpointOfAPredecessor(t *testing.T) {
 		c.Sleep(3 * time.Minute)
 		loseAllDisks(c)
 		root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
-		archived := archivedPrefix{c.Bucket, root[:strings.LastIndexByte(root, '/')+1]}
+		archived := testbed.ArchivedBelow(c.Bucket, root[:strings.LastIndexByte(root, '/')+1])
 		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
 		deps.Bucket = objectstoretest.NewFaulty(archived, nil, objectstoretest.Rule{
 			When: objectstoretest.And(objectstoretest.On(objectstore.OpPut), objectstoretest.KeyContains("/meta/")),

@@ -48,33 +48,7 @@ func TestClassicGroupSharesTopic(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testbed.InScenario(t, 30, nil, func(s *testbed.Scenario) {
-				s.CreateTopic("events", 4, nil)
-				produceToAll(s, "events", 4, 10)
-				group, other := newGroupLedger(s), newGroupLedger(s)
-				options := []kgo.Opt{kgo.ConsumeTopics("events"), kgo.Balancers(balancer)}
-
-				a := group.joinClassic("a", "g", options...)
-				group.expectShares([]int{4}, a)
-				b := group.joinClassic("b", "g", options...)
-				group.expectShares([]int{2, 2}, a, b)
-				group.expectRead(40)
-				single := other.joinClassic("single", "h", options...)
-				other.expectShares([]int{4}, single)
-				other.expectRead(40)
-
-				members := []*groupMember{a, b}
-				for _, name := range []string{"c", "d", "surplus"} {
-					members = append(members, group.joinClassic(name, "g", options...))
-				}
-				group.expectShares([]int{0, 1, 1, 1, 1}, members...)
-				a.leave()
-				group.expectShares([]int{1, 1, 1, 1}, members[1:]...)
-				produceToAll(s, "events", 4, 10)
-				group.expectRead(80)
-				other.expectRead(80)
-				for _, m := range append(members[1:], single) {
-					m.leave()
-				}
+				shareTopic(s, (*groupLedger).joinClassic, kgo.Balancers(balancer))
 				if described := describeClassic(s, "g"); described.State != "Empty" || len(described.Members) > 0 {
 					t.Errorf("the group that all have left is %+v", described)
 				}

@@ -194,33 +194,7 @@ func describeConsumers(s *testbed.Scenario, group string) kmsg.ConsumerGroupDesc
 // Members of one group share a topic, another group gets all of it; who comes too late idles, and takes over.
 func TestConsumerGroupSharesTopic(t *testing.T) {
 	testbed.InScenario(t, 1, nil, func(s *testbed.Scenario) {
-		s.CreateTopic("events", 4, nil)
-		produceToAll(s, "events", 4, 10)
-		group, other := newGroupLedger(s), newGroupLedger(s)
-		topic := kgo.ConsumeTopics("events")
-
-		a := group.join("a", "g", topic)
-		group.expectShares([]int{4}, a)
-		b := group.join("b", "g", topic)
-		group.expectShares([]int{2, 2}, a, b)
-		group.expectRead(40)
-		single := other.join("single", "h", topic)
-		other.expectShares([]int{4}, single)
-		other.expectRead(40)
-
-		members := []*groupMember{a, b}
-		for _, name := range []string{"c", "d", "surplus"} {
-			members = append(members, group.join(name, "g", topic))
-		}
-		group.expectShares([]int{0, 1, 1, 1, 1}, members...)
-		a.leave()
-		group.expectShares([]int{1, 1, 1, 1}, members[1:]...)
-		produceToAll(s, "events", 4, 10)
-		group.expectRead(80)
-		other.expectRead(80)
-		for _, m := range append(members[1:], single) {
-			m.leave()
-		}
+		shareTopic(s, (*groupLedger).join)
 		if state := describeConsumers(s, "g").State; state != "Empty" {
 			t.Errorf("the group that all have left is %s", state)
 		}
@@ -471,4 +445,35 @@ func TestGroupAssignmentIntervalFollowsBrokerSetting(t *testing.T) {
 			t.Error("without an interval there is an assignment at once")
 		}
 	})
+}
+
+// shareTopic has members of group g join and leave, beside a member of another group, until g is empty.
+func shareTopic(s *testbed.Scenario, join func(*groupLedger, string, string, ...kgo.Opt) *groupMember, options ...kgo.Opt) {
+	s.CreateTopic("events", 4, nil)
+	produceToAll(s, "events", 4, 10)
+	group, other := newGroupLedger(s), newGroupLedger(s)
+	options = append(options, kgo.ConsumeTopics("events"))
+
+	a := join(group, "a", "g", options...)
+	group.expectShares([]int{4}, a)
+	b := join(group, "b", "g", options...)
+	group.expectShares([]int{2, 2}, a, b)
+	group.expectRead(40)
+	single := join(other, "single", "h", options...)
+	other.expectShares([]int{4}, single)
+	other.expectRead(40)
+
+	members := []*groupMember{a, b}
+	for _, name := range []string{"c", "d", "surplus"} {
+		members = append(members, join(group, name, "g", options...))
+	}
+	group.expectShares([]int{0, 1, 1, 1, 1}, members...)
+	a.leave()
+	group.expectShares([]int{1, 1, 1, 1}, members[1:]...)
+	produceToAll(s, "events", 4, 10)
+	group.expectRead(80)
+	other.expectRead(80)
+	for _, m := range append(members[1:], single) {
+		m.leave()
+	}
 }

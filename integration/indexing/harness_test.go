@@ -127,14 +127,8 @@ func (s *site) expectFound(h *testbed.Host, key, words string) {
 }
 
 // objects returns the current objects whose keys have a suffix.
-func (s *site) objects(suffix string) (found []string) {
-	s.Must(s.store.List(s.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
-		if strings.HasSuffix(object.Key, suffix) {
-			found = append(found, object.Key)
-		}
-		return nil
-	}))
-	return found
+func (s *site) objects(suffix string) []string {
+	return s.Keys(s.store, strings.HasSuffix, suffix)
 }
 
 func (s *site) indexes() []string { return s.objects(segment.IndexSuffix) }

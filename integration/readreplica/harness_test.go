@@ -165,14 +165,8 @@ func settle() {
 }
 
 // keys lists the objects whose keys contain a text.
-func (w *world) keys(part string) (keys []string) {
-	w.Must(w.bucket.List(w.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
-		if strings.Contains(object.Key, part) {
-			keys = append(keys, object.Key)
-		}
-		return nil
-	}))
-	return keys
+func (w *world) keys(part string) []string {
+	return w.Keys(w.bucket, strings.Contains, part)
 }
 
 func (w *world) get(key string) []byte {

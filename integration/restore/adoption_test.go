@@ -54,14 +54,8 @@ func withoutMerges(t *testing.T, settings []string, body func(c *testbed.Cluster
 	})
 }
 
-func keysIn(c *testbed.Cluster, bucket *objectstore.Memory, part string) (keys []string) {
-	c.Must(bucket.List(c.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
-		if strings.Contains(object.Key, part) {
-			keys = append(keys, object.Key)
-		}
-		return nil
-	}))
-	return keys
+func keysIn(c *testbed.Cluster, bucket *objectstore.Memory, part string) []string {
+	return c.Keys(bucket, strings.Contains, part)
 }
 
 func TestAdoptStoreWithNewURL(t *testing.T) {

@@ -263,12 +263,8 @@ func (d *drill) upload(word string, end int) {
 	d.Equal("remote end", topic.Partitions[0].Tier.End, end)
 }
 
-func (d *drill) keys() (keys []string) {
-	d.Must(d.bucket.List(d.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
-		keys = append(keys, object.Key)
-		return nil
-	}))
-	return keys
+func (d *drill) keys() []string {
+	return d.Keys(d.bucket, strings.HasPrefix, "")
 }
 
 func (d *drill) restore(host *testbed.Host, options firn.RestoreOptions) (successor kafka.UUID, log string, err error) {

@@ -2,6 +2,8 @@ package testbed
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -27,10 +29,18 @@ func (c *Cluster) PrefixOf(topic string) string {
 }
 
 // Objects returns the keys in the bucket that have a prefix.
-func (c *Cluster) Objects(prefix string) (keys []string) {
+func (c *Cluster) Objects(prefix string) []string {
 	c.Helper()
-	c.Must(c.Bucket.List(c.Ctx(), prefix, "", func(object objectstore.ObjectInfo) error {
-		keys = append(keys, object.Key)
+	return c.Keys(c.Bucket, strings.HasPrefix, prefix)
+}
+
+// Keys returns those keys of a bucket that match a text, in order. matches is a function such as strings.HasSuffix.
+func (w *World) Keys(bucket objectstore.Bucket, matches func(key, text string) bool, text string) (keys []string) {
+	w.Helper()
+	w.Must(bucket.List(w.Ctx(), "", "", func(object objectstore.ObjectInfo) error {
+		if matches(object.Key, text) {
+			keys = append(keys, object.Key)
+		}
 		return nil
 	}))
 	return keys
@@ -39,14 +49,7 @@ func (c *Cluster) Objects(prefix string) (keys []string) {
 // Segments returns the keys of all remote segments, in order.
 func (c *Cluster) Segments() []string {
 	c.Helper()
-	var keys []string
-	c.Must(c.Bucket.List(c.Ctx(), "", "", func(info objectstore.ObjectInfo) error {
-		if strings.HasSuffix(info.Key, ".seg") {
-			keys = append(keys, info.Key)
-		}
-		return nil
-	}))
-	return keys
+	return c.Keys(c.Bucket, strings.HasSuffix, ".seg")
 }
 
 // PutObject writes an object directly to the bucket.
@@ -104,4 +107,21 @@ func CountObjects(t *testing.T, bucket *objectstore.Memory, ending string) (coun
 		return nil
 	}))
 	return count
+}
+
+// ArchivedBelow returns a bucket that fails the reads below a prefix, as S3 does for an archive class.
+func ArchivedBelow(bucket objectstore.Bucket, prefix string) objectstore.Bucket {
+	return archivedPrefix{bucket, prefix}
+}
+
+type archivedPrefix struct {
+	objectstore.Bucket
+	prefix string
+}
+
+func (b archivedPrefix) Get(ctx context.Context, key string, at int64, dst []byte) (int, error) {
+	if strings.HasPrefix(key, b.prefix) {
+		return 0, fmt.Errorf("get %s: %w", key, objectstore.ErrArchived)
+	}
+	return b.Bucket.Get(ctx, key, at, dst)
 }

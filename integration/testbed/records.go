@@ -191,7 +191,7 @@ const (
 )
 
 // OffsetAt sends a ListOffsets request.
-func (c *Cluster) OffsetAt(topic string, partition int32, timestamp int64) int64 {
+func (c *Clients) OffsetAt(topic string, partition int32, timestamp int64) int64 {
 	c.Helper()
 	client := c.Client()
 	defer client.Close()

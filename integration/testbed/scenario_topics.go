@@ -133,19 +133,7 @@ func (s *Scenario) FetchOnce(id kadm.TopicID, offset int64) error {
 // OffsetAt returns the offset of partition 0 for a timestamp, or for a special value such as Latest.
 func (s *Scenario) OffsetAt(topic string, timestamp int64) int64 {
 	s.Helper()
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	reqTopic := kmsg.NewListOffsetsRequestTopic()
-	reqTopic.Topic = topic
-	reqPartition := kmsg.NewListOffsetsRequestTopicPartition()
-	reqPartition.Timestamp = timestamp
-	reqTopic.Partitions = append(reqTopic.Partitions, reqPartition)
-	req.Topics = append(req.Topics, reqTopic)
-	client := s.Client()
-	defer client.Close()
-	res := Try(req.RequestWith(s.Ctx(), client)).OrFail(s.T).Topics[0].Partitions[0]
-	s.Must(kerr.ErrorForCode(res.ErrorCode))
-	return res.Offset
+	return s.Clients.OffsetAt(topic, 0, timestamp)
 }
 
 // ExpectTimes checks timestamp lookups against records that start at offset 0.

@@ -22,19 +22,6 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
-// gauge reads a metric of a topic.
-func gauge(s *testbed.Scenario, name, topic string) float64 {
-	s.Helper()
-	_, page := s.Ask("GET", "/metrics")
-	for line := range strings.Lines(page) {
-		if value, found := strings.CutPrefix(line, name+`{topic="`+topic+`"} `); found {
-			return testbed.Try(strconv.ParseFloat(strings.TrimSpace(value), 64)).OrFail(s.T)
-		}
-	}
-	s.Fatalf("there is no %s of %s", name, topic)
-	return 0
-}
-
 // TestOutageLastsAnHour: first it refuses, then it does not even answer. Hot traffic does not notice, cold
 // reads hear of refusals in time, the lag is told truly, what has expired goes although it was never copied, and all resumes.
 func TestOutageLastsAnHour(t *testing.T) {
@@ -86,14 +73,14 @@ func TestOutageLastsAnHour(t *testing.T) {
 			}
 			s.Sleep(time.Until(began.Add(time.Duration(minute+10) * time.Minute)))
 			waited := time.Since(began).Seconds()
-			if lag := gauge(s, "firn_tier_upload_lag_seconds", "events"); lag < waited-65 || lag > waited+65 {
+			if lag := metricTotal(s, `firn_tier_upload_lag_seconds{topic="events"}`); lag < waited-65 || lag > waited+65 {
 				t.Errorf("after %v s the lag is %v s", waited, lag)
 			}
 		}
 		if now := s.OffsetAt("events", testbed.EarliestLocal); now != local {
 			t.Errorf("local records up to %d went without being in the bucket", now)
 		}
-		if bytes := gauge(s, "kafka_server_brokertopicmetrics_remotecopylagbytes", "events"); bytes < 100_000 {
+		if bytes := metricTotal(s, `kafka_server_brokertopicmetrics_remotecopylagbytes{topic="events"}`); bytes < 100_000 {
 			t.Errorf("the lag is %v bytes", bytes)
 		}
 		if start := s.OffsetAt("short", testbed.Earliest); start <= remoteEnd+1 || start < 400 {
@@ -101,7 +88,7 @@ func TestOutageLastsAnHour(t *testing.T) {
 		}
 		s.Bucket.SetRules()
 		s.AwaitRemoteOnly("events")
-		if lag := gauge(s, "kafka_server_brokertopicmetrics_remotecopylagbytes", "events"); lag != 0 {
+		if lag := metricTotal(s, `kafka_server_brokertopicmetrics_remotecopylagbytes{topic="events"}`); lag != 0 {
 			t.Errorf("the lag is %v bytes when everything has sunk", lag)
 		}
 		testbed.ExpectSame(t, s.Read("events", 0, 0), sent)
@@ -167,7 +154,7 @@ func TestOutageFillsDisk(t *testing.T) {
 	})
 }
 
-// metricTotal reads a metric without labels.
+// metricTotal reads one series, whose name includes any labels.
 func metricTotal(s *testbed.Scenario, name string) float64 {
 	s.Helper()
 	_, page := s.Ask("GET", "/metrics")

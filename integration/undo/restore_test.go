@@ -3,9 +3,7 @@
 package undo
 
 import (
-	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,30 +14,16 @@ import (
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
-	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/restore"
 )
-
-// archivedBucket fails the reads below a prefix as S3 does for an archive class.
-type archivedBucket struct {
-	objectstore.Bucket
-	prefix string
-}
-
-func (b archivedBucket) Get(ctx context.Context, key string, at int64, dst []byte) (int, error) {
-	if strings.HasPrefix(key, b.prefix) {
-		return 0, fmt.Errorf("get %s: %w", key, objectstore.ErrArchived)
-	}
-	return b.Bucket.Get(ctx, key, at, dst)
-}
 
 // Deleted topic and restore, archived objects: the restore succeeds, and the topic can still be brought back.
 func TestTheArchivedObjectsOfADeletedTopicDoNotStopARestore(t *testing.T) {
 	testbed.BesideUndoController(t, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "old", testbed.Tiered(map[string]string{"firn.remote.delete": "false"}))
 		sent := c.ProduceBatches("old", 0, 0, 300)
-		archived := archivedBucket{c.Bucket, c.PrefixOf("old")}
+		archived := testbed.ArchivedBelow(c.Bucket, c.PrefixOf("old"))
 		c.DeleteTopic("old")
 		c.Sleep(time.Minute)
 		c.Crash(machine.LoseAllUnsynced, 1, 2, 3, 4)
