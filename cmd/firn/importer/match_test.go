@@ -219,7 +219,7 @@ func TestRepairedKeysFileRepeatsNoRow(t *testing.T) {
 }
 
 func TestRepairedCSVKeepsTheOrder(t *testing.T) {
-	if defect.Expect(t, "a cut-off last row of CSV is rejected, as a footer is, so later files are imported before its repair",
+	if defect.Expect(t, "a cut-off last row of CSV is rejected like a footer, so later files arrive before its repair",
 		`want 8: 1 4 2 3 +want 1 2 3 4`) {
 		return
 	}
