@@ -47,7 +47,6 @@ type knownLog struct {
 	covered   bool // the backup had to cover it from before the point on
 	facts     []*fact
 	removable int64
-	removed   int64 // the highest log start offset since the point that the metadata or DeleteRecords has confirmed
 	// replaceable has the offsets that compaction or an erasure was allowed to remove.
 	replaceable map[int64]bool
 }
@@ -96,7 +95,7 @@ func (a *actor) knownNow() *knowledge {
 	defer a.model.mu.Unlock()
 	k.ahead, k.applied = a.model.ahead, a.model.applied
 	for _, h := range a.model.histories {
-		l := &knownLog{name: h.name, removable: h.removable, removed: h.deletedUpTo, replaceable: map[int64]bool{}}
+		l := &knownLog{name: h.name, removable: h.removable, replaceable: map[int64]bool{}}
 		for _, earlier := range h.removals { // an undo lowers it
 			l.removable = max(l.removable, earlier.offset)
 		}
@@ -125,11 +124,6 @@ func (k *knowledge) at(point *continuous.Point) *restorePoint {
 		l := new(*known)
 		l.covered = len(images) > 0 &&
 			!slices.ContainsFunc(images, func(img *image.Image) bool { return !isCovered(img, id) })
-		for _, img := range images {
-			if p, found := img.PartitionByID(id); found && p.Tier != nil {
-				l.removed = max(l.removed, p.Tier.VisibleStart())
-			}
-		}
 		for _, f := range l.facts {
 			if at, committed := k.committedAt[f.transaction]; committed && at.Before(r.before) {
 				e := point.Entry(id)
@@ -339,7 +333,6 @@ func (r *restorePoint) compare(a *actor, p *partition, start int64, all, committ
 		case f.offset < max(all.start, committed.start):
 		case present && got == f.content && (f.transaction == nil || visible[f.offset]):
 		case !due && f.transaction == nil, r.mayLack(p.history, f):
-		case a.excuse("emptied-partition", all.start == all.end && f.offset < known.removed):
 		case present && got != f.content && due:
 			a.failf("offset %d of %v was %s as %v, and a restore has %v", f.offset, p, f.how, f.write, got)
 		case !present && replaceable && (latest[f.key] > f.offset || r.mayBeDeleted(p.history, f)):
