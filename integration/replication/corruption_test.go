@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
@@ -228,9 +229,9 @@ func TestCorruptReplicaIsAvoidedByUncleanElectionAfterPowerLoss(t *testing.T) {
 	})
 }
 
-// Only broker 2 has every record on disk, and its saved high watermark is older than the last one.
-func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
-	t.Skip("open defect: the follower that returns first leaves the ISR, and is not compared with the leader (decision 56)")
+// loseOneRack cuts the power of all replicas. Only the leader 1 and broker 2 have every record on disk, and the high
+// watermark that broker 2 has saved is older than the last one.
+func loseOneRack(t *testing.T, outage time.Duration, body func(c *testbed.Cluster, sent []*kgo.Record)) {
 	testbed.BesideController(t, []string{"broker.rack=one"}, func(c *testbed.Cluster) {
 		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"min.insync.replicas": "2", "remote.storage.enable": "false"})
 		sent := c.ProduceBatches("t", 0, 0, 20)
@@ -239,16 +240,43 @@ func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
 		all := c.LogOf(1, "t", 0)
 		c.Crash(machine.LoseAllUnsynced, 1, 2, 3)
 		c.Must(vfs.WriteFileAtomic(c.Members[2].Disks.Files, c.FolderOf(2, "t", 0)+"/00000000000000000000.log", all))
-		c.FlipByteOfT(1, len(all)-1)
-		c.Begin(2)
-		c.Begin(3)
-		c.Begin(1)
-		c.AwaitISR("t", 1, 2, 3)
-		c.Sleep(time.Minute)
-		if end := c.EndOf("t", 0); end != int64(len(sent)) && !strings.Contains(c.Findings(4), "records_lost") {
-			c.Errorf("%d records were acknowledged, the log ends at %d, and health reports no loss", len(sent), end)
-		}
+		c.Sleep(outage)
+		body(c, sent)
 	})
+}
+
+func TestCorruptReplicaInOneRackDoesNotSilentlyTruncateFollowers(t *testing.T) {
+	for _, outage := range []time.Duration{0, time.Minute} {
+		for _, order := range [][]int{{2, 3, 1}, {2, 1, 3}} {
+			t.Run(fmt.Sprint(order, " after ", outage), func(t *testing.T) {
+				loseOneRack(t, outage, func(c *testbed.Cluster, sent []*kgo.Record) {
+					c.FlipByteOfT(1, len(c.LogOf(1, "t", 0))-1)
+					for _, id := range order {
+						c.Begin(id)
+					}
+					c.AwaitISR("t", 1, 2, 3)
+					testbed.ExpectEqual(t, "the end offset", c.EndOf("t", 0), int64(len(sent)))
+					testbed.ExpectEqual(t, "a loss is reported", strings.Contains(c.Findings(4), "records_lost"), false)
+				})
+			})
+		}
+	}
+}
+
+func TestIntactLeaderInOneRackResumesWithoutTheFollowersThatAreDown(t *testing.T) {
+	for name, returns := range map[string]func(c *testbed.Cluster){
+		"a follower has returned":      func(c *testbed.Cluster) { c.Begin(2) },
+		"a follower has lost its disk": func(c *testbed.Cluster) { c.Wipe(2); c.Begin(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			loseOneRack(t, time.Minute, func(c *testbed.Cluster, sent []*kgo.Record) {
+				returns(c)
+				c.Begin(1)
+				c.AwaitISR("t", 1, 2)
+				testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
+			})
+		})
+	}
 }
 
 // The boot id does not prove that logs are complete. A volume that is detached by force keeps what was flushed and drops

@@ -93,10 +93,19 @@ func (s *situation) witnessesAfter(before, p *image.Partition) []kafka.BrokerID 
 	switch {
 	case p != before && s.truncated, vouched(p, p.Restarted):
 		return union(witnesses, before.ISR, before.Eligible)
-	case s.evidence == likely && slices.Contains(p.Restarted, s.doubtful):
+	case s.evidence == likely && slices.Contains(p.Restarted, s.doubtful), p != before && s.hasDirectory(p):
+		// A follower becomes a witness even if the leader has flushed everything. The leader may still return with a
+		// truncated log, and nothing else would show that this follower must be compared with it.
 		return union(witnesses, []kafka.BrokerID{s.doubtful})
 	}
 	return witnesses
+}
+
+// hasDirectory reports whether the doubtful broker still has the log directory of its replica. Otherwise it could never
+// report its log end.
+func (s *situation) hasDirectory(p *image.Partition) bool {
+	broker, known := s.Broker(s.doubtful)
+	return known && broker.Serves(p.Directory(s.doubtful))
 }
 
 // vouched reports whether it is safe to elect the replica with the longest log among restarted. One of them must be in
