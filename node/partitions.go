@@ -40,6 +40,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/repack"
 	"github.com/firnlog/firn/tiering/repair"
+	"github.com/firnlog/firn/tiering/restore"
 )
 
 // partitions holds the components of the third startup stage: the replicas, the coordinators and log maintenance.
@@ -142,6 +143,7 @@ func newReplicas(b *base.Base, h *history, p *partitions) *replica.Manager {
 	return replica.NewManager(replica.Options{
 		BrokerID: b.Config.NodeID, Logs: b.Logs, Remote: h.tier, Hide: h.tier.Hide, Heavy: b.Heavy, Logger: b.Logger,
 		OpenTier: h.tier.OpenTier, HandOver: handOver(b), Propose: b.Meta.Propose,
+		Recall: restore.Recall(h.bucket, h.tier.Manifests()),
 		BeyondLocalRetention: func(ctx context.Context, tp kafka.TopicPartition, cfg *settings.TopicConfig) (int64, error) {
 			return p.upkeep.BeyondLocalRetention(ctx, tp, cfg, b.Now().UnixMilli())
 		},

@@ -41,7 +41,7 @@ func (p *Partition) damage() error {
 // without tiered storage, for internal topics, and for a follower whose log is found to contradict the bucket.
 func (p *Partition) uploadedEnd() int64 {
 	state := p.state.Load()
-	if state == nil || state.tier == nil || !p.Config().RemoteStorageEnable {
+	if state == nil || state.tier == nil || p.log == nil || !p.Config().RemoteStorageEnable {
 		return 0
 	}
 	return p.log.UploadedEnd(state.tier.Start, state.tier.End, state.tier.LastEpoch())

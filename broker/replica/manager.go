@@ -26,6 +26,8 @@ type Options struct {
 	BrokerID kafka.BrokerID
 	Logs     *storage.Manager
 	Remote   RemoteLog
+	// Recall reads a partition's leader epochs from the bucket. It may be nil.
+	Recall storage.Recall
 	// Hide hides the records of a tiered partition below an offset, and returns false if they are to be removed at once
 	// instead (tiering.Manager.Hide). Nil hides nothing.
 	Hide func(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (bool, error)

@@ -47,11 +47,16 @@ func (q OffsetQuery) limit(log *storage.Log) int64 {
 func SearchesRecords(timestamp int64) bool { return timestamp >= 0 || timestamp == TimestampMax }
 
 // ShowsRemote reports whether some records that are visible to clients exist only in the object store.
-func (p *Partition) ShowsRemote() bool { return p.log != nil && showsRemote(p.log) }
+func (p *Partition) ShowsRemote() bool {
+	return p.log != nil && showsRemote(p.log) || p.uploadedTier() != nil
+}
 
 // FindOffset handles one partition of ListOffsets. A lookup by timestamp may block on the object store until ctx
 // ends, so call it from wire.Reply.Finish.
 func (p *Partition) FindOffset(ctx context.Context, query OffsetQuery) (storage.TimestampOffset, error) {
+	if tier := p.uploadedTier(); tier != nil {
+		return p.findUploaded(ctx, tier, query)
+	}
 	if query.Debugging {
 		log, state, err := p.holding(query.CurrentLeaderEpoch)
 		if err != nil {
@@ -191,6 +196,13 @@ func (p *Partition) maxTimestamp(ctx context.Context, log *storage.Log, upTo int
 // EndOffsetForEpoch handles OffsetForLeaderEpoch (KIP-101, KIP-279). It returns the largest epoch at or below the
 // requested one, with its end offset.
 func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.End, error) {
+	if tier := p.uploadedTier(); tier != nil {
+		if err := p.checkEpoch(p.state.Load(), current); err != nil {
+			return epochs.Unknown(), err
+		}
+		end, err := p.uploadedEpochEnd(epoch)
+		return visibleEnd(end, epoch, tier.VisibleStart()), err
+	}
 	log, err := p.leaderLog(current)
 	if err == nil && p.mayBeOvertaken(log, unknownOffset, epoch) {
 		err = ErrIsolated
@@ -207,10 +219,15 @@ func (p *Partition) EndOffsetForEpoch(epoch, current kafka.LeaderEpoch) (epochs.
 			return end, err
 		}
 	}
-	if start := log.VisibleStartOffset(); end.EndOffset >= 0 && end.EndOffset < start {
-		end = epochs.End{Epoch: epoch, EndOffset: start} // respond as if the hidden records were already removed
+	return visibleEnd(end, epoch, log.VisibleStartOffset()), nil
+}
+
+// visibleEnd adjusts the end of a requested epoch as if the hidden records below start were already removed.
+func visibleEnd(end epochs.End, requested kafka.LeaderEpoch, start int64) epochs.End {
+	if end.EndOffset >= 0 && end.EndOffset < start {
+		return epochs.End{Epoch: requested, EndOffset: start}
 	}
-	return end, nil
+	return end
 }
 
 // Behind reports whether appended records are uncommitted only because this broker has not flushed them. A request for

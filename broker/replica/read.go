@@ -119,6 +119,9 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if f.Err != nil {
 		return failed(f.Err), nil
 	}
+	if tier := f.Partition.uploadedTier(); tier != nil {
+		return f.Partition.readUploaded(tier, f, params, maxBytes)
+	}
 	log, err := f.Partition.leaderLog(f.CurrentLeaderEpoch)
 	if err != nil {
 		return failed(err), nil

@@ -38,6 +38,7 @@ func (m *Manager) keepOpening(ctx context.Context) {
 			if retry.SleepUntil(ctx, wait-openAgainMin, m.unserved) != nil {
 				return
 			}
+			m.loadUploadedEpochs(ctx)
 			var served bool
 			if served, left = m.openAgain(); served && m.options.Served != nil {
 				m.options.Served()

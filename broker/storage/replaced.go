@@ -37,10 +37,8 @@ func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 			HighWatermark: end, FlushedOffset: end, FlushedEpoch: l.LatestEpoch(),
 			LogStartOffset: l.LogStartOffset(), LocalStart: l.LocalLogStartOffset(),
 		}
-	} else if data, err := m.env.store.Get(
-		keysOf(offline.TopicID, offline.TopicPartition.Partition).kind(checkpointKind),
-	); err == nil {
-		saved, _ = parseSavedState(data) // without valid saved state, nothing is known to be committed
+	} else {
+		saved = m.savedStateOf(offline.TopicID, offline.TopicPartition.Partition)
 	}
 	start := max(saved.LogStartOffset, saved.LocalStart)
 	if saved.HighWatermark <= start {
@@ -51,6 +49,20 @@ func (m *Manager) committedOf(l *Log, offline OfflineLog) committedEnd {
 		committed.epochEnd, committed.epoch = min(saved.HighWatermark, saved.FlushedOffset), saved.FlushedEpoch
 	}
 	return committed
+}
+
+// savedStateOf returns the saved state of a log that is not open, or the zero value if it has no valid one.
+func (m *Manager) savedStateOf(id kafka.TopicID, partition int32) (saved savedState) {
+	if data, err := m.env.store.Get(keysOf(id, partition).kind(checkpointKind)); err == nil {
+		saved, _ = parseSavedState(data)
+	}
+	return saved
+}
+
+// SavedEnd returns an offset that a log which cannot be opened is known to have reached, or 0.
+func (m *Manager) SavedEnd(id kafka.TopicIDPartition) int64 {
+	saved := m.savedStateOf(id.ID, id.Partition)
+	return max(saved.FlushedOffset, saved.HighWatermark)
 }
 
 // saveCommitted writes c to the directory of a corrupt log. A failure is only logged, because it must not keep the

@@ -3,12 +3,18 @@
 package repair
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 func TestLocalCorruptionAboveTheBucketLeavesTheUploadedRecordsReadableAfterARestart(t *testing.T) {
@@ -22,10 +28,17 @@ func TestLocalCorruptionAboveTheBucketLeavesTheUploadedRecordsReadableAfterARest
 			c.Must(file.Close())
 		},
 		"the active segment is corrupt when the broker is killed": func(c *onDisks) {
-			c.Skip("open defect: the log stays offline, because recovery cannot find the end of a corrupt active segment")
 			c.Sleep(70 * time.Second) // the flushed offset is saved
 			c.corrupt(1, 54)
 			c.Crash(machine.LoseNothing, 1)
+		},
+		"the active segment is missing": func(c *onDisks) {
+			c.Stop(1)
+			c.Must(c.Members[1].Disks.Files.Remove(c.segment(1, 54)))
+		},
+		"the partition's directory is missing": func(c *onDisks) {
+			c.Stop(1)
+			c.Must(c.Members[1].Disks.Files.RemoveAll(c.FolderOf(1, "t", 0)))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,6 +54,58 @@ func TestLocalCorruptionAboveTheBucketLeavesTheUploadedRecordsReadableAfterARest
 			})
 		})
 	}
+}
+
+func TestOfflineOnlyReplicaServesUploadedRecordsWithoutShowingAnEnd(t *testing.T) {
+	withLocalLogs(t, []int{1}, true, 1, func(c *onDisks) {
+		c.Must(c.DeleteBelow(5))
+		active := testbed.Try(vfs.ReadFile(c.Members[1].Disks.Files, c.segment(1, 54))).OrFail(c.T)
+		c.corrupt(1, 54)
+		c.Crash(machine.LoseNothing, 1)
+		c.Begin(1)
+		c.Sleep(30 * time.Second)
+		testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", "offsets 54 to 59 of t-0")
+		c.SendSequence(1, 7, 0, kerr.KafkaStorageError)
+		c.Equal("the high watermark", c.FetchAt(1, "", 5).HighWatermark, 60)
+		for offset, want := range map[int64]kafka.Errno{
+			4: kafka.OffsetOutOfRange, 54: kafka.KafkaStorageError, 60: kafka.KafkaStorageError, 70: kafka.KafkaStorageError,
+		} {
+			c.Equal(fmt.Sprint("the error at offset ", offset), kafka.Errno(c.FetchAt(1, "", offset).ErrorCode), want)
+		}
+		c.Equal("the earliest offset", c.OffsetAt("t", 0, testbed.Earliest), 5)
+		c.Equal("the offset of an old timestamp", c.OffsetAt("t", 0, 1), 5)
+		for _, timestamp := range []int64{-1, -3, time.Now().UnixMilli()} {
+			request, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+			asked.Timestamp = timestamp
+			request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
+			found := testbed.Try(testbed.Ask[*kmsg.ListOffsetsResponse](c.Operator(1), request)).OrFail(c.T).Topics[0].Partitions[0]
+			c.Equal(fmt.Sprint("the error for timestamp ", timestamp), kafka.Errno(found.ErrorCode), kafka.KafkaStorageError)
+		}
+
+		// These consumers resume with a leader epoch, which they validate first. One is beyond the uploaded records.
+		resume := func(offset int64) *kgo.Client {
+			return c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().At(offset).WithEpoch(0)}}))
+		}
+		poll := func(client *kgo.Client, count int) (records []*kgo.Record) {
+			for ctx := c.Ctx(); len(records) < count; {
+				fetches := client.PollFetches(ctx)
+				c.Must(fetches.Err())
+				records = append(records, fetches.Records()...)
+			}
+			return records
+		}
+		behind, ahead := resume(10), resume(57)
+		testbed.ExpectSame(c.T, poll(behind, 44), c.sent[10:54])
+		c.Sleep(10 * time.Second)
+
+		c.Stop(1)
+		c.Must(vfs.WriteFileAtomic(c.Members[1].Disks.Files, c.segment(1, 54), active))
+		c.Begin(1)
+		testbed.ExpectSame(c.T, poll(behind, 6), c.sent[54:])
+		testbed.ExpectSame(c.T, poll(ahead, 3), c.sent[57:])
+		c.SalvageBatches(60, 1)
+		c.ExpectHealth(4, "single_replicas")
+	})
 }
 
 func TestLocalDamageThatKeepsALogOfflineIsReportedWithItsOffsets(t *testing.T) {
