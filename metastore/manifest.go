@@ -186,7 +186,7 @@ func (t *transition) replaceRange(cmd command.ReplaceRange) (any, error) {
 	elapsedMs := t.observe(cmd.ElapsedMs)
 	t.setItems(cmd.Partition, removed, cmd.Added)
 	for _, item := range removed {
-		if !slices.Contains(cmd.Added, item) {
+		if !slices.Contains(cmd.Added, item) && !command.Kept(cmd.Added, item) {
 			t.discard(cmd.Partition, replaced(item), elapsedMs)
 		}
 	}
@@ -219,7 +219,7 @@ func (t *transition) checkAdded(cmd command.ReplaceRange) error {
 		if i > 0 && cmd.Added[i-1].Summary().EndOffset != s.BaseOffset {
 			return fmt.Errorf("the added items have a gap at offset %d: %w", s.BaseOffset, kafka.InvalidRequest)
 		}
-		if slices.Contains(cmd.Removed, s.UploadID) {
+		if slices.Contains(cmd.Removed, s.UploadID) || slices.ContainsFunc(cmd.Removed, s.Keeps) {
 			continue
 		}
 		if !slices.Contains(cmd.Consumed, s.UploadID) {

@@ -106,4 +106,6 @@ const (
 	CapsInPoints = 11
 	// The metadata records where the managed tables of each topic are.
 	TableLocations = 11
+	// The surviving records of a damaged object are uploaded again, and the object stays in the bucket.
+	PartialRepair = 11
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
+	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -102,6 +103,10 @@ func (r *Reader) objectsOf(ctx context.Context, wanted Range) iter.Seq2[object, 
 // yieldIntact yields an object, and reports whether to continue. If the wanted range includes lost offsets, it yields
 // only the range before them, followed by an error.
 func yieldIntact(ctx context.Context, tree *manifest.Tree, o object, yield func(object, error) bool) (goOn bool) {
+	if o.entry.Summary().IsPlaceholder() { // it has no data bytes, and must not pass for an empty object
+		yield(o, objectstore.ErrNotFound)
+		return false
+	}
 	if !manifest.HasLost(o.entry) {
 		return yield(o, nil)
 	}

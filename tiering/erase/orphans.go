@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -31,6 +32,7 @@ const (
 type orphan struct {
 	rewrite.Stored
 	reserved bool // its upload id is reserved, so the upload may be in progress
+	kept     bool // a placeholder in the manifest keeps it, so it may have the only copy of some records
 	matches  bool
 }
 
@@ -43,7 +45,10 @@ func (c controllerRole) deleteOrphans(ctx context.Context, e *image.Erasure, lis
 		Size: func(o orphan) int64 { return scanWeight(o.Bytes * maxPackingRatio) },
 	}
 	search := func(ctx context.Context, o orphan) (_ orphan, err error) {
-		o.matches, err = c.orphanMatches(ctx, e, o, list)
+		if o.matches, err = c.orphanMatches(ctx, e, o, list); o.matches && o.kept {
+			err = fmt.Errorf("the damaged object %s may have erased records, and the only copy of others: restore it, or "+
+				"trim the offsets that `firn tier verify` reports", o.Key)
+		}
 		return o, err
 	}
 	var doomed []segment.Key
@@ -189,8 +194,13 @@ func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp ka
 	}
 	listed, err := c.listed(ctx, tp)
 	objects = slices.DeleteFunc(objects, func(o orphan) bool { return listed[o.Key] })
+	uploads := map[kafka.UUID]bool{}
+	for key := range listed {
+		uploads[key.UploadID] = true
+	}
 	for i := range objects {
 		objects[i].reserved = slices.Contains(reserved, objects[i].Key.UploadID)
+		objects[i].kept = uploads[command.Complement(objects[i].Key.UploadID)]
 	}
 	return objects, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -82,14 +83,32 @@ func (c *Collector) deleteRemoved(ctx context.Context, removed []command.Garbage
 				continue
 			}
 			f := found{partition: piece.Partition, collected: []command.CollectedObject{piece.Object()}}
+			var err error
 			if key, known := c.keyOf(img, piece); known {
-				f.keys[0] = []string{key}
+				f.keys[0], err = c.objectsOf(ctx, piece, key)
 			}
-			if !yield(f, nil) {
+			if !yield(f, err) {
 				return
 			}
 		}
 	})
+}
+
+// objectsOf returns the keys to delete for a removed item with the given key. The damaged object that a placeholder has
+// kept goes with the placeholder, because its records have then expired or been uploaded again.
+func (c *Collector) objectsOf(ctx context.Context, piece command.Garbage, key string) ([]string, error) {
+	if piece.Kind != command.RemovedSegment || piece.ObjectBytes != command.PlaceholderBytes {
+		return []string{key}, nil
+	}
+	placeholder, err := segment.ParseKey(key)
+	if err != nil {
+		return nil, err
+	}
+	original, size, err := manifest.FindOriginal(ctx, c.options.Bucket, placeholder)
+	if size < 0 {
+		return nil, err
+	}
+	return []string{original.String()}, nil
 }
 
 func (c *Collector) keyOf(img *image.Image, piece command.Garbage) (key string, known bool) {

@@ -180,8 +180,8 @@ func (m *Manifests) Forget(tp kafka.TopicIDPartition) {
 	}
 }
 
-// Has reports whether a partition's current manifest lists an object, or may list it in an unreadable part. It
-// returns false for a deleted topic.
+// Has reports whether a partition's current manifest lists an object, keeps it for a placeholder, or may list it in an
+// unreadable part. It returns false for a deleted topic.
 func (m *Manifests) Has(ctx context.Context, key segment.Key) (bool, error) {
 	m.Forget(key.Partition)
 	tree, err := m.Get(ctx, key.Partition)
@@ -195,7 +195,7 @@ func (m *Manifests) Has(ctx context.Context, key segment.Key) (bool, error) {
 		if err != nil && !IsDamaged(err) {
 			return false, err
 		}
-		if err != nil || tree.Key(item) == key {
+		if err != nil || tree.Key(item) == key || IsOriginal(key, tree.Key(item)) {
 			return true, nil
 		}
 	}

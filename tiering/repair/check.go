@@ -29,6 +29,11 @@ const (
 	recheckInterval, recheckObjects, recheckBytes = time.Minute, 8, 1 << 20
 )
 
+// rereadWait returns the time between two downloads of a corrupt object.
+func rereadWait(bytes int64) time.Duration {
+	return recheckInterval * time.Duration(1+bytes/recheckBytes)
+}
+
 var errSize = errors.New("the object has the wrong size")
 
 func isCorrupt(err error) bool {
@@ -53,6 +58,9 @@ func sizeOf(item command.Item) int64 {
 func (t *Tracker) examine(ctx context.Context, tree *manifest.Tree, item command.Item, content bool) error {
 	defer watchdog.Progress(ctx)
 	key := tree.Key(item)
+	if item.Summary().IsPlaceholder() { // a request could only fail, and hide the damage during an outage
+		return fmt.Errorf("check %s: %w", key, objectstore.ErrNotFound)
+	}
 	info, err := t.options.Bucket.Stat(ctx, key.String())
 	switch entry, isSegment := item.(command.SegmentEntry); {
 	case err != nil:
@@ -224,7 +232,7 @@ func (t *Tracker) record(ctx context.Context, id kafka.TopicIDPartition, damaged
 	for _, object := range damaged {
 		wait, isNew := recheckInterval, false
 		if isCorrupt(object.damage) {
-			wait += recheckInterval * time.Duration(sizeOf(object.item)/recheckBytes)
+			wait = rereadWait(sizeOf(object.item))
 		}
 		t.update(object.Key, func(known *Object) {
 			isNew, known.confirmed, known.urgent, known.checkAt = !known.confirmed, true, false, time.Now().Add(wait)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // replacement describes a replica's batches that are about to replace a damaged object.
@@ -33,9 +32,8 @@ func (r replacement) check() error {
 	if len(r.erasures) > 0 && slices.Max(r.erasures) > image.ErasureDropping {
 		return errErased
 	}
-	// An object of this size is the placeholder that a partial repair leaves for lost records, whose real size is unknown.
-	givenUp := r.old.ObjectBytes == segment.TrailerSize
-	whole, hadLost := r.from == r.old.BaseOffset, givenUp || r.old.Flags&command.HasLostOffsets != 0
+	// The real size of a placeholder's records is unknown.
+	whole, hadLost := r.from == r.old.BaseOffset, r.old.IsPlaceholder() || r.old.Flags&command.HasLostOffsets != 0
 	switch {
 	case hadLost && r.size <= r.old.DataBytes:
 		// Reject a replacement that recovers nothing: it would turn offsets marked as lost into an ordinary gap.

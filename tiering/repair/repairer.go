@@ -142,11 +142,13 @@ func (p *pass) run(ctx context.Context, objects []Object) (repaired bool) {
 		from, err := p.repair(ctx, object)
 		switch {
 		case err == nil:
-			repaired = true
-			p.tracker.forget(object)
 			p.repaired.Inc()
 			p.options.Logger.Info("repaired object", "partition", p.name.String(), "base", key.BaseOffset,
 				"end", key.EndOffset, "key", key.String(), "from", from)
+			fallthrough
+		case errors.Is(err, errPartial):
+			repaired = true
+			p.tracker.forget(object)
 			p.checkReplacement(ctx, key)
 		case ctx.Err() != nil:
 			return repaired
@@ -198,48 +200,49 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 		}
 	}
 	base := max(object.Key.BaseOffset, tree.Start)
-	if base, err = p.recoverableFrom(ctx, tree, old, base); err != nil {
+	from, err = p.fromReplicas(ctx, tree, found[0], base)
+	if err == nil || errors.Is(err, errPartial) || !old.Summary().IsPlaceholder() || !p.keepsOriginal(old) {
+		return from, err
+	}
+	from = manifest.OriginalName(object.Key)
+	if failure := p.fromOriginal(ctx, object, old, base); failure != nil {
+		return "", fmt.Errorf("%w; restore %s: %w", err, from, failure)
+	}
+	return from, nil
+}
+
+// fromReplicas is like repair for the records of an object from offset base on. It returns errPartial if the replicas have
+// only the last of them.
+func (p *pass) fromReplicas(ctx context.Context, tree *manifest.Tree, object listed, base int64) (string, error) {
+	start, err := p.recoverableFrom(ctx, tree, object, base)
+	if err != nil {
 		return "", err
 	}
 	for _, s := range p.sources {
-		if s.start > base {
+		if s.start > start {
 			continue
 		}
-		failure := p.upload(ctx, old, s, base)
-		if failure == nil {
+		switch failure := p.upload(ctx, object.item, s, start); {
+		case failure != nil:
+			err = cmp.Or(err, failure)
+		case start == base:
 			return fmt.Sprint("broker ", s.broker), nil
+		default:
+			p.options.Logger.Warn("uploaded the last records of a damaged object again; no in-sync replica has the others",
+				"partition", p.name.String(), "base", base, "end", start, "key", object.Key.String())
+			return "", errPartial
 		}
-		err = cmp.Or(err, failure)
 	}
 	return "", cmp.Or(err, errNoCopy)
 }
 
-// recoverableFrom returns the offset from which to upload an object's records again, normally base. A higher offset
-// means a partial repair, which changes the manifest so that an operator can no longer put the original object back. It
-// is therefore allowed only if `firn tier adopt` has accepted the object's loss.
-func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, old command.Item, base int64) (int64, error) {
-	summary := old.Summary()
-	start := summary.EndOffset
-	for _, s := range p.sources {
-		start = min(start, s.start)
+// checkNotCleaning fails while a compaction runs. That may have processed the old object, and would wrongly treat the
+// new one as compacted too.
+func (p *pass) checkNotCleaning() error {
+	if p.options.Cleaner.Cleans(p.name) {
+		return rewrite.ErrCleaning
 	}
-	if start <= base {
-		return base, nil
-	}
-	if p.silent != nil || start == summary.EndOffset {
-		return 0, cmp.Or(p.silent, errNoCopy)
-	}
-	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	adoptedAt, err := p.options.AdoptedAt(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if adoptedAt == 0 || summary.LastAppendedAt > adoptedAt ||
-		!errors.Is(p.tracker.examine(ctx, tree, old, false), objectstore.ErrNotFound) {
-		return 0, fmt.Errorf("the in-sync replicas have the records only from offset %d", start)
-	}
-	return start, nil
+	return nil
 }
 
 // upload replaces the object old with the records of replica s, starting at offset from.
@@ -249,13 +252,9 @@ func (p *pass) upload(ctx context.Context, old command.Item, s *source, from int
 		return err
 	}
 	err = p.log.Reupload(ctx, rewrite.Repair{
-		Old: old, From: from, Replica: s, Aborted: state.Aborted,
+		Old: old, From: from, Keep: p.keepsOriginal(old), Replica: s, Aborted: state.Aborted,
 		Allow: func(size int64) error {
-			// A running compaction may have processed the old object, and would wrongly treat the new one as compacted too.
-			if p.options.Cleaner.Cleans(p.name) {
-				return rewrite.ErrCleaning
-			}
-			return p.describe(old, from, size, state.Cleaned).check()
+			return cmp.Or(p.checkNotCleaning(), p.describe(old, from, size, state.Cleaned).check())
 		},
 	})
 	if errors.Is(err, errLessCompacted) {

@@ -59,6 +59,7 @@ type Object struct {
 	confirmed bool      // this node has verified the damage
 	urgent    bool      // check it at once, regardless of checkAt
 	checkAt   time.Time // when to check it again, in case an operator has restored it
+	rereadAt  time.Time // for a placeholder, when to read its corrupt original again
 	failure   string    // why the last repair on this node failed
 }
 
@@ -239,15 +240,16 @@ func (t *Tracker) partitions() []kafka.TopicIDPartition {
 	return slices.Collect(maps.Keys(t.objects))
 }
 
-// recheck schedules an immediate check of all objects.
+// recheck schedules an immediate check and repair of all objects.
 func (t *Tracker) recheck() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, objects := range t.objects {
 		for _, object := range objects {
-			object.urgent = true
+			object.urgent, object.rereadAt = true, time.Time{}
 		}
 		t.checks.add(id, 0)
+		t.repairs.add(id, 0)
 	}
 }
 

@@ -29,7 +29,9 @@ type Replica interface {
 type Repair struct {
 	Old command.Item
 	// From is the first offset to upload. Any of Old's offsets between the log start offset and From stay missing.
-	From    int64
+	From int64
+	// Keep leaves the object of Old, which must be a segment, in the bucket if some of its offsets stay missing.
+	Keep    bool
 	Replica Replica
 	Aborted []storage.AbortedTransaction // the aborted transactions in the uploaded offsets
 	// Allow can veto the repair by returning an error. size is the total size of the replacement batches. It is called
@@ -211,20 +213,12 @@ func (r *reupload) fill(ctx context.Context, s *Sink) error {
 // finish completes r.added, the items that replace the old one. It adds a placeholder for unrecovered offsets and, if
 // the old item was a manifest object, writes the entries to new leaves.
 func (r *reupload) finish(ctx context.Context) error {
-	l := r.log
-	// Offsets that no replica has get an entry without an object, so that their readers still get an error.
-	if missing := r.old; r.added[0].Summary().BaseOffset > missing.BaseOffset {
-		ids, err := l.reserve(ctx, 1, missing.BaseOffset)
+	if r.added[0].Summary().BaseOffset > r.old.BaseOffset {
+		placeholder, err := r.placeholder(ctx)
 		if err != nil {
 			return err
 		}
-		missing.UploadID, missing.EndOffset = ids[0], r.From
-		missing.TailBytes, missing.ObjectBytes = segment.TrailerSize, segment.TrailerSize
-		if first := r.added[0].Summary().MinTimestamp; missing.MaxTimestampOffset >= r.From {
-			missing.MaxTimestamp, missing.MaxTimestampOffset = max(first, missing.MinTimestamp), r.From-1
-		}
-		r.added = slices.Insert(r.added, 0, command.Item(missing.WithOrigin(l.topic.Origin())))
-		r.consumed = append(r.consumed, ids[0])
+		r.added = slices.Insert(r.added, 0, command.Item(placeholder))
 	}
 	if r.Old.Summary().Level == 0 {
 		return nil
@@ -239,4 +233,26 @@ func (r *reupload) finish(ctx context.Context) error {
 	}
 	r.added = leaves
 	return nil
+}
+
+// placeholder returns an entry without an object for the offsets that no replica has.
+func (r *reupload) placeholder(ctx context.Context) (command.SegmentEntry, error) {
+	l, old, missing := r.log, r.Old.Summary(), r.old
+	missing.EndOffset, missing.MaxTimestampOffset = r.From, min(old.MaxTimestampOffset, r.From-1)
+	missing.TailBytes, missing.ObjectBytes = command.PlaceholderBytes, command.PlaceholderBytes
+	if r.Keep { // the largest timestamp stays too, so that retention does not delete the kept object early
+		if missing.UploadID = old.UploadID; !old.IsPlaceholder() {
+			missing.UploadID = command.Complement(old.UploadID)
+		}
+		return missing.WithOrigin(old.Origin()), nil
+	}
+	ids, err := l.reserve(ctx, 1, missing.BaseOffset)
+	if err != nil {
+		return missing, err
+	}
+	missing.UploadID, r.consumed = ids[0], append(r.consumed, ids[0])
+	if old.MaxTimestampOffset >= r.From {
+		missing.MaxTimestamp = max(r.added[0].Summary().MinTimestamp, missing.MinTimestamp)
+	}
+	return missing.WithOrigin(l.topic.Origin()), nil
 }

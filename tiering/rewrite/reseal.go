@@ -114,7 +114,7 @@ func (l *Log) completeFirstLeaf(ctx context.Context, old command.Reference, item
 	}
 	expired := command.SegmentEntry{
 		BaseOffset: old.BaseOffset, EndOffset: first.BaseOffset, LeaderEpoch: first.LeaderEpoch, UploadID: kafka.NewUUID(),
-		ObjectBytes: segment.TrailerSize, TailBytes: segment.TrailerSize,
+		ObjectBytes: command.PlaceholderBytes, TailBytes: command.PlaceholderBytes,
 		MinTimestamp: old.MinTimestamp, MaxTimestamp: -1, MaxTimestampOffset: -1,
 		FirstAppendedAt: old.FirstAppendedAt, LastAppendedAt: first.LastAppendedAt,
 	}

@@ -138,7 +138,7 @@ func (p *plan) rebuild(ctx context.Context, items []command.Item, top bool) (reb
 			rebuilt = append(rebuilt, item)
 			continue
 		}
-		if !top {
+		if !top && !command.Kept(p.added, item) {
 			p.discard(item)
 		}
 		reference, sealed := item.(command.Reference)

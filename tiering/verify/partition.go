@@ -275,7 +275,11 @@ func (p *partition) confirmMissing(ctx context.Context, name string, item comman
 	if still, err := p.stillListed(ctx, key); !still || err != nil {
 		return nil, err
 	}
-	return p.finding(Missing, item, name, missingDetail), nil
+	detail := missingDetail
+	if item.Summary().IsPlaceholder() {
+		detail += "; its records are only in " + manifest.OriginalName(key)
+	}
+	return p.finding(Missing, item, name, detail), nil
 }
 
 // confirmUnreadable reports a manifest object that cannot be read. If the object has been replaced and deleted since
@@ -396,6 +400,7 @@ func (p *partition) withoutGarbage(keys []segment.Key) ([]segment.Key, error) {
 			delete(remaining, piece.Tree.UploadID)
 		default:
 			delete(remaining, piece.UploadID)
+			delete(remaining, command.Complement(piece.UploadID)) // the original of a placeholder is deleted with it
 		}
 	}
 	return slices.DeleteFunc(keys, func(key segment.Key) bool { return !remaining[key.UploadID] }), nil

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"strings"
 
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -25,11 +26,11 @@ func (v *Verifier) tracked(finding Finding) (segment.Key, bool) {
 
 func (v *Verifier) suspect(finding Finding) {
 	if key, tracked := v.tracked(finding); tracked {
-		v.options.Tracker.Suspect(key, finding.Kind != Size && finding.Detail != missingDetail)
+		v.options.Tracker.Suspect(key, finding.Kind != Size && !strings.HasPrefix(finding.Detail, missingDetail))
 	}
 }
 
-// missingDetail is the Detail of a finding for an absent object. Archived objects also have the kind Missing, so
+// missingDetail starts the Detail of a finding for an absent object. Archived objects also have the kind Missing, so
 // suspect uses this text to tell them apart.
 const missingDetail = "it is listed in the manifest but missing from the bucket"
 

@@ -1,0 +1,120 @@
+//go:build integration
+
+package repair
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/segment"
+)
+
+// halfLocal is a cluster in which the first object of topic t is merged, and the replicas have its records only from
+// the offset local on.
+type halfLocal struct {
+	objectCluster
+	sent  []*kgo.Record
+	local int64
+	key   string
+}
+
+func mergeWithEvicted(c objectCluster, sent []*kgo.Record) *halfLocal {
+	c.evict()
+	c.Configure(4, "t", "local.retention.ms=-2")
+	h := &halfLocal{objectCluster: c, local: int64(len(sent)), sent: append(sent, c.upload(19)...)}
+	c.SetForAll("firn.tier.merge.bytes", "1048576")
+	c.Within(time.Hour, "the first objects are merged and deleted", func() bool {
+		h.key = c.Segments()[0]
+		return testbed.Try(segment.ParseKey(h.key)).OrFail(c.T).EndOffset > h.local
+	})
+	c.SetForAll("firn.tier.merge.bytes", "0")
+	return h
+}
+
+// withHalfLocal runs a scenario on a single node. If sealed is true, a manifest object lists the merged object.
+func withHalfLocal(t *testing.T, sealed bool, body func(c *halfLocal)) {
+	withSealedObjects(t, nil, func(c objectCluster) {
+		h := mergeWithEvicted(c, c.upload(1))
+		if sealed {
+			h.sent = append(h.sent, c.upload(6)...)
+		}
+		body(h)
+	})
+}
+
+// split damages the object, and checks that local retention passes it. It returns the intact object.
+func (c *halfLocal) split(how string) []byte {
+	c.Helper()
+	intact := c.damage(c.key, how)
+	c.verify()
+	c.Configure(4, "t", "local.retention.ms=1")
+	c.Within(10*time.Minute, "local retention continues", func() bool { return c.localStart(c.LeaderOf("t", 0)) > c.local })
+	c.evict()
+	c.Sleep(2 * time.Minute) // garbage is collected
+	testbed.ExpectSame(c.T, c.Read("t", 0, c.local), c.sent[c.local:])
+	c.Equal("the error at a lost offset", kafka.Errno(c.FetchAt(c.LeaderOf("t", 0), "", 0).ErrorCode), kafka.KafkaStorageError)
+	testbed.ExpectWords(c.T, c.Findings(4), "objects_damaged", fmt.Sprintf("(offsets 0 to %d of t-0)", c.local-1),
+		c.key[strings.LastIndex(c.key, "-")+1:])
+	c.Equal("the damaged object is in the bucket", c.kept(), how != "missing")
+	return intact
+}
+
+func (c *halfLocal) kept() bool { return slices.Contains(c.Segments(), c.key) }
+
+func (c *halfLocal) putBack(intact []byte) {
+	c.Must(c.Bucket.Delete(c.Ctx(), c.key))
+	c.PutObject(c.key, intact)
+	c.verify()
+	c.Sleep(5 * time.Second)
+	c.expectNoDamage()
+	c.Within(10*time.Minute, "the replaced object is deleted", func() bool { return !c.kept() })
+}
+
+func TestObjectWithoutItsStartOnAnyReplicaIsKeptWhileItsEndIsUploaded(t *testing.T) {
+	withObjects(t, func(cluster objectCluster, sent []*kgo.Record) {
+		c := mergeWithEvicted(cluster, sent)
+		intact := c.split("corrupt")
+		c.verify()
+		findings := testbed.GetJSON[view.Verification](c.Cluster, 4, view.PathVerify).Findings
+		c.Equal("the findings, which must not call the kept object unknown", len(findings), 1)
+		c.putBack(intact)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent)
+	})
+}
+
+func TestObjectWithoutItsStartCanBePutBackAfterARestart(t *testing.T) {
+	for how, sealed := range map[string]bool{"missing": false, "short": true} {
+		t.Run(how, func(t *testing.T) {
+			withHalfLocal(t, sealed, func(c *halfLocal) {
+				intact := c.split(how)
+				c.Restart(4)
+				c.putBack(intact)
+				c.restoreNode()
+				testbed.ExpectSame(t, c.ReadTo("t", 0, 0, int64(len(c.sent))), c.sent)
+			})
+		})
+	}
+}
+
+func TestObjectWithoutItsStartIsDeletedOnlyWhenItsRecordsAreGivenUp(t *testing.T) {
+	withHalfLocal(t, false, func(c *halfLocal) {
+		c.split("corrupt")
+		c.Member(4).Post(view.PathErase+"/t?format=offsets", fmt.Sprint("0:", c.local))
+		c.Sleep(5 * time.Minute)
+		c.Equal("the erasure waits", c.Inspect(4).Image().Erasing(c.TopicT().ID), true)
+		c.Equal("the damaged object is in the bucket", c.kept(), true)
+		c.dropBelow(c.local)
+		c.Within(time.Hour, "the erasure is done", func() bool { return !c.Inspect(4).Image().Erasing(c.TopicT().ID) })
+		c.Equal("the damaged object is in the bucket", c.kept(), false)
+		c.expectNoDamage()
+		testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent[c.local+1:])
+	})
+}
