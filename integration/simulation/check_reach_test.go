@@ -103,6 +103,7 @@ func rarePaths() []rarePath {
 		{name: indexRepaired},
 		{name: objectRepaired},
 		{name: objectPutBack},
+		{name: partlyRepaired},
 		{name: shardRepaired},
 		{name: repairedFromObject},
 		{name: repairedFromReplica},

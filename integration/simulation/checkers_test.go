@@ -39,6 +39,7 @@ func checkers() []part {
 		{name: "schemas-restored", chance: 0.7, needs: []string{"schemas"}, begin: schemasRestored},
 		{name: "slow-uploads", chance: 1, needs: []string{"slow-link"}, begin: slowUploadsFinish},
 		{name: "damaged-objects", chance: 0.3, needs: []string{"observer", "tiered-storage"}, begin: damagedObjects},
+		{name: "partial-repair", chance: 0.3, needs: []string{"observer", "tiered-storage"}, begin: partialRepair},
 		{name: "bounded-resources", chance: 0.25, begin: boundedResources},
 		// After the bounds, because its stopped nodes stay in the heap.
 		{name: "restore-points", chance: 0.7, needs: []string{"backup"}, begin: restorePoints},
