@@ -211,8 +211,8 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 	return from, nil
 }
 
-// fromReplicas is like repair for the records of an object from offset base on. It returns errPartial if the replicas have
-// only the last of them.
+// fromReplicas is like repair for the records of an object from offset base on. It returns errPartial if the replicas
+// have only the last of them.
 func (p *pass) fromReplicas(ctx context.Context, tree *manifest.Tree, object listed, base int64) (string, error) {
 	start, err := p.recoverableFrom(ctx, tree, object, base)
 	if err != nil {
