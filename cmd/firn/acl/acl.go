@@ -119,12 +119,7 @@ func listCommand() *cobra.Command {
 		Long:  "List ACLs. For a user or a resource, this includes ACLs that match it by prefix or by '*'.",
 	}
 	selected, brokers := addResourceFlags(cmd), cli.AddBrokerFlag(cmd)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (*rules, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, users []string) (*rules, error) {
 		found, err := describe(client, selected.resources())
 		if err != nil {
 			return nil, err

@@ -37,6 +37,19 @@ func PrintResult[T any, R result[T]](cmd *cobra.Command, do func(*cobra.Command,
 	return cmd
 }
 
+// PrintConnected is like PrintResult, for a command that starts by connecting to the brokers.
+func PrintConnected[T any, R result[T]](cmd *cobra.Command, brokers *BrokerFlag, do func(*Session, []string) (R, error),
+) *cobra.Command {
+	return PrintResult[T](cmd, func(cmd *cobra.Command, args []string) (R, error) {
+		client, err := brokers.Connect(cmd.Context())
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		return do(client, args)
+	})
+}
+
 // PrintEither is like PrintResult, but for a command with two result types. It calls other if isOther returns true, and
 // otherwise usual.
 func PrintEither[T, U any, R result[T], S result[U]](cmd *cobra.Command, isOther func(args []string) bool,

@@ -60,12 +60,7 @@ func statusCommand() *cobra.Command {
 		Args: cli.Takes(cobra.NoArgs),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*clusterStatus, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, _ []string) (*clusterStatus, error) {
 		metadata, err := client.Admin.BrokerMetadata(client.Ctx)
 		if err != nil {
 			return nil, fmt.Errorf("describe the cluster: %w", cli.BrokerFailure(err))

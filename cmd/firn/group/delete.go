@@ -40,12 +40,7 @@ func deleteCommand() *cobra.Command {
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = completeGroups(brokers, 0, nil)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*groupOutcomes, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, names []string) (*groupOutcomes, error) {
 		// After a partial failure, err applies only to the groups that are missing from responses.
 		responses, err := deleteGroups(client, names)
 		if len(responses) == 0 && err != nil {

@@ -66,12 +66,7 @@ func describeCommand() *cobra.Command {
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = completeGroups(brokers, 0, nil)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*groupDescriptions, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, names []string) (*groupDescriptions, error) {
 		described := &groupDescriptions{Groups: []groupDescription{}}
 		var failed []error
 		for _, name := range names {

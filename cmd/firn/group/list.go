@@ -48,12 +48,7 @@ func listCommand() *cobra.Command {
 	cli.CompleteFlag(cmd, "state", "Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning",
 		"Reconciling", "NotReady", "Dead")
 	cli.CompleteFlag(cmd, "type", typeClassic, typeConsumer, typeShare, typeStreams)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*groupList, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, _ []string) (*groupList, error) {
 		list, err := listAll(client, *types, *states)
 		if *lag && list != nil {
 			err = errors.Join(err, list.addLag(client))

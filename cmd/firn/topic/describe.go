@@ -90,12 +90,7 @@ func describeCommand() *cobra.Command {
 	showDefaults := cmd.Flags().BoolP("all", "a", false,
 		"also show settings at their default value (JSON always includes them)")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicDescriptions, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, names []string) (*topicDescriptions, error) {
 		described, err := describeTopics(client, server, names)
 		if described != nil {
 			described.showDefaults = *showDefaults

@@ -44,12 +44,7 @@ func listCommand() *cobra.Command {
 	brokers := cli.AddBrokerFlag(cmd)
 	internal := cmd.Flags().BoolP("internal", "i", false, "also list internal topics")
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*topicList, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, names []string) (*topicList, error) {
 		topics, err := client.Admin.ListTopicsWithInternal(client.Ctx, names...)
 		if err != nil {
 			return nil, fmt.Errorf("list topics: %w", err)

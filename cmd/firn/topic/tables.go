@@ -33,12 +33,7 @@ func tablesCommand() *cobra.Command {
 	}
 	brokers, server := cli.AddBrokerFlag(cmd), cli.AddHTTPFlag(cmd)
 	cmd.ValidArgsFunction = cli.CompleteTopics(brokers, 0)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, names []string) (*managedTables, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, names []string) (*managedTables, error) {
 		return listTables(client, server, names)
 	})
 }

@@ -58,12 +58,7 @@ func listCommand() *cobra.Command {
 	states := cmd.Flags().StringSlice("state", nil, "list only ids in one of these states: Ongoing, CompleteCommit, …")
 	producers := cmd.Flags().Int64Slice("producer-id", nil, "list only ids with one of these producer ids")
 	cli.CompleteFlag(cmd, "state", transactionStates()...)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, _ []string) (*transactionList, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, _ []string) (*transactionList, error) {
 		listed, err := cli.RetryCoordinator(client, func() (kadm.ListedTransactions, error) {
 			return client.Admin.ListTransactions(client.Ctx, *producers, *states)
 		})
@@ -113,12 +108,7 @@ func describeCommand() *cobra.Command {
 	}
 	brokers := cli.AddBrokerFlag(cmd)
 	cmd.ValidArgsFunction = completeTransactions(brokers)
-	return cli.PrintResult(cmd, func(cmd *cobra.Command, ids []string) (*transactionDescriptions, error) {
-		client, err := brokers.Connect(cmd.Context())
-		if err != nil {
-			return nil, err
-		}
-		defer client.Close()
+	return cli.PrintConnected(cmd, brokers, func(client *cli.Session, ids []string) (*transactionDescriptions, error) {
 		found, err := cli.RetryCoordinator(client, func() (kadm.DescribedTransactions, error) {
 			return client.Admin.DescribeTransactions(client.Ctx, ids...)
 		})
