@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -75,6 +76,46 @@ func (f *sourceFile) checkSelector(t *testing.T, selector *ast.SelectorExpr) {
 		}
 	}
 }
+
+// flakyDefect has the only test of an open defect that may be skipped: it fails in one run of seventy.
+const flakyDefect = "integration/replication/failover_test.go"
+
+// A skipped test notices neither a fix nor a second fault. Any skip that depends on no condition counts as one for a
+// defect, whatever its message.
+func TestOpenDefectsAreNotSkipped(t *testing.T) {
+	t.Chdir(root)
+	for _, file := range sourceFiles(t) {
+		skips := defectSkips(file.syntax)
+		if !file.isTest || file.folder == "internal/defect" || file.name == flakyDefect && len(skips) == 1 {
+			continue
+		}
+		for _, skip := range skips {
+			t.Errorf("%s: run this test as an expected failure, with Expect of internal/defect", file.at(skip))
+		}
+	}
+}
+
+// defectSkips returns the calls of Skip that mention a defect or are outside any if or switch.
+func defectSkips(file *ast.File) (skips []ast.Node) {
+	ast.PreorderStack(file, nil, func(node ast.Node, stack []ast.Node) bool {
+		call, ok := node.(*ast.CallExpr)
+		if !ok || !skipMethod.MatchString(types.ExprString(call.Fun)) {
+			return true
+		}
+		conditional := slices.ContainsFunc(stack, func(outer ast.Node) bool {
+			_, isIf := outer.(*ast.IfStmt)
+			_, isCase := outer.(*ast.CaseClause)
+			return isIf || isCase
+		})
+		if !conditional || strings.Contains(types.ExprString(call), "defect") {
+			skips = append(skips, call)
+		}
+		return true
+	})
+	return skips
+}
+
+var skipMethod = regexp.MustCompile(`^(\w+\.)?(t|T|tb)\.Skip(f|Now)?$`)
 
 // Nothing in the repository tells where it was written, and nothing waits in a comment to be done.
 var foreign = regexp.MustCompile(`(?:^|[\s"'(=])/(?:home|root|Users|work)/\w|\b(?:TODO|FIXME|XXX)\b`)
