@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 
@@ -60,14 +61,15 @@ func (c *checker) checkUploads(ctx context.Context) (*StopError, error) {
 	return nil, nil
 }
 
-// listBeyondLogs returns the segments that end beyond c.logEnds.
+// listBeyondLogs returns the segments that end beyond c.logEnds. It removes the partitions that have none from
+// c.logEnds, so that a check that has failed or was canceled does not list them again.
 func (c *checker) listBeyondLogs(ctx context.Context) (beyond []segment.Key, err error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(workers)
-	var mu sync.Mutex // guards beyond
-	img := c.metadata.Image()
+	var mu sync.Mutex // guards beyond and c.logEnds
+	img, ends := c.metadata.Image(), maps.Clone(c.logEnds)
 	for tp, partition := range uploadingPartitions(img) {
-		end, known := c.logEnds[tp]
+		end, known := ends[tp]
 		if !known {
 			continue
 		}
@@ -77,7 +79,9 @@ func (c *checker) listBeyondLogs(ctx context.Context) (beyond []segment.Key, err
 			keys = slices.DeleteFunc(keys, func(key segment.Key) bool { return key.EndOffset <= end || !isAhead(img, key) })
 			mu.Lock()
 			defer mu.Unlock()
-			beyond = append(beyond, keys...)
+			if beyond = append(beyond, keys...); err == nil && len(keys) == 0 {
+				delete(c.logEnds, tp)
+			}
 			return err
 		})
 	}
