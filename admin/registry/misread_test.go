@@ -145,6 +145,24 @@ func afterDeletion(t *testing.T, subject string, remaining map[string]int, conte
 	return source{&Reader{store: memoryStore{state}, topic: "refunds"}}.Schema(t.Context(), schema.ID{Number: 5})
 }
 
+// Until compaction removes the deleted version, its id is known, so other ids are not affected.
+func TestAPermanentDeletionMakesOnlyItsOwnIDAmbiguous(t *testing.T) {
+	for _, subject := range []string{"refunds-value", "shop.Refund"} {
+		state := registry.NewState()
+		storeVersion(state, subject, 1, body(`"int"`, `"id":5`))
+		storeVersion(state, subject, 2, body(`"long"`, `"id":6`))
+		storeVersion(state, ":.test:"+subject, 1, body(`"string"`, `"id":5`))
+		key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":":.test:%s","version":1}`, subject)
+		state.Apply(registry.Record{Key: key})
+		schemas := source{&Reader{store: memoryStore{state}, topic: "refunds"}}
+		for id, want := range map[int32]error{5: schema.ErrAmbiguous, 6: nil} {
+			if _, err := schemas.Schema(t.Context(), schema.ID{Number: id}); !errors.Is(err, want) {
+				t.Errorf("id %d of %s: got %v, want %v", id, subject, err, want)
+			}
+		}
+	}
+}
+
 func TestADeletedSchemaIsNeverReplacedByThatOfAnotherContext(t *testing.T) {
 	const own = ":.eu:refunds-value"
 	for name, c := range map[string]struct {
@@ -154,7 +172,7 @@ func TestADeletedSchemaIsNeverReplacedByThatOfAnotherContext(t *testing.T) {
 	}{
 		"its context has no higher id":         {own, map[string]int{":.eu:other-value": 4}, schema.ErrAmbiguous},
 		"its topic has a subject in the other": {own, map[string]int{":.eu:other-value": 6, "refunds-key": 7}, schema.ErrAmbiguous},
-		"that subject has the id":              {own, map[string]int{"refunds-value": 5}, schema.ErrAmbiguous},
+		"that subject has the id":              {own, map[string]int{"refunds-value": 5}, nil},
 		"its context is now empty":             {own, nil, schema.ErrAmbiguous},
 		"any topic may use its subject":        {":.eu:shop.Refund", map[string]int{"refunds-key": 7}, schema.ErrAmbiguous},
 		"the topic has no subject":             {":.eu:other-value", nil, schema.ErrAmbiguous},

@@ -71,28 +71,44 @@ func (s *State) mayBeDeleted(id int32, holders []*Version) bool {
 	})
 }
 
-// purges holds the topics whose subjects in one context have permanently deleted versions. "" stands for the subjects
-// that are not named after a topic. The ids are not kept, because compaction leaves only tombstones, which lack them.
-type purges map[string]bool
+// purge describes a permanently deleted version.
+type purge struct {
+	topic string // "" if the subject is not named after a topic
+	id    int32  // or unknownID
+}
+
+// unknownID is the id of a deleted version of which compaction has left only the tombstone.
+const unknownID = -1
+
+// purges holds the permanently deleted versions of one context.
+type purges struct {
+	versions map[purge]bool
+	ids      map[int32]bool
+}
 
 // notePurge records that a version of subject was deleted permanently. The caller must hold mu.
-func (s *State) notePurge(subject string) {
+func (s *State) notePurge(subject string, id int32) {
 	context, _ := subjectname.Split(subject)
-	if s.purged[context] == nil {
-		s.purged[context] = purges{}
+	if _, found := s.purged[context]; !found {
+		s.purged[context] = purges{map[purge]bool{}, map[int32]bool{}}
 	}
-	s.purged[context][subjectname.Topic(subject)] = true
+	s.purged[context].versions[purge{subjectname.Topic(subject), id}] = true
+	s.purged[context].ids[id] = true
 }
 
 // purgedFor returns the contexts with a permanently deleted version that could have matched a topic's lookup at least
-// as well as best does.
+// as well as best does. A version with an unknown id does not count against the topic's own subject: it would block all
+// of the topic's ids, and a managed table cannot name a context.
 func (s *State) purgedFor(l Lookup, best *Version) (contexts []string) {
 	borrowed := !l.owns(best)
 	anySubject := borrowed && len(s.contextsOf(l.Topic)) == 0
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for context, topics := range s.purged {
-		if context != best.context && (topics[l.Topic] || borrowed && topics[""] || anySubject) {
+	for context, p := range s.purged {
+		matches := func(id int32) bool {
+			return p.versions[purge{l.Topic, id}] || borrowed && p.versions[purge{"", id}] || anySubject && p.ids[id]
+		}
+		if context != best.context && (matches(l.ID) || borrowed && matches(unknownID)) {
 			contexts = append(contexts, context)
 		}
 	}

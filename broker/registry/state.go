@@ -202,12 +202,13 @@ func (s *State) put(v *Version) {
 }
 
 func (s *State) remove(subject string, number int32) {
-	s.notePurge(subject)
 	versions := s.subjects[subject]
 	i, found := search(versions, number)
 	if !found {
+		s.notePurge(subject, unknownID)
 		return
 	}
+	s.notePurge(subject, versions[i].ID)
 	s.unindex(versions[i])
 	if s.subjects[subject] = slices.Delete(versions, i, i+1); len(versions) == 1 {
 		delete(s.subjects, subject)
