@@ -32,8 +32,11 @@ type Located struct {
 
 // writer identifies this cluster, which a restore changes, and its object store, which a copy changes.
 func (c Config) writer(img *image.Image) string {
-	return img.ClusterID.Hex() + " " + locationOf(c.Store)
+	store, _ := storeurl.Parse(c.Store)
+	return strings.TrimSpace(img.ClusterID.Hex() + " " + store.Location() + " " + store.Endpoint())
 }
+
+func isDirectory(url string) bool { return strings.HasPrefix(locationOf(url), storeurl.File+":") }
 
 func locationOf(url string) string {
 	parsed, _ := storeurl.Parse(url) // an empty or invalid URL has no location
@@ -42,10 +45,10 @@ func locationOf(url string) string {
 
 // formerWarehouse returns the URL of the warehouse in which a topic's table stays although the broker has another one,
 // or "". Only the table's last writer follows it there: a copy of a cluster may have got its own warehouse in order to
-// leave the original's tables alone.
+// leave the original's tables alone. If the object store is a directory, a clone of the machine looks like the writer.
 func (c Config) formerWarehouse(img *image.Image, topic image.TopicInfo, table string) string {
 	known, _ := settings.LocationsOf(topic.Configs).Current(table)
-	if settings.Relocates(topic.Configs) || c.Catalog != "" ||
+	if settings.Relocates(topic.Configs) || c.Catalog != "" || isDirectory(c.Store) && !isDirectory(known.Warehouse) ||
 		known.Writer != c.writer(img) || locationOf(known.Warehouse) == locationOf(c.Warehouse) {
 		return ""
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 func TestATableTakesTheRecordedOnesPlaceOnlyInItsHomeOrWithPermission(t *testing.T) {
@@ -35,6 +36,31 @@ func TestATableTakesTheRecordedOnesPlaceOnlyInItsHomeOrWithPermission(t *testing
 		}
 		if err := checkLocation(c.known, c.found, Table{}, true); err != nil {
 			t.Errorf("%s, with permission: %v", name, err)
+		}
+	}
+}
+
+// A clone of a cluster's disks has the cluster's id, and its copy of the object store may have the same name.
+func TestOnlyTheLastWriterFollowsATableToAFormerWarehouse(t *testing.T) {
+	const store, lake, directory = "s3://firn?endpoint=http://live", "s3://lake?endpoint=http://live", "file:///store"
+	for name, c := range map[string]struct {
+		wrote, has, warehouse string
+		follows               bool
+	}{
+		"the same store":            {store, store + "&sse=kms", lake, true},
+		"another bucket":            {store, "s3://copy?endpoint=http://live", lake, false},
+		"another server":            {store, "s3://firn?endpoint=http://staging", lake, false},
+		"perhaps another machine":   {directory, directory, lake, false},
+		"a table on the same disks": {directory, directory, directory + "/lake", true},
+	} {
+		img := &image.Image{}
+		recorded := settings.TableLocations{
+			{Table: "a.b", UUID: "1", Warehouse: c.warehouse, Writer: Config{Store: c.wrote}.writer(img)},
+		}
+		topic := image.TopicInfo{Configs: map[string]string{settings.ExportLocations: recorded.Encode()}}
+		got := Config{Store: c.has, Warehouse: "s3://own"}.formerWarehouse(img, topic, "a.b")
+		if (got == c.warehouse) != c.follows {
+			t.Errorf("%s: the former warehouse is %q", name, got)
 		}
 	}
 }
