@@ -171,3 +171,19 @@ func TestTablesInAFormerCatalogHoldUpAnErasureUntilTheyAreRelocated(t *testing.T
 		c.AwaitRows("two.web.t", 19)
 	})
 }
+
+// The locations of a topic's tables are deleted with the topic.
+func TestTablesOfADeletedTopicInAFormerWarehouseAreMentionedInTheReceipt(t *testing.T) {
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		setWarehouse(c, "/lake/second")
+		c.Restart(1)
+		c.Must(testbed.Try(c.Admin().DeleteTopic(c.Ctx(), "t")).OrFail(t).Err)
+		c.CreateTopic("t", 1, map[string]string{"remote.storage.enable": "true"})
+		c.ProduceBatches("t", 0, 0, 10)
+		c.Configure(1, "t", testbed.ExportedTo("web.t")...)
+		c.AwaitRows("second.web.t", 10)
+		eraseOneRecord(c)
+		awaitErasure(c, "for a deleted topic")
+		c.AwaitRows("web.t", 20)
+	})
+}
