@@ -4,6 +4,7 @@ package repair
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -30,7 +31,7 @@ func mergeWithEvicted(c objectCluster, sent []*kgo.Record) *halfLocal {
 	c.evict()
 	c.Configure(4, "t", "local.retention.ms=-2")
 	h := &halfLocal{objectCluster: c, local: int64(len(sent)), sent: append(sent, c.upload(19)...)}
-	c.SetForAll("firn.tier.merge.bytes", "1048576")
+	c.SetForAll("firn.tier.merge.bytes", "16777216")
 	c.Within(time.Hour, "the first objects are merged and deleted", func() bool {
 		h.key = c.Segments()[0]
 		return testbed.Try(segment.ParseKey(h.key)).OrFail(c.T).EndOffset > h.local
@@ -116,5 +117,30 @@ func TestObjectWithoutItsStartIsDeletedOnlyWhenItsRecordsAreGivenUp(t *testing.T
 		c.Equal("the damaged object is in the bucket", c.kept(), false)
 		c.expectNoDamage()
 		testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent[c.local+1:])
+	})
+}
+
+// Readers could get these records from the object's intact chunks until a placeholder replaced it.
+func TestObjectWithoutItsStartKeepsServingTheRecordsAfterItsCorruptChunk(t *testing.T) {
+	withSealedObjects(t, nil, func(cluster objectCluster) {
+		sent, client := testbed.Numbered("t", 0, 0, 24, segment.DefaultChunkBytes/4), cluster.Client()
+		for i, r := range sent {
+			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value) // so that the client cannot compress it
+			cluster.Produce(client, r)
+			cluster.AwaitUploadOfT()
+		}
+		c := mergeWithEvicted(cluster, sent)
+		intact := c.damage(c.key, "corrupt")
+		c.verify()
+		c.Equal("the error in an intact chunk, at first", c.FetchAt(4, "", 20).ErrorCode, 0)
+		c.Configure(4, "t", "local.retention.ms=1")
+		c.Within(10*time.Minute, "local retention continues", func() bool { return c.localStart(4) > c.local })
+		c.Sleep(2 * time.Minute)
+		c.Equal("the error in an intact chunk", c.FetchAt(4, "", 20).ErrorCode, 0)
+		testbed.ExpectSame(t, c.Read("t", 0, 4), c.sent[4:])
+		testbed.ExpectWords(t, c.Findings(4), "objects_damaged", "(offsets 0 to 3 of t-0)")
+		c.Equal("the damaged object is in the bucket", c.kept(), true)
+		c.putBack(intact)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent)
 	})
 }

@@ -65,7 +65,8 @@ func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, object 
 	return start, nil
 }
 
-// fromOriginal replaces a placeholder with the records of the damaged object that it keeps, starting at offset from.
+// fromOriginal replaces a placeholder with the records of the damaged object that it keeps, starting at offset from. It
+// returns errPartial if only the records after a corrupt chunk could be copied.
 //
 // Unlike a replica's records, these need no comparison with erasures and compaction. The object was current when the
 // placeholder replaced it, and both stop at a placeholder whose records they would have to remove.
@@ -79,11 +80,14 @@ func (p *pass) fromOriginal(ctx context.Context, object Object, placeholder comm
 	} else if err != nil {
 		return err
 	}
-	err = p.log.Recover(ctx, original, rewrite.Repair{
+	start, err := p.log.Recover(ctx, original, rewrite.Repair{
 		Old: placeholder, From: from, Allow: func(int64) error { return p.checkNotCleaning() },
 	})
 	if isCorrupt(err) {
 		p.tracker.update(object.Key, func(known *Object) { known.rereadAt = time.Now().Add(rereadWait(original.Bytes)) })
+	}
+	if err == nil && start > from {
+		return errPartial
 	}
 	return err
 }

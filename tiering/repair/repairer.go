@@ -205,10 +205,11 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 		return from, err
 	}
 	from = manifest.OriginalName(object.Key)
-	if failure := p.fromOriginal(ctx, object, old, base); failure != nil {
+	failure := p.fromOriginal(ctx, object, old, base)
+	if failure != nil && !errors.Is(failure, errPartial) {
 		return "", fmt.Errorf("%w; restore %s: %w", err, from, failure)
 	}
-	return from, nil
+	return from, failure
 }
 
 // fromReplicas is like repair for the records of an object from offset base on. It returns errPartial if the replicas

@@ -25,22 +25,58 @@ func (l *Log) Original(ctx context.Context, placeholder command.Item) (Stored, e
 	return Stored{Key: key, Bytes: size}, err
 }
 
-// Recover is like Reupload for a placeholder, but takes the records and aborted transactions from its original. That
-// succeeds once the original is restored, or if its damage lies beyond the placeholder's offsets.
-func (l *Log) Recover(ctx context.Context, original Stored, repair Repair) (err error) {
+// Recover is like Reupload for a placeholder, but takes the records and aborted transactions from its original. If that
+// has a corrupt chunk among those records, it uploads only the later ones, and the placeholder stays for the others. It
+// returns the first uploaded offset.
+func (l *Log) Recover(ctx context.Context, original Stored, repair Repair) (from int64, err error) {
 	if original.tail, err = l.readTail(ctx, original); err != nil {
-		return err
+		return 0, err
 	}
 	if found := original.tail.Key(); found != original.Key {
-		return fmt.Errorf("it has the content of %s", found)
+		return 0, fmt.Errorf("it has the content of %s", found)
 	}
-	source := l.source(ctx, original, reading{aheadBytes: aheadBytes})
+	position, from, err := l.intactEnd(ctx, original, repair.From, repair.Old.Summary().EndOffset)
+	if err != nil {
+		return 0, err
+	}
+	source, err := l.sourceAt(ctx, original, position, aheadBytes)
+	if err != nil {
+		return 0, err
+	}
 	defer source.Close()
-	repair.Replica = &originalReader{source: source, tail: original.tail}
+	repair.From, repair.Keep, repair.Replica = from, true, &originalReader{source: source, tail: original.tail}
 	for _, aborted := range original.tail.AbortedTransactions {
 		repair.Aborted = append(repair.Aborted, storage.AbortedTransaction(aborted))
 	}
-	return l.Reupload(ctx, repair)
+	return from, l.Reupload(ctx, repair)
+}
+
+// intactEnd returns the position and the offset from which an object's records in [from, end) are intact. It fails if
+// the last ones are not. It reads backwards, so that an attempt costs little once only a corrupt end remains.
+func (l *Log) intactEnd(ctx context.Context, object Stored, from, end int64) (position, offset int64, _ error) {
+	tail := object.tail
+	first, unit := tail.Position(from), tail.ChunkBytes
+	for at := tail.Position(end-1) / unit * unit; at+unit > first && at >= 0; at -= unit {
+		_, damage := l.readPart(ctx, part{&object, at, min(unit, tail.DataBytes-at)}, nil)
+		if watchdog.Progress(ctx); damage == nil {
+			continue
+		}
+		cut := tail.Cut(at + unit)
+		if !segment.IsCorrupt(damage) || cut.Below >= end {
+			return 0, 0, damage
+		}
+		source, err := l.sourceAt(ctx, object, cut.Position, ScanBytes)
+		if err != nil {
+			return 0, 0, err
+		}
+		batch, err := source.nextBatch()
+		if err == nil {
+			offset = max(from, batch.BaseOffset())
+		}
+		source.Close()
+		return cut.Position, offset, err
+	}
+	return first, from, nil
 }
 
 // originalReader implements Replica for an object, which it reads once and in order.

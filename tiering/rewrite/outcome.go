@@ -106,12 +106,11 @@ func (l *Log) mayHaveRecords(ctx context.Context, entry command.SegmentEntry, t 
 	}
 	object, position := l.stored(entry), tail.Position(max(t.FirstOffset, entry.BaseOffset))
 	object.tail = tail
-	skipped := position % tail.ChunkBytes
-	source := l.source(ctx, object, reading{aheadBytes: ScanBytes, position: position - skipped})
-	defer source.Close()
-	if err := source.join(int(skipped)); err != nil {
+	source, err := l.sourceAt(ctx, object, position, ScanBytes)
+	if err != nil {
 		return false, err
 	}
+	defer source.Close()
 	for {
 		switch batch, err := source.nextBatch(); {
 		case err == io.EOF, err == nil && batch.BaseOffset() > t.LastOffset:

@@ -44,6 +44,17 @@ func (r *Rewriter) source(ctx context.Context, object Stored, how reading) *Sour
 	}
 }
 
+// sourceAt returns a Source that starts with the batch at a position. The object must have its tail.
+func (r *Rewriter) sourceAt(ctx context.Context, object Stored, position, ahead int64) (*Source, error) {
+	skipped := position % object.tail.ChunkBytes
+	source := r.source(ctx, object, reading{aheadBytes: ahead, position: position - skipped})
+	if err := source.join(int(skipped)); err != nil {
+		source.Close()
+		return nil, err
+	}
+	return source, nil
+}
+
 // Next returns the next batch, which is valid until the next call, or io.EOF. It does not verify batch CRCs: it relies
 // on the object's chunk checksums, which were computed from verified batches.
 func (s *Source) Next() (record.Batch, error) {
