@@ -18,8 +18,8 @@ const (
 	wakesPerCheck = 100
 	// idleInterval is the time between two checks while the process is idle.
 	idleInterval = 100 * time.Millisecond
-	// busyTime is the CPU time between two checks above which the process is busy. The wakers alone use less.
-	busyTime = 8 * time.Millisecond
+	// busyTime is the CPU time between two checks above which the process is busy. That of wakers does not count.
+	busyTime = 5 * time.Millisecond
 	// maxWakers is the number of CPUs above which there are no wakers, because requests usually find an idle CPU.
 	maxWakers = 4
 )
@@ -49,7 +49,7 @@ func startWakers() map[int]bool {
 				schedule(0, 20-inverted) // with a longer slice than the other threads, it would not preempt them
 			}
 			started <- unix.Gettid()
-			wake(unix.NsecToTimespec(int64(wakeInterval)), unix.NsecToTimespec(int64(idleInterval)))
+			wake(allowed.Count(), unix.NsecToTimespec(int64(wakeInterval)), unix.NsecToTimespec(int64(idleInterval)))
 		}()
 		threads[<-started] = true
 	}
@@ -62,22 +62,29 @@ func startWakers() map[int]bool {
 //go:nosplit
 //go:norace
 //go:nocheckptr
-//nolint:gosec // the pointers are arguments of system calls
-func wake(short, long unix.Timespec) {
-	var used unix.Timespec
+func wake(wakers int, short, long unix.Timespec) {
 	var before time.Duration
 	entersyscallblock()
 	for {
-		_, _, _ = syscall.RawSyscall6(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID,
-			uintptr(unsafe.Pointer(&used)), 0, 0, 0, 0)
-		now := time.Duration(used.Sec)*time.Second + time.Duration(used.Nsec)
+		now := cpuTime(unix.CLOCK_PROCESS_CPUTIME_ID) - time.Duration(wakers)*cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)
 		interval, count := &short, wakesPerCheck
 		if now-before < busyTime {
 			interval, count = &long, 1
 		}
 		before = now
 		for range count {
-			_, _, _ = syscall.RawSyscall6(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(interval)), 0, 0, 0, 0, 0)
+			_, _, _ = syscall.RawSyscall6(unix.SYS_NANOSLEEP,
+				uintptr(unsafe.Pointer(interval)), 0, 0, 0, 0, 0) //nolint:gosec // the argument of a system call
 		}
 	}
+}
+
+//go:nosplit
+//go:norace
+//go:nocheckptr
+func cpuTime(clock uintptr) time.Duration {
+	var used unix.Timespec
+	_, _, _ = syscall.RawSyscall6(unix.SYS_CLOCK_GETTIME, clock,
+		uintptr(unsafe.Pointer(&used)), 0, 0, 0, 0) //nolint:gosec // the argument of a system call
+	return time.Duration(used.Sec)*time.Second + time.Duration(used.Nsec)
 }
