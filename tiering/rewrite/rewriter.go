@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -244,10 +245,15 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 		return nil, err
 	}
 	s, err := l.replace(segments, firstBase, endBase)
-	if err == nil {
-		s.compacts = true
+	if err != nil {
+		return nil, err
 	}
-	return s, err
+	s.compacts = true
+	if l.options.Metadata.Image().Supports(feature.RemoteCompactedEnd) {
+		// A copy of the bucket may get the new object before the segments whose records have replaced some of its own.
+		s.compactedEnd = segments[len(segments)-1].EndOffset
+	}
+	return s, nil
 }
 
 func (l *Log) replace(segments []command.SegmentEntry, firstBase, endBase int64) (s *Sink, err error) {

@@ -37,6 +37,7 @@ type Sink struct {
 	onlyPacked         bool                      // commit the segment only if it could be packed
 	copies             bool                      // true if the batches are exact copies of the old segments'
 	compacts           bool                      // true for log cleaner output, which a legal hold must block
+	compactedEnd       int64                     // for log cleaner output: the offset up to which the pass may have read
 	wanted             func(logStart int64) bool // vetoes a commit attempt by returning false; may be nil
 	// stillLost selects the old segments' lost offset ranges that stay marked as lost. If it is nil, all do.
 	stillLost func([]segment.Lost) []segment.Lost
@@ -186,7 +187,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 	}
 	tail.DataBytes, tail.TimeBounds.Min = s.size, s.knownMinimum()
 	tail.WantsTimeBounds = l.options.Metadata.Image().Supports(feature.TimeBounds)
-	if end := max(last.CompactedEnd, s.log.compactedEnd); end > s.endBase {
+	if end := max(last.CompactedEnd, s.log.compactedEnd, s.compactedEnd); end > s.endBase {
 		tail.CompactedEnd = end
 	}
 	for _, old := range s.old { // use the latest time, so that a clock set back cannot make records expire early

@@ -102,8 +102,9 @@ type Tail struct {
 	Lost []Lost // offsets lost to corruption, in ascending order
 
 	// CompactedEnd is the offset up to which the log may have been compacted before the upload, or 0 if that is not above
-	// EndOffset. Uploads set it while the continuous backup is enabled, and rewrites carry it over. A restore point that
-	// ends below it may lack both a record that compaction removed and the newer record with the same key.
+	// EndOffset. Uploads set it while the continuous backup is enabled, the compaction of remote segments raises it, and
+	// other rewrites carry it over. A restore point that ends below it may lack both a record that compaction removed and
+	// the newer record with the same key.
 	CompactedEnd int64
 
 	TimeBounds TimeBounds
