@@ -10,6 +10,7 @@ import (
 	"sort"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -101,8 +102,7 @@ func (c *Checkpoint) WithRecordsOf(older *Checkpoint) (merged *Checkpoint, lacks
 	return merged, lacks
 }
 
-// takeRecords replaces the topic's manifests with those of older, which may be nil. A partition keeps its manifest if
-// its log start offset has passed the end of the older one, because nothing is left to go back to.
+// takeRecords replaces the topic's manifests with those of older, which may be nil.
 func (t *Topic) takeRecords(older *Topic) {
 	t.Partitions = slices.Clone(t.Partitions)
 	for i := range t.Partitions {
@@ -110,7 +110,13 @@ func (t *Topic) takeRecords(older *Topic) {
 		if older != nil && i < len(older.Partitions) {
 			then = &older.Partitions[i]
 		}
-		if !p.Tiered || p.Start > then.End {
+		if p.Start > then.End {
+			// While tiered storage is being disabled, a restore does not list the segments of an empty manifest.
+			if then = p.beforeUploads(); !settings.IsTiered(t.Configs) {
+				continue
+			}
+		}
+		if !p.Tiered || then == nil {
 			continue
 		}
 		if p.Watermark.Known {
@@ -119,4 +125,22 @@ func (t *Topic) takeRecords(older *Topic) {
 		p.LaterStart, p.Rebuilt = p.Start, ""
 		p.Start, p.End, p.Segments, p.Bytes, p.Items = then.Start, then.End, then.Segments, then.Bytes, then.Items
 	}
+}
+
+// beforeUploads returns the shortest manifest from which RollForward finds the partition's records, or nil if there are
+// none. It stands in for an older manifest whose end the log start offset has passed. It is empty, and ends where the
+// first segment begins. If a manifest object lists that segment, its base offset is unknown, so that object stays.
+func (p *Partition) beforeUploads() *Partition {
+	for i, item := range p.Items {
+		switch s := item.Summary(); {
+		case s.EndOffset <= p.Start:
+		case s.Level == 0 || s.BaseOffset == p.Start:
+			return &Partition{Start: s.BaseOffset, End: s.BaseOffset}
+		default:
+			return &Partition{
+				Start: s.BaseOffset, End: s.EndOffset, Segments: s.Segments, Bytes: s.ObjectBytes, Items: p.Items[i : i+1],
+			}
+		}
+	}
+	return nil
 }

@@ -91,7 +91,7 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 	tp := kafka.TopicIDPartition{ID: topic.ID, Partition: index}
 	to.Tiered, to.Version, to.Items = true, from.Version, from.Items
 	to.Segments, to.Bytes, to.EndEpoch = from.Segments, from.Bytes, kafka.NoLeaderEpoch
-	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, from.End
+	to.Start, to.CheckpointEnd, to.End = from.Start, from.End, max(from.End, from.LaterStart)
 	to.Watermark, to.PendingCeiling = from.Watermark, from.Ceiling
 	if err := p.cut(ctx, tp, to, from.LaterStart); err != nil {
 		return err
@@ -119,6 +119,9 @@ func (p *planner) addPartition(ctx context.Context, topic *Topic, index int32, f
 		to.Damaged, to.Incomplete = append(to.Damaged, from.Rebuilt), true
 	}
 	last := forward.Last
+	if last != nil && last.EndOffset <= from.LaterStart { // it has only deleted records
+		last = nil
+	}
 	if last != nil && forward.Start < from.End && epochs.SkipsMargin(from.LeaderEpoch, forward.Entries[0].LeaderEpoch) {
 		// The newer segments were converted from the backup. Also check the cluster's own newest segment for damage.
 		if _, err := p.neededTail(ctx, topic, tp, to); err != nil {
@@ -172,13 +175,17 @@ func (p *planner) rollForward(ctx context.Context, topic *Topic, edge checkpoint
 	return checkpoint.RollForward(ctx, p.bucket, edge)
 }
 
-// take adds the segments that are newer than the checkpoint.
+// take adds the segments that are newer than the checkpoint, except for those below the log start offset.
 func (p *Partition) take(forward *checkpoint.Forward, origin int) {
-	for _, entry := range forward.Entries {
+	entries := forward.Entries
+	for len(entries) > 1 && entries[0].EndOffset <= p.Start {
+		entries = entries[1:]
+	}
+	for _, entry := range entries {
 		p.Items = append(p.Items[:len(p.Items):len(p.Items)], entry.WithOrigin(origin))
 		p.Segments, p.Bytes = p.Segments+1, p.Bytes+entry.ObjectBytes
 	}
-	p.Found, p.End = len(forward.Entries), forward.Last.EndOffset
+	p.Found, p.End = len(entries), forward.Last.EndOffset
 	p.Version += int64(p.Found)
 }
 
