@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
@@ -120,16 +121,21 @@ func TestObjectWithoutItsStartIsDeletedOnlyWhenItsRecordsAreGivenUp(t *testing.T
 	})
 }
 
+// mergeChunks is like mergeWithEvicted for 24 records, of which almost four fit into a chunk.
+func mergeChunks(c objectCluster) *halfLocal {
+	sent, client := testbed.Numbered("t", 0, 0, 24, segment.DefaultChunkBytes/4), c.Client()
+	for i, r := range sent {
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value) // so that the client cannot compress it
+		c.Produce(client, r)
+		c.AwaitUploadOfT()
+	}
+	return mergeWithEvicted(c, sent)
+}
+
 // Readers could get these records from the object's intact chunks until a placeholder replaced it.
 func TestObjectWithoutItsStartKeepsServingTheRecordsAfterItsCorruptChunk(t *testing.T) {
 	withSealedObjects(t, nil, func(cluster objectCluster) {
-		sent, client := testbed.Numbered("t", 0, 0, 24, segment.DefaultChunkBytes/4), cluster.Client()
-		for i, r := range sent {
-			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(r.Value) // so that the client cannot compress it
-			cluster.Produce(client, r)
-			cluster.AwaitUploadOfT()
-		}
-		c := mergeWithEvicted(cluster, sent)
+		c := mergeChunks(cluster)
 		intact := c.damage(c.key, "corrupt")
 		c.verify()
 		c.Equal("the error in an intact chunk, at first", c.FetchAt(4, "", 20).ErrorCode, 0)
@@ -143,4 +149,49 @@ func TestObjectWithoutItsStartKeepsServingTheRecordsAfterItsCorruptChunk(t *test
 		c.putBack(intact)
 		testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent)
 	})
+}
+
+func TestObjectWithoutItsStartKeepsServingTheRecordsBeforeItsCorruptChunk(t *testing.T) {
+	for _, ending := range []string{"restored", "trimmed"} {
+		t.Run(ending, func(t *testing.T) {
+			withSealedObjects(t, nil, func(cluster objectCluster) {
+				if ending == "trimmed" { // the original may outlast a placeholder that expires in a manifest object
+					equip := cluster.Member(4).Equip
+					cluster.Member(4).Equip = func(d *firn.Dependencies) {
+						equip(d)
+						d.Thresholds.Manifest.Head = 100
+					}
+					cluster.Restart(4)
+				}
+				c := mergeChunks(cluster)
+				intact := c.damage(c.key, "missing")
+				corrupt := slices.Clone(intact)
+				corrupt[segment.DefaultChunkBytes*9/2] ^= 1 // beyond the first 4 MiB, which a fetch downloads at once
+				c.PutObject(c.key, corrupt)
+				c.verify()
+				c.Equal("the error in an intact chunk, at first", c.FetchAt(4, "", 0).ErrorCode, 0)
+				c.Configure(4, "t", "local.retention.ms=1")
+				c.Within(10*time.Minute, "local retention continues", func() bool { return c.localStart(4) > c.local })
+				c.Sleep(2 * time.Minute)
+				c.Equal("the error in an intact chunk", c.FetchAt(4, "", 0).ErrorCode, 0)
+				c.Restart(4)
+				c.dropBelow(1)
+				c.Sleep(2 * time.Minute) // garbage is collected
+				c.verify()
+				testbed.ExpectSame(t, c.ReadTo("t", 0, 1, 15), c.sent[1:15])
+				testbed.ExpectSame(t, c.Read("t", 0, 20), c.sent[20:])
+				testbed.ExpectWords(t, c.Findings(4), "objects_damaged", "(offsets 15 to 19 of t-0)")
+				findings := testbed.GetJSON[view.Verification](c.Cluster, 4, view.PathVerify).Findings
+				c.Equal("the findings, which must not call the kept object unknown", len(findings), 1)
+				c.Equal("the damaged object is in the bucket", c.kept(), true)
+				if ending == "restored" {
+					c.putBack(intact)
+					testbed.ExpectSame(t, c.ReadAll("t", 0), c.sent[1:])
+					return
+				}
+				c.dropBelow(c.local)
+				c.Within(time.Hour, "the damaged object is deleted", func() bool { return !c.kept() })
+			})
+		})
+	}
 }

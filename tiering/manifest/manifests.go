@@ -191,7 +191,11 @@ func (m *Manifests) Has(ctx context.Context, key segment.Key) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for item, err := range tree.Walk(ctx, key.BaseOffset, key.BaseOffset+1) {
+	end := key.BaseOffset + 1
+	if key.Kind == segment.KindSegment && key.EndOffset > tree.Start { // a placeholder may cover any of its offsets
+		end = key.EndOffset
+	}
+	for item, err := range tree.Walk(ctx, key.BaseOffset, end) {
 		if err != nil && !IsDamaged(err) {
 			return false, err
 		}

@@ -24,7 +24,7 @@ import (
 const partialAfter = 5 * time.Minute
 
 // errPartial is the result of a partial repair that has succeeded.
-var errPartial = errors.New("only the last records were uploaded again")
+var errPartial = errors.New("only some of the records were uploaded again")
 
 // keepsOriginal reports whether a partial repair of old leaves the damaged object in the bucket. An object with lost
 // offsets is excluded, because a repair from it would turn those into a gap that readers skip.
@@ -66,7 +66,7 @@ func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, object 
 }
 
 // fromOriginal replaces a placeholder with the records of the damaged object that it keeps, starting at offset from. It
-// returns errPartial if only the records after a corrupt chunk could be copied.
+// returns errPartial if only the records before or after a corrupt chunk could be copied.
 //
 // Unlike a replica's records, these need no comparison with erasures and compaction. The object was current when the
 // placeholder replaced it, and both stop at a placeholder whose records they would have to remove.
@@ -80,13 +80,13 @@ func (p *pass) fromOriginal(ctx context.Context, object Object, placeholder comm
 	} else if err != nil {
 		return err
 	}
-	start, err := p.log.Recover(ctx, original, rewrite.Repair{
+	whole, err := p.log.Recover(ctx, original, rewrite.Repair{
 		Old: placeholder, From: from, Allow: func(int64) error { return p.checkNotCleaning() },
 	})
 	if isCorrupt(err) {
 		p.tracker.update(object.Key, func(known *Object) { known.rereadAt = time.Now().Add(rereadWait(original.Bytes)) })
 	}
-	if err == nil && start > from {
+	if err == nil && !whole {
 		return errPartial
 	}
 	return err

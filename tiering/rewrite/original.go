@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
@@ -26,29 +27,73 @@ func (l *Log) Original(ctx context.Context, placeholder command.Item) (Stored, e
 }
 
 // Recover is like Reupload for a placeholder, but takes the records and aborted transactions from its original. If that
-// has a corrupt chunk among those records, it uploads only the later ones, and the placeholder stays for the others. It
-// returns the first uploaded offset.
-func (l *Log) Recover(ctx context.Context, original Stored, repair Repair) (from int64, err error) {
+// has a corrupt chunk among those records, it uploads only the later ones or, if there are none, the earlier ones. The
+// placeholder then stays for the others, and whole is false.
+func (l *Log) Recover(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
 	if original.tail, err = l.readTail(ctx, original); err != nil {
-		return 0, err
+		return false, err
 	}
 	if found := original.tail.Key(); found != original.Key {
-		return 0, fmt.Errorf("it has the content of %s", found)
+		return false, fmt.Errorf("it has the content of %s", found)
 	}
-	position, from, err := l.intactEnd(ctx, original, repair.From, repair.Old.Summary().EndOffset)
-	if err != nil {
-		return 0, err
-	}
-	source, err := l.sourceAt(ctx, original, position, aheadBytes)
-	if err != nil {
-		return 0, err
-	}
-	defer source.Close()
-	repair.From, repair.Keep, repair.Replica = from, true, &originalReader{source: source, tail: original.tail}
+	repair.Keep = true
 	for _, aborted := range original.tail.AbortedTransactions {
 		repair.Aborted = append(repair.Aborted, storage.AbortedTransaction(aborted))
 	}
-	return from, l.Reupload(ctx, repair)
+	if whole, err = l.recoverEnd(ctx, original, repair); segment.IsCorrupt(err) {
+		return l.recoverStart(ctx, original, repair)
+	}
+	return whole, err
+}
+
+func (l *Log) recoverEnd(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
+	position, from, err := l.intactEnd(ctx, original, repair.From, repair.Old.Summary().EndOffset)
+	if err != nil {
+		return false, err
+	}
+	source, err := l.sourceAt(ctx, original, position, aheadBytes)
+	if err != nil {
+		return false, err
+	}
+	defer source.Close()
+	whole = from == repair.From
+	repair.From, repair.Replica = from, &originalReader{source: source, tail: original.tail}
+	return whole, l.Reupload(ctx, repair)
+}
+
+// recoverStart uploads the batches before the first corrupt chunk. It fails if there are none.
+func (l *Log) recoverStart(ctx context.Context, original Stored, repair Repair) (whole bool, err error) {
+	position, end := original.tail.Position(repair.From), repair.Old.Summary().EndOffset
+	scan, err := l.chunksAt(ctx, original, position)
+	for err == nil && repair.to < end {
+		var batch record.Batch
+		if batch, err = scan.nextBatch(); err == io.EOF {
+			repair.to, err = end, nil
+		} else if err == nil {
+			repair.to = min(batch.NextOffset(), end)
+		}
+	}
+	if err != nil && (!segment.IsCorrupt(err) || repair.to <= repair.From) {
+		return false, err
+	}
+	source, err := l.chunksAt(ctx, original, position)
+	if err != nil {
+		return false, err
+	}
+	repair.Replica = &originalReader{source: source, tail: original.tail}
+	return repair.to == end, l.Reupload(ctx, repair)
+}
+
+// chunksAt is like sourceAt, but reads one chunk at a time, so that only batches in a corrupt chunk fail. The Source
+// need not be closed.
+func (l *Log) chunksAt(ctx context.Context, object Stored, position int64) (*Source, error) {
+	unit := object.tail.ChunkBytes
+	s := &Source{tail: object.tail, end: position / unit * unit}
+	s.fetch = func() (block, error) {
+		defer watchdog.Progress(ctx)
+		return l.readPart(ctx, part{&object, s.end, min(unit, object.tail.DataBytes-s.end)}, nil)
+	}
+	return s, s.join(int(position % unit))
 }
 
 // intactEnd returns the position and the offset from which an object's records in [from, end) are intact. It fails if

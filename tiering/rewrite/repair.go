@@ -30,6 +30,8 @@ type Repair struct {
 	Old command.Item
 	// From is the first offset to upload. Any of Old's offsets between the log start offset and From stay missing.
 	From int64
+	// to, if not 0, is the offset from which Old, which must be a placeholder, stays. From must then skip no records.
+	to int64
 	// Keep leaves the object of Old, which must be a segment, in the bucket if some of its offsets stay missing.
 	Keep    bool
 	Replica Replica
@@ -106,6 +108,7 @@ func (r *reupload) prepare(ctx context.Context) (base int64, err error) {
 		MaxTimestamp: s.MaxTimestamp, MaxTimestampOffset: s.MaxTimestampOffset,
 		FirstAppendedAt: s.FirstAppendedAt, LastAppendedAt: s.LastAppendedAt,
 	}
+	r.old.EndOffset = cmp.Or(r.to, s.EndOffset)
 	if base = s.BaseOffset; r.From > tree.Start {
 		base = r.From
 	}
@@ -220,7 +223,13 @@ func (r *reupload) finish(ctx context.Context) error {
 		}
 		r.added = slices.Insert(r.added, 0, command.Item(placeholder))
 	}
-	if r.Old.Summary().Level == 0 {
+	if rest, isSegment := r.Old.(command.SegmentEntry); isSegment {
+		if r.old.EndOffset < rest.EndOffset { // only a placeholder is uploaded without its end
+			if rest.BaseOffset = r.old.EndOffset; rest.MaxTimestampOffset >= 0 {
+				rest.MaxTimestampOffset = max(rest.MaxTimestampOffset, rest.BaseOffset)
+			}
+			r.added = append(r.added, rest)
+		}
 		return nil
 	}
 	var leaves []command.Item
