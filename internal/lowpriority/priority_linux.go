@@ -28,7 +28,8 @@ func Process() { lowerProcess.Do(lowerThreads) }
 var lowerProcess sync.Once
 
 func lowerThreads() {
-	seen := startWakers()                   // they keep their priority, or they would wait for the threads that they must interrupt
+	// The wakers keep their priority, or they would wait for the threads that they must interrupt.
+	seen := startWakers()
 	for before := -1; before < len(seen); { // repeat, because new threads may have started
 		before = len(seen)
 		threads, _ := os.ReadDir("/proc/self/task") // on failure, the priority stays unchanged

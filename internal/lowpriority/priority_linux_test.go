@@ -63,6 +63,9 @@ func TestAProcessHasLowPriorityInAllItsThreads(t *testing.T) {
 	}
 	want := max(nicenessHere(t), niceness)
 	Process()
+	if inverted, err := unix.Getpriority(unix.PRIO_PROCESS, os.Getpid()); err != nil || 20-inverted != want {
+		t.Errorf("the main thread has niceness %d, want %d: %v", 20-inverted, want, err)
+	}
 	for range 20 {
 		if got := nicenessOfAnother(t); got != want {
 			t.Fatalf("niceness %d, want %d", got, want)

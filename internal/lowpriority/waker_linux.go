@@ -40,8 +40,7 @@ func startWakers() map[int]bool {
 			continue
 		}
 		left--
-		go func() {
-			runtime.LockOSThread()
+		onOwnThread(func() {
 			var one unix.CPUSet
 			one.Set(cpu)
 			_ = unix.SchedSetaffinity(0, &one) // if a sandbox forbids it, Linux chooses the CPU
@@ -50,10 +49,28 @@ func startWakers() map[int]bool {
 			}
 			started <- unix.Gettid()
 			wake(allowed.Count(), unix.NsecToTimespec(int64(wakeInterval)), unix.NsecToTimespec(int64(idleInterval)))
-		}()
+		})
 		threads[<-started] = true
 	}
 	return threads
+}
+
+// onOwnThread starts run on a thread that runs nothing else. That is never the main thread, whose priority and CPUs
+// count as those of the process.
+func onOwnThread(run func()) {
+	chosen := make(chan struct{})
+	go func() {
+		runtime.LockOSThread()
+		if unix.Gettid() == unix.Getpid() {
+			onOwnThread(run) // this goroutine occupies the main thread meanwhile
+			runtime.UnlockOSThread()
+			close(chosen)
+			return
+		}
+		close(chosen)
+		run()
+	}()
+	<-chosen
 }
 
 // wake never returns. The Go scheduler sees one endless system call, so the thread needs none of its processors, which
