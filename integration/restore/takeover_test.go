@@ -33,11 +33,15 @@ func TestRestoreTwiceLetsOneSucceedAndStopsOldCluster(t *testing.T) {
 		s.AwaitCheckpoint()
 		s.Stop()
 		old, bucket := s.Disks, s.Disks.Bucket
+		// Without a delay, one restore could end before another begins, which would then restore the new cluster.
+		slow := objectstoretest.NewFaulty(bucket, nil, objectstoretest.Rule{
+			When: objectstoretest.Always(), Then: objectstoretest.Delay(30 * time.Millisecond),
+		})
 		var racing sync.WaitGroup
 		reports, errs := make([]*firn.RestoreReport, 3), make([]error, 3)
 		for i := range reports {
 			rival := newRival(s, i, bucket)
-			racing.Go(func() { reports[i], errs[i] = rival.TryRestore(firn.RestoreOptions{}, bucket) })
+			racing.Go(func() { reports[i], errs[i] = rival.TryRestore(firn.RestoreOptions{}, slow) })
 		}
 		racing.Wait()
 		won := 0
