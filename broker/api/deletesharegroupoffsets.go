@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/auth/acl"

@@ -129,6 +129,13 @@ func (m *Manager) read(f *FetchPartition, params *FetchParams, maxBytes int, atL
 	if f.Partition.Attached() {
 		return readAttached(log, f, params, maxBytes)
 	}
+	return m.readLog(log, f, params, maxBytes, atLeastOne)
+}
+
+// readLog is the part of read for a partition whose records come from its own, online log.
+func (m *Manager) readLog(log *storage.Log, f *FetchPartition, params *FetchParams, maxBytes int, atLeastOne bool) (
+	result FetchResult, cold *coldRead,
+) {
 	if params.Follower == nil && f.Partition.mayBeOvertaken(log, f.Offset, f.LastFetchedEpoch) {
 		return failed(ErrIsolated), nil
 	}
