@@ -9,7 +9,8 @@ import (
 )
 
 // The kernel picks none of these ports by default, neither for a connection nor for a listener on port 0.
-const firstPort, portCount = 12000, 20000
+// The archives of integration/upgrade have fixed ports below them, which would block a listener on all addresses.
+const firstPort, portCount = 22000, 10000
 
 var reserved struct {
 	sync.Mutex
