@@ -177,7 +177,7 @@ func (b *bench) topicOfFirst(ctx context.Context, r *running, partitions int) (s
 const (
 	// firstBacklog is how many bytes of work are made for each second of a run. It doubles whenever the work is done
 	// before the run, up to largestBacklog.
-	firstBacklog, largestBacklog = 400e6, 6400e6
+	firstBacklog, largestBacklog = 400e6, 3200e6
 	// aftermath is for what heavy work has under way when it is stopped, such as reads ahead.
 	aftermath = 300 * time.Millisecond
 )
