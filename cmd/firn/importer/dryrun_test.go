@@ -48,9 +48,11 @@ func TestDryRunDoesNotFenceARunningImport(t *testing.T) {
 	const line = "import t n --create --transaction-size 200k"
 	u.onMessage = func(text string) {
 		if strings.Contains(text, "rejected line") {
-			// A dry run does not wait for the markers of the first commit, as a consumer does.
-			(&user{T: t}).firn("consume t --isolation read_committed -n 1", 0)
-			(&user{T: t}).firn(line+" --dry-run", 3, "in earlier runs")
+			// The position of the first commit is visible only once its marker is in __consumer_offsets.
+			other := &user{T: t}
+			other.await("a dry run that sees the first commit", func() bool {
+				return strings.Contains(other.firn(line+" --dry-run", 3), "in earlier runs")
+			})
 		}
 	}
 	u.firn(line, 3, "imported 19999 records")

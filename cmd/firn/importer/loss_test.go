@@ -50,11 +50,11 @@ func (s *site) use(node *firn.Node) {
 	s.admin = kadm.NewClient(s.client)
 }
 
-func (s *site) await(what string, holds func() bool) {
-	s.Helper()
+func (u *user) await(what string, holds func() bool) {
+	u.Helper()
 	for deadline := time.Now().Add(time.Minute); !holds(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			s.Fatalf("timed out waiting for %s", what)
+			u.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
