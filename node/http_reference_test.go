@@ -4,17 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"go/ast"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	gocmp "github.com/google/go-cmp/cmp"
-
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view/syntax"
+	"github.com/firnlog/firn/internal/golden"
 )
 
 // The test takes the routes of a whole node, because several packages contribute them.
@@ -23,26 +21,11 @@ func TestTheHTTPReferenceIsCurrent(t *testing.T) {
 		name   = "../docs/reference/http-api.md"
 		marker = "<!-- `make references` generates the rest of this page from the route tables and admin/view. -->\n"
 	)
-	page, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	introduction, _, found := strings.Cut(string(page), marker)
-	if !found {
-		t.Fatalf("%s lacks the line %s", name, marker)
-	}
 	var routes []call.Route
 	synctest.Test(t, func(t *testing.T) {
 		routes = startAuditedNode(t, "firn.http.pprof=true").front.admin.Table()
 	})
-	want := introduction + marker + linkDocuments(t, routeReference(t, routes)+documentReference(t))
-	if *rewriteGolden {
-		if err := os.WriteFile(name, []byte(want), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	} else if diff := gocmp.Diff(string(page), want); diff != "" {
-		t.Errorf("%s is out of date, run `make references` (-page +generated):\n%s", name, diff)
-	}
+	golden.CheckPart(t, name, marker, "", linkDocuments(t, routeReference(t, routes)+documentReference(t)))
 }
 
 // routeReference returns a table of the routes, sorted by path.

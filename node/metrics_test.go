@@ -1,8 +1,6 @@
 package node
 
 import (
-	"flag"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -11,10 +9,9 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	adminmetrics "github.com/firnlog/firn/admin/metrics"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/released"
 )
-
-var rewriteGolden = flag.Bool("rewrite", false, "rewrite the golden files")
 
 const metricsGolden = "testdata/metrics.golden"
 
@@ -30,16 +27,7 @@ func TestTheNamesOfMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := released.Metrics(t, n.deps.Registry)
-		if *rewriteGolden {
-			if err := os.WriteFile(metricsGolden, []byte(got), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		golden, err := os.ReadFile(metricsGolden)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := string(golden); got != want {
+		if want := golden.Read(t, metricsGolden, got); got != want {
 			gone, new := missing(want, got), missing(got, want)
 			t.Errorf("metrics that are gone:\n%s\nand new:\n%s\n"+
 				"Docs name them, too: see docs/reference/metrics.md. Then go test -run %s -rewrite ./node", gone, new, t.Name())

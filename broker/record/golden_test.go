@@ -3,7 +3,6 @@ package record
 import (
 	"bytes"
 	"encoding/hex"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,10 +10,11 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/firnlog/firn/internal/golden"
 )
 
 // Batches of another implementation keep their bytes, and only what is said about them is written anew.
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 // A golden file is one batch in hex, a line for each field, with what it is behind a #. Files named java-* were
 // written by the producer code of Apache Kafka's Java client 4.1, so they say what the format is, not what we do.
@@ -119,19 +119,7 @@ func readGolden(t testing.TB, name string) []byte {
 // checkGolden compares a batch with a golden file, which -rewrite makes anew.
 func checkGolden(t *testing.T, name string, b Batch) {
 	t.Helper()
-	path := filepath.Join("testdata", name+".golden")
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(annotate(b)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), annotate(b)); diff != "" {
-		t.Errorf("%s (-golden +now):\n%s", name, diff)
-	}
+	golden.Check(t, filepath.Join("testdata", name+".golden"), annotate(b))
 	if !bytes.Equal(readGolden(t, name), b) {
 		t.Errorf("%s does not have the bytes of the batch", name)
 	}

@@ -4,43 +4,20 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 // figures are what no two runs have the same.
 var figures = regexp.MustCompile(`(?m)^( +"(?:firn_version|topic|p50|p90|p99|p99_9|max|mean|first_record_ms|seconds|` +
 	`megabytes_per_second|records_per_second)": |^ +"127.0.0.1:)("[^"]*"|[0-9.e-]+)`)
-
-// golden compares with a file, which -rewrite writes.
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(got), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", path, diff)
-	}
-}
 
 func testBenchJSON(t *testing.T, s shell) {
 	s.ok(t, "", "topic create filled -p 3")
@@ -57,7 +34,7 @@ func testBenchJSON(t *testing.T, s shell) {
 				t.Errorf("firn %s prints %s", line, zero)
 			}
 		}
-		golden(t, name, figures.ReplaceAllString(got, "${1}…"))
+		golden.Check(t, "testdata/"+name, figures.ReplaceAllString(got, "${1}…"))
 	}
 }
 

@@ -2,14 +2,14 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/firnlog/firn/internal/golden"
 )
 
 const (
@@ -22,22 +22,7 @@ const (
 )
 
 func TestTheCommandReferenceIsCurrent(t *testing.T) {
-	page, err := os.ReadFile(referencePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	introduction, _, found := strings.Cut(string(page), referenceMarker)
-	if !found {
-		t.Fatalf("%s lacks the line %s", referencePage, referenceMarker)
-	}
-	generated := introduction + referenceMarker + commandReference(rootCommand())
-	if *rewrite {
-		if err := os.WriteFile(referencePage, []byte(generated), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	} else if diff := cmp.Diff(string(page), generated); diff != "" {
-		t.Errorf("%s is out of date, run `make references` (-page +generated):\n%s", referencePage, diff)
-	}
+	golden.CheckPart(t, referencePage, referenceMarker, "", commandReference(rootCommand()))
 }
 
 // commandReference returns an index, the common flags, and a section for each command.

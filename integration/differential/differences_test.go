@@ -1,16 +1,13 @@
 package differential
 
 import (
-	"bytes"
 	"cmp"
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the table of differences into the compatibility page")
+	"github.com/firnlog/firn/internal/golden"
+)
 
 // difference is a way in which an answer may differ from Apache Kafka's. In patterns * stands for anything.
 type difference struct {
@@ -74,26 +71,7 @@ const (
 
 // TestDifferencesAreOnTheirPage holds the page and the table together.
 func TestDifferencesAreOnTheirPage(t *testing.T) {
-	page, err := os.ReadFile(pageName)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := bytes.Cut(page, []byte(tableBegin))
-	table, after, ok2 := bytes.Cut(rest, []byte(tableEnd))
-	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the table of differences", pageName)
-	}
-	want := differencesTable()
-	if *rewrite {
-		page = bytes.Join([][]byte{before, []byte(tableBegin), []byte(want), []byte(tableEnd), after}, nil)
-		if err := os.WriteFile(pageName, page, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if string(table) != want {
-		t.Errorf("%s does not show the table of differences: go test ./integration/differential -rewrite", pageName)
-	}
+	golden.CheckPart(t, pageName, tableBegin, tableEnd, differencesTable())
 }
 
 // differencesTable is the table as the page shows it.

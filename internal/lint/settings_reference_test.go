@@ -1,20 +1,15 @@
 package lint
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/node/config"
 )
-
-var rewrite = flag.Bool("rewrite", false, "regenerate the reference pages")
 
 func TestTheSettingsReferenceIsCurrent(t *testing.T) {
 	t.Chdir(root)
@@ -22,22 +17,7 @@ func TestTheSettingsReferenceIsCurrent(t *testing.T) {
 		name   = "docs/reference/settings.md"
 		marker = "<!-- The rest of this page is generated from internal/settings by `make references`. -->\n"
 	)
-	page, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	introduction, _, found := strings.Cut(string(page), marker)
-	if !found {
-		t.Fatalf("%s lacks the line %s", name, marker)
-	}
-	want := introduction + marker + settingsReference()
-	if *rewrite {
-		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if diff := cmp.Diff(want, string(page)); diff != "" {
-		t.Errorf("%s is outdated: run make references (-want +page):\n%s", name, diff)
-	}
+	golden.CheckPart(t, name, marker, "", settingsReference())
 }
 
 func settingsReference() string {

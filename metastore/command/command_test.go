@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,10 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
 
 // goldenText prints encoded values, a line for each: its name and its bytes in hex.
 func goldenText(names []string, values [][]byte) string {
@@ -30,22 +28,10 @@ func goldenText(names []string, values [][]byte) string {
 // checkGolden compares with a file, or writes it, and gives back the bytes that are in the file.
 func checkGolden(t *testing.T, file string, names []string, values [][]byte) [][]byte {
 	t.Helper()
-	path := filepath.Join("testdata", file)
-	text := goldenText(names, values)
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	stored, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(stored), text); diff != "" {
-		t.Errorf("the encoding has changed (-golden +now):\n%s", diff)
-	}
+	stored := goldenText(names, values)
+	golden.Check(t, filepath.Join("testdata", file), stored)
 	var decoded [][]byte
-	for line := range strings.Lines(string(stored)) {
+	for line := range strings.Lines(stored) {
 		_, digits, _ := strings.Cut(strings.TrimSpace(line), " ")
 		raw, err := hex.DecodeString(digits)
 		if err != nil {

@@ -3,12 +3,9 @@ package raftlog
 import (
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,10 +17,9 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/metastore/state"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -239,20 +235,8 @@ func TestStoredValuesKeepTheirEncoding(t *testing.T) {
 	}
 	fmt.Fprintf(&text, "description %x %x\n", descriptionKey(5), sampleDescription().append(nil))
 	fmt.Fprintf(&text, "chunk %x\n", chunkKey(5, 1))
-	path := filepath.Join("testdata", "stored.golden")
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	golden, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(golden), text.String()); diff != "" {
-		t.Errorf("the encoding has changed (-golden +now):\n%s", diff)
-	}
-	lines := strings.Split(string(golden), "\n")
+	golden.Check(t, "testdata/stored.golden", text.String())
+	lines := strings.Split(text.String(), "\n")
 	for i, want := range sampleEntries() {
 		fields := strings.Fields(lines[i])
 		var got raft.Log

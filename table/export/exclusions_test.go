@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/avro/ocf"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
@@ -353,7 +353,7 @@ func TestExclusionsAreFixedByTheFirstRecords(t *testing.T) {
 }
 
 func TestExclusionsRaiseTheVersionOfPlanAndTable(t *testing.T) {
-	const golden = "testdata/plan-v5.golden"
+	const file = "testdata/plan-v5.golden"
 	prepare := func(list string) *keyedWorld {
 		w := newExcludingWorld(t, "", list)
 		w.add(0, w.useRegistry().Avro("events-value", typedtest.Record(`{"name":"note","type":"string"},`+
@@ -364,16 +364,12 @@ func TestExclusionsRaiseTheVersionOfPlanAndTable(t *testing.T) {
 	_, plan := w.begin()
 	plan.ID = "01"
 	got, err := json.MarshalIndent(plan, "", " ")
-	if must(t, err); *rewriteGolden {
-		must(t, os.WriteFile(golden, got, 0o644))
-	}
-	want, err := os.ReadFile(golden)
 	must(t, err)
-	same(t, string(got), string(want))
+	golden.Check(t, file, string(got))
 
 	w = prepare("")
 	w.plain = true
-	must(t, Ledger{Bucket: w.bucket}.write(t.Context(), planKey(1), json.RawMessage(want)))
+	must(t, Ledger{Bucket: w.bucket}.write(t.Context(), planKey(1), json.RawMessage(got)))
 	w.exportHiding(1, 0)
 
 	w = prepare("mail")

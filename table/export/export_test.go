@@ -3,10 +3,8 @@ package export
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/spill"
 )
@@ -215,10 +214,8 @@ func TestRangesCoverTheirPartitionWithoutOverlap(t *testing.T) {
 	})
 }
 
-var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
-
 func TestTheLedgerOfVersionOne(t *testing.T) {
-	const golden = "testdata/ledger-v1.golden"
+	const file = "testdata/ledger-v1.golden"
 	w := busyWorld(t)
 	_, plan := w.begin()
 	r := plan.Ranges()[0]
@@ -227,15 +224,11 @@ func TestTheLedgerOfVersionOne(t *testing.T) {
 	got, err := json.MarshalIndent(map[string]any{
 		planKey(1): plan, doneKey(1): totals, receiptKey(plan, r): receipt{Totals: totals, Sizes: map[string]int64{plan.fileKey(r, dayOf(0)): 3}},
 	}, "", " ")
-	if must(t, err); *rewriteGolden {
-		must(t, os.WriteFile(golden, got, 0o644))
-	}
-	want, err := os.ReadFile(golden)
 	must(t, err)
-	same(t, string(got), string(want))
+	golden.Check(t, file, string(got))
 
 	var documents map[string]json.RawMessage
-	must(t, json.Unmarshal(want, &documents))
+	must(t, json.Unmarshal(got, &documents))
 	w = busyWorld(t)
 	for key, document := range documents {
 		must(t, Ledger{Bucket: w.bucket}.write(t.Context(), key, document))

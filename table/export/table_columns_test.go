@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/table/columns"
 	"github.com/firnlog/firn/table/iceberg"
 )
@@ -177,7 +177,7 @@ func TestEachFileOfATableByDayHasItsExactDayAndBounds(t *testing.T) {
 }
 
 func TestTheTableDocumentsOfVersionOne(t *testing.T) {
-	const golden = "testdata/table-v1.golden"
+	const path = "testdata/table-v1.golden"
 	synctest.Test(t, func(t *testing.T) {
 		w := newTableWorld(t, 2)
 		w.request.Layout.PartitionBy = ByDay
@@ -197,15 +197,11 @@ func TestTheTableDocumentsOfVersionOne(t *testing.T) {
 			openPlanKey(""): plan, "summary": change.Summary, "properties": change.Properties,
 			receiptKey(plan, plan.Ranges()[0]): receipt{Sizes: map[string]int64{"data/01-0-0-1.parquet": 3}, DataFiles: []iceberg.DataFile{file}},
 		}, "", " ")
-		if must(t, err); *rewriteGolden {
-			must(t, os.WriteFile(golden, got, 0o644))
-		}
-		want, err := os.ReadFile(golden)
 		must(t, err)
-		same(t, string(got), string(want))
+		golden.Check(t, path, string(got))
 
 		var stored struct{ Properties map[string]string }
-		must(t, json.Unmarshal(want, &stored))
+		must(t, json.Unmarshal(got, &stored))
 		w.alter(iceberg.TableUpdate{Action: iceberg.SetProperties, Properties: stored.Properties})
 		w.add(0, "c")
 		w.export()

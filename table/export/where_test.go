@@ -2,15 +2,15 @@ package export
 
 import (
 	"encoding/json"
-	"os"
 	"testing"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/table/iceberg"
 	"github.com/firnlog/firn/table/typed/typedtest"
 )
 
 func TestAnExpressionRaisesTheVersionOfPlanAndTable(t *testing.T) {
-	const golden = "testdata/plan-v6.golden"
+	const file = "testdata/plan-v6.golden"
 	prepare := func(expression string) *keyedWorld {
 		w := newExcludingWorld(t, "", "")
 		encode := w.useRegistry().Avro("events-value", typedtest.Record(`{"name":"note","type":"string"}`))
@@ -23,16 +23,12 @@ func TestAnExpressionRaisesTheVersionOfPlanAndTable(t *testing.T) {
 	_, plan := w.begin()
 	plan.ID = "01"
 	got, err := json.MarshalIndent(plan, "", " ")
-	if must(t, err); *rewriteGolden {
-		must(t, os.WriteFile(golden, got, 0o644))
-	}
-	want, err := os.ReadFile(golden)
 	must(t, err)
-	same(t, string(got), string(want))
+	golden.Check(t, file, string(got))
 
 	w = prepare("")
 	w.plain = true
-	must(t, Ledger{Bucket: w.bucket}.write(t.Context(), planKey(1), json.RawMessage(want)))
+	must(t, Ledger{Bucket: w.bucket}.write(t.Context(), planKey(1), json.RawMessage(got)))
 	w.exportHiding(1, 0)
 
 	w = prepare(`note != ""`)

@@ -4,22 +4,19 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"flag"
 	"math"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -32,16 +29,11 @@ func partition(number int32) kafka.TopicIDPartition {
 	return kafka.TopicIDPartition{ID: kafka.TopicID{1, 2, 3}, Partition: number}
 }
 
-// golden returns the bytes of a golden file. With -rewrite, it stores others first.
-func golden(t *testing.T, name string, now []byte) []byte {
+// goldenBytes returns the bytes of a golden file. With -rewrite, it stores others first.
+func goldenBytes(t *testing.T, name string, now []byte) []byte {
 	t.Helper()
-	name = filepath.Join("testdata", name)
-	if *rewrite {
-		must(t, os.WriteFile(name, []byte(hex.EncodeToString(now)+"\n"), 0o644))
-	}
-	text, err := os.ReadFile(name)
-	must(t, err)
-	stored, err := hex.DecodeString(strings.TrimSpace(string(text)))
+	text := golden.Read(t, filepath.Join("testdata", name), hex.EncodeToString(now)+"\n")
+	stored, err := hex.DecodeString(strings.TrimSpace(text))
 	must(t, err)
 	return stored
 }
@@ -78,7 +70,7 @@ func expectGoldenPoint(t *testing.T, name string, want *Point) {
 	t.Helper()
 	groups := checkpoint.EncodeGroups([]checkpoint.Group{{Name: "g", Offsets: []checkpoint.Offset{{Topic: "t", Offset: 8}}}})
 	encoded := encodePoint(want, groups)
-	stored := golden(t, name, encoded)
+	stored := goldenBytes(t, name, encoded)
 	got, gotGroups, err := parsePoint(stored)
 	must(t, err)
 	if !bytes.Equal(stored, encoded) || !reflect.DeepEqual(got, want) || !bytes.Equal(gotGroups, groups) {
@@ -118,7 +110,7 @@ func TestFormatOfAnObjectIsReadFromItsGoldenFile(t *testing.T) {
 	if o.Bytes > 300 {
 		t.Errorf("the object has %d bytes, and so is not compressed", o.Bytes)
 	}
-	for _, object := range [][]byte{written, golden(t, "object-v1.golden", written)} {
+	for _, object := range [][]byte{written, goldenBytes(t, "object-v1.golden", written)} {
 		trailer, err := segment.ParseTrailer(object)
 		must(t, err)
 		o.Bytes, o.IndexBytes = int64(len(object)), int64(trailer.TailBytes+segment.TrailerSize)

@@ -2,12 +2,12 @@ package checkpoint
 
 import (
 	"encoding/hex"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -34,15 +34,7 @@ func checkGoldenShard(t *testing.T, name string, level int16, want *shard) *shar
 	t.Helper()
 	version := versionAt(level)
 	object := seal(segment.KindShard, version, want.append(nil, ours, version))
-	path, text := filepath.Join("testdata", name), hex.EncodeToString(object)+"\n"
-	if *rewrite {
-		must(t, os.WriteFile(path, []byte(text), 0o644))
-	}
-	stored, err := os.ReadFile(path)
-	must(t, err)
-	if string(stored) != text {
-		t.Errorf("the encoding differs from %s", path)
-	}
+	golden.Check(t, filepath.Join("testdata", name), hex.EncodeToString(object)+"\n")
 	got, err := parseShard(object, ours, want.shardID)
 	must(t, err)
 	return got

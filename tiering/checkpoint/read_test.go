@@ -3,7 +3,6 @@ package checkpoint
 import (
 	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,13 +13,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew; released bytes must never change")
 
 // sampleRoot is a root as it is written at a feature level.
 func sampleRoot(level int16) *Root {
@@ -111,16 +109,8 @@ func TestTheFormatIsForEver(t *testing.T) {
 		for _, object := range objects {
 			text.WriteString(hex.EncodeToString(object) + "\n")
 		}
-		path := filepath.Join("testdata", fmt.Sprintf("checkpoint-v%d.golden", version))
-		if *rewrite {
-			must(t, os.WriteFile(path, []byte(text.String()), 0o644))
-		}
-		stored, err := os.ReadFile(path)
-		must(t, err)
-		if diff := cmp.Diff(string(stored), text.String()); diff != "" {
-			t.Errorf("the encoding has changed (-golden +now):\n%s", diff)
-		}
-		expectObjects(t, string(stored), root, shards)
+		golden.Check(t, fmt.Sprintf("testdata/checkpoint-v%d.golden", version), text.String())
+		expectObjects(t, text.String(), root, shards)
 	}
 }
 

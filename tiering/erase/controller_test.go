@@ -2,15 +2,12 @@ package erase
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -20,8 +17,6 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-var rewriteGolden = flag.Bool("rewrite", false, "write the golden file anew; released fields must never change")
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -72,14 +67,7 @@ func TestTheReceiptKeepsItsKeyAndFormat(t *testing.T) {
 	for key, data := range bucket.AllVersions() {
 		got += key + "\n" + string(data)
 	}
-	if *rewriteGolden {
-		must(t, os.WriteFile(path, []byte(got), 0o644))
-	}
-	want, err := os.ReadFile(path)
-	must(t, err)
-	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("the receipt has changed (-want +got):\n%s", diff)
-	}
+	golden.Check(t, path, got)
 }
 
 type archive struct{ objectstore.Bucket }

@@ -4,19 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
-	"flag"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
 	"github.com/firnlog/firn/internal/skip"
@@ -24,8 +22,6 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden file anew")
 
 // stored is an index object, which counts its requests.
 type stored struct {
@@ -140,19 +136,11 @@ func TestLookupsKeepTheBlocksThatMayMatch(t *testing.T) {
 }
 
 func TestTheFormatMatchesTheGoldenFile(t *testing.T) {
-	const file = "testdata/index-v1.golden"
-	index := small(t, 6)
-	if *rewrite {
-		var text strings.Builder
-		for line := range slices.Chunk(index.data, 32) {
-			fmt.Fprintf(&text, "%x\n", line)
-		}
-		must(0, os.WriteFile(file, []byte(text.String()), 0o644))
+	var text strings.Builder
+	for line := range slices.Chunk(small(t, 6).data, 32) {
+		fmt.Fprintf(&text, "%x\n", line)
 	}
-	golden := must(hex.DecodeString(strings.ReplaceAll(string(must(os.ReadFile(file))), "\n", "")))
-	if !bytes.Equal(index.data, golden) {
-		t.Errorf("the index is\n%x\nwant\n%x", index.data, golden)
-	}
+	golden.Check(t, "testdata/index-v1.golden", text.String())
 }
 
 func TestAllDamageIsDetected(t *testing.T) {

@@ -4,19 +4,16 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/tiering/segment"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 const goldenFile = "testdata/object-v1.golden"
 
@@ -33,19 +30,8 @@ func TestGoldenObject(t *testing.T) {
 	tail.IndexBaseOffset = 100
 	object := newObject(t, b, tail)
 	encoded := bytesOf(t, object)
-	if *rewrite {
-		if err := os.WriteFile(goldenFile, []byte(annotate(encoded)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	text, err := os.ReadFile(goldenFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(text), annotate(encoded)); diff != "" {
-		t.Errorf("the encoding differs (-golden +got):\n%s", diff)
-	}
-	golden := unhex(t, string(text))
+	golden.Check(t, goldenFile, annotate(encoded))
+	golden := unhex(t, annotate(encoded))
 	decoded, err := segment.Verify(t.Context(), bytes.NewReader(golden), int64(len(golden)))
 	if err != nil {
 		t.Fatal(err)

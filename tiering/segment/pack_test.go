@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -236,16 +236,8 @@ func TestGoldenPackedObject(t *testing.T) {
 	b := build(100, batchSpec{baseOffset: 100, timestamps: []int64{1000, 1005}},
 		batchSpec{baseOffset: 102, timestamps: []int64{1030}}, batchSpec{baseOffset: 103, timestamps: []int64{1020}})
 	plain := newObject(t, b, tailFor(b, 100, 110))
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(annotate(bytesOf(t, pack(t, segment.NewCodec(nil), plain, 0)))), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	golden := &inMemory{data: unhex(t, string(text))}
+	text := golden.Read(t, file, annotate(bytesOf(t, pack(t, segment.NewCodec(nil), plain, 0))))
+	golden := &inMemory{data: unhex(t, text)}
 	tail, err := segment.Verify(t.Context(), golden, int64(len(golden.data)))
 	if err != nil || !tail.IsPacked() {
 		t.Fatal(err)

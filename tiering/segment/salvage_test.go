@@ -2,11 +2,11 @@ package segment_test
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -73,14 +73,8 @@ func TestGoldenObjectWithLostOffsets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := annotate(bytesOf(t, object))
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if stored, err := os.ReadFile(file); err != nil || string(stored) != text || len(object.Tail.Lost) != 1 {
-		t.Errorf("the object is not the golden one (%v):\n%s", err, text)
+	if golden.Check(t, file, annotate(bytesOf(t, object))); len(object.Tail.Lost) != 1 {
+		t.Errorf("the lost ranges are %v", object.Tail.Lost)
 	}
 }
 
@@ -93,13 +87,7 @@ func TestGoldenObjectWithACompactedEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := annotate(bytesOf(t, object))
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if stored, err := os.ReadFile(file); err != nil || string(stored) != text || object.Tail.CompactedEnd != 250 {
-		t.Errorf("the object is not the golden one (%v):\n%s", err, text)
+	if golden.Check(t, file, annotate(bytesOf(t, object))); object.Tail.CompactedEnd != 250 {
+		t.Errorf("the compacted end is %d", object.Tail.CompactedEnd)
 	}
 }

@@ -2,10 +2,10 @@ package segment_test
 
 import (
 	"bytes"
-	"os"
 	"testing"
 
 	"github.com/firnlog/firn/broker/record"
+	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -50,14 +50,8 @@ func TestTimeBoundsInTheGoldenObject(t *testing.T) {
 	tail := tailFor(b, 100, 110)
 	tail.WantsTimeBounds = true
 	object := newObject(t, b, tail)
-	text := annotate(bytesOf(t, object))
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := segment.TimeBounds{Min: record.MinimumOf(1000), Max: 1030}
-	if stored, err := os.ReadFile(file); err != nil || string(stored) != text || object.Tail.TimeBounds != want {
-		t.Errorf("the object with %+v is not the golden one (%v):\n%s", object.Tail.TimeBounds, err, text)
+	golden.Check(t, file, annotate(bytesOf(t, object)))
+	if want := (segment.TimeBounds{Min: record.MinimumOf(1000), Max: 1030}); object.Tail.TimeBounds != want {
+		t.Errorf("the time bounds are %+v, want %+v", object.Tail.TimeBounds, want)
 	}
 }

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"flag"
 	"math"
 	"os"
 	"path/filepath"
@@ -9,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+	"github.com/firnlog/firn/internal/golden"
+)
 
 func testRows() []Row {
 	return []Row{
@@ -79,20 +78,7 @@ func testFile() *File {
 }
 
 func TestPage(t *testing.T) {
-	golden := filepath.Join("testdata", "page.golden")
-	got := testFile().Page(testRows())
-	if *rewrite {
-		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Error(diff)
-	}
+	golden.Check(t, "testdata/page.golden", testFile().Page(testRows()))
 }
 
 func TestSummaryMarksTheWinnerAndSeparatesFlushedRows(t *testing.T) {
