@@ -155,7 +155,7 @@ func (h *Handlers) forwarded(ctx context.Context, request []byte) (*wire.Request
 	if err != nil {
 		return nil, err
 	}
-	req.Conn.Context, req.Conn.Draining = ctx, make(chan struct{})
+	req.Conn.Context = ctx
 	if h.options.Authorizer == nil && policy.Enabled { // otherwise forwarding would bypass the broker's ACLs
 		h.setAuthorizer(acl.NewAuthorizer(policy, h.options.Metadata.Image, h.options.Audit), req.Conn)
 	}

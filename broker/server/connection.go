@@ -85,7 +85,6 @@ func newConnection(ctx context.Context, s *Server, listenerName string, conn net
 		Local:    conn.LocalAddr(),
 		Remote:   conn.RemoteAddr(),
 		Context:  ctx,
-		Draining: s.draining,
 		SendHeld: func() { _ = c.sendUnsent() }, // a failure surfaces at the next read or write
 		Suspend:  c.suspend,
 		Queued:   func() bool { return c.afterProduce && c.queuedReplies.Load() > 0 },

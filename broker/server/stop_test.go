@@ -41,10 +41,11 @@ func TestAStopFinishesWhatIsInFlight(t *testing.T) {
 	})
 }
 
-func TestAStopWakesLongPolls(t *testing.T) {
+func TestAStopSendsTheResponsesOfLongPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := start(t, network.NewMemory(), func(_ context.Context, req *wire.Request) wire.Reply {
-			return wire.Reply{Wait: req.Conn.Draining, Finish: func() *wire.Response { return text(req, "what there is") }}
+		var server *running
+		server = start(t, network.NewMemory(), func(_ context.Context, req *wire.Request) wire.Reply {
+			return wire.Reply{Wait: server.draining, Finish: func() *wire.Response { return text(req, "what there is") }}
 		})
 		client := server.dial()
 		client.send(request(1))

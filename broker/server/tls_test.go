@@ -111,8 +111,9 @@ func TestASlowReaderOfTLSIsOnlyCutWhenItStalls(t *testing.T) {
 
 func TestAStopEndsHandshakesAndAnswersWhatIsOwedThroughTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startTLS(t, network.NewMemory(), func(_ context.Context, req *wire.Request) wire.Reply {
-			return wire.Reply{Wait: req.Conn.Draining, Response: text(req, req.Conn.Principal())}
+		var s *secured
+		s = startTLS(t, network.NewMemory(), func(_ context.Context, req *wire.Request) wire.Reply {
+			return wire.Reply{Wait: s.draining, Response: text(req, req.Conn.Principal())}
 		})
 		s.dial()
 		c := s.over(s.dial())

@@ -38,8 +38,6 @@ type Conn struct {
 	Remote   net.Addr
 	// Context is done when the connection closes. All waits on behalf of the connection must use it.
 	Context context.Context
-	// Draining is closed when the server begins to shut down. Long polls then respond immediately.
-	Draining <-chan struct{}
 	// SendHeld sends the responses that the server holds back for batching. Handlers call it through BeforeWait. It
 	// may be nil.
 	SendHeld func()
