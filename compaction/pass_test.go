@@ -233,35 +233,8 @@ func TestAbortedDataOfBothHalvesStaysInvisible(t *testing.T) {
 	}
 }
 
-// An object in the bucket lists every aborted transaction that reaches across it, and is left as it is when the marker
-// goes from a later one. That must not hide the producer's next transaction, which was aborted, too.
-func TestAnAbortedTransactionWithoutItsMarkerHidesNoOther(t *testing.T) {
-	log := logOf(record.None, 10, 10, 10, 0)
-	sealed := &log.segments[0]
-	options := record.PlainProducer()
-	options.ProducerID, options.Transactional, options.BaseOffset = 7, true, sealed.EndOffset
-	data := record.NewBuilder(options)
-	data.Append(1, []byte("a"), []byte("aborted"))
-	marker := record.NewEndMarker(7, 0, 1, record.EndMarker{Type: record.Abort})
-	marker.SetBaseOffset(sealed.EndOffset + 1)
-	sealed.batches = append(sealed.batches, data.Build(), marker)
-	sealed.EndOffset += 2
-	sealed.aborted = []storage.AbortedTransaction{
-		{ProducerID: 7, FirstOffset: 0, LastOffset: 5}, {ProducerID: 7, FirstOffset: 10, LastOffset: 11},
-	}
-	log.stable = sealed.EndOffset
-	log.segments[1].BaseOffset, log.segments[1].EndOffset = log.stable, log.stable
-	if _, err := clean(t.Context(), log, newWorkspace(1<<16, 0.9), passOptions{Now: 10}); err != nil {
-		t.Fatal(err)
-	}
-	if value := firstValue(t, log, "a"); value != "" {
-		t.Errorf("key a is %q, and the transactions %v are left of its producer", value, log.segments[0].aborted)
-	}
-}
-
-// What is left of the last batch of a producer stays while the producer is remembered, and so does the marker behind
-// it. That calls for no passes: without delete.retention.ms there would be one after the other.
-func TestTheMarkerOfAProducersLastTransactionCallsForNoPasses(t *testing.T) {
+// logEndingInAnAbort has ten records, and then an aborted transaction of producer 7 with the key a.
+func logEndingInAnAbort() *memLog {
 	log := logOf(record.None, 10, 10, 10, 0)
 	sealed := &log.segments[0]
 	options := record.PlainProducer()
@@ -274,6 +247,28 @@ func TestTheMarkerOfAProducersLastTransactionCallsForNoPasses(t *testing.T) {
 	sealed.aborted = []storage.AbortedTransaction{{ProducerID: 7, FirstOffset: 10, LastOffset: 11}}
 	sealed.EndOffset, log.stable = 12, 12
 	log.segments[1].BaseOffset, log.segments[1].EndOffset = 12, 12
+	return log
+}
+
+// An object in the bucket lists every aborted transaction that reaches across it, and is left as it is when the marker
+// goes from a later one. That must not hide the producer's next transaction, which was aborted, too.
+func TestAnAbortedTransactionWithoutItsMarkerHidesNoOther(t *testing.T) {
+	log := logEndingInAnAbort()
+	log.segments[0].aborted = []storage.AbortedTransaction{
+		{ProducerID: 7, FirstOffset: 0, LastOffset: 5}, {ProducerID: 7, FirstOffset: 10, LastOffset: 11},
+	}
+	if _, err := clean(t.Context(), log, newWorkspace(1<<16, 0.9), passOptions{Now: 10}); err != nil {
+		t.Fatal(err)
+	}
+	if value := firstValue(t, log, "a"); value != "" {
+		t.Errorf("key a is %q, and the transactions %v are left of its producer", value, log.segments[0].aborted)
+	}
+}
+
+// What is left of the last batch of a producer stays while the producer is remembered, and so does the marker behind
+// it. That calls for no passes: without delete.retention.ms there would be one after the other.
+func TestTheMarkerOfAProducersLastTransactionCallsForNoPasses(t *testing.T) {
+	log := logEndingInAnAbort()
 	log.producers = map[int64]storage.LastRecord{7: {LastDataOffset: 10}}
 	for passes := 0; ; passes++ {
 		state, err := log.State()

@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -268,19 +267,9 @@ func TestLateUploadLeavesAnAdoptedObjectToGarbageCollection(t *testing.T) {
 // A forced restore plans again after its claim, because of late uploads.
 func TestLateUploadCheckOfAForcedRestoreNeedsNoCheckpointOfAPredecessor(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
-		c.Begin(1)
-		create(c, "t", 1)
-		write(c, c.Client(), "t", 0, "a b")
-		c.Sleep(3 * time.Minute)
-		first := c.ClusterID()
-		loseAllDisks(c)
-		restore(c, firn.RestoreOptions{})
-		write(c, c.Client(), "t", 0, "c")
-		c.Sleep(3 * time.Minute)
-		loseAllDisks(c)
-		root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
+		archived := loseTwoGenerations(c)
 		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
-		deps.Bucket = testbed.ArchivedBelow(c.Bucket, root[:strings.LastIndexByte(root, '/')+1])
+		deps.Bucket = archived
 		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
 	})
 }

@@ -106,20 +106,25 @@ func TestRepeatedRestoreNamesThePartitionsThatDiffer(t *testing.T) {
 	})
 }
 
+// loseTwoGenerations loses a cluster and its successor. It returns the bucket, with the former's checkpoints archived.
+func loseTwoGenerations(c *testbed.Cluster) objectstore.Bucket {
+	c.Begin(1)
+	create(c, "t", 1)
+	write(c, c.Client(), "t", 0, "a b")
+	c.Sleep(3 * time.Minute)
+	first := c.ClusterID()
+	loseAllDisks(c)
+	restore(c, firn.RestoreOptions{})
+	write(c, c.Client(), "t", 0, "c")
+	c.Sleep(3 * time.Minute)
+	loseAllDisks(c)
+	root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
+	return testbed.ArchivedBelow(c.Bucket, root[:strings.LastIndexByte(root, '/')+1])
+}
+
 func TestRepeatedRestoreNeedsNoCheckpointOfAPredecessor(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
-		c.Begin(1)
-		create(c, "t", 1)
-		write(c, c.Client(), "t", 0, "a b")
-		c.Sleep(3 * time.Minute)
-		first := c.ClusterID()
-		loseAllDisks(c)
-		restore(c, firn.RestoreOptions{})
-		write(c, c.Client(), "t", 0, "c")
-		c.Sleep(3 * time.Minute)
-		loseAllDisks(c)
-		root := testbed.Try(checkpoint.NewestKey(c.Ctx(), c.Bucket, first)).OrFail(c.T)
-		archived := testbed.ArchivedBelow(c.Bucket, root[:strings.LastIndexByte(root, '/')+1])
+		archived := loseTwoGenerations(c)
 		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
 		deps.Bucket = objectstoretest.NewFaulty(archived, nil, objectstoretest.Rule{
 			When: objectstoretest.And(objectstoretest.On(objectstore.OpPut), objectstoretest.KeyContains("/meta/")),
