@@ -18,6 +18,7 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 
 	"github.com/firnlog/firn/internal/pattern"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // function takes one or two arguments, which are neither errors nor null. With one, b is nil. It returns nil if it does
@@ -232,14 +233,13 @@ func startsLikeDate(value ref.Val) bool {
 	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
 }
 
-// asTime converts text that is a date or a time, by default in UTC. It returns other values unchanged.
+// asTime converts text that is a date such as 2026-03-01, which may be followed by a time of day in any form that
+// --since accepts. It returns other values unchanged.
 func asTime(value ref.Val) ref.Val {
-	const longest = len("2006-01-02T15:04:05.999999999+07:00")
-	if text, isText := value.(types.String); isText && len(text) <= longest {
-		for _, layout := range [...]string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05", time.DateTime} {
-			if parsed, err := time.Parse(layout, string(text)); err == nil {
-				return types.Timestamp{Time: parsed.UTC()}
-			}
+	const longest = len("2006-01-02 15:04:05.999999999 +07:00")
+	if text, _ := value.(types.String); startsLikeDate(value) && len(text) <= longest {
+		if parsed, err := records.ParseMoment(string(text)); err == nil {
+			return types.Timestamp{Time: parsed.UTC()}
 		}
 	}
 	return value

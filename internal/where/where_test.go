@@ -300,3 +300,16 @@ func TestTwoTimesInTextAreComparedAsTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestCommonSpellingsOfATimeAreEqual(t *testing.T) {
+	for _, text := range []string{
+		"2026-03-01T12:00Z", "2026-03-01T12:00", "2026-03-01 12:00", "2026-03-01 13:00:00+01:00", "2026-03-01 13:00:00+01",
+		"2026-03-01T13:00:00.000+0100", "2026-03-01 13:00:00 +0100", "2026-03-01 12:00:00.000000 UTC",
+	} {
+		record := &kgo.Record{Value: []byte(`{"at":"` + text + `","later":"2026-03-01T12:00:30Z"}`)}
+		expression := `at == "2026-03-01T12:00:00Z" && later > "` + text + `"`
+		if got := outcome(compiled(t, expression, Options{}), record); got != "true" {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}
