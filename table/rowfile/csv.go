@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/firnlog/firn/table/columns"
@@ -22,6 +23,7 @@ type table struct {
 	picked     []int // the column index for each of Options.Fields, or noColumn
 	unitsLine  int64
 	totalIsRow bool // true if other rows also start with a word like "Total", so that such a last row is data
+	proseFirst bool // true if the first cell of a sampled row has several words
 	allQuoted  bool // true if every sampled cell is quoted; a quoted empty cell is then null
 
 	sample tableSample // this file's own sample, without the other files in Samples
@@ -62,6 +64,7 @@ func (r *Reader) openCSV(start sample, c *cutter) error {
 	}
 	t := &table{reader: r, dialect: start.dialect(delimiter, &r.options), allQuoted: true}
 	c.split, r.decode = t.split, t.decode
+	c.advice = "; if that line is a footer, end it with a line break, or use --layout plain"
 	rows := start.rows(t.dialect, from, typeRows)
 	names := r.options.Columns
 	switch {
@@ -151,8 +154,8 @@ func (t *table) findColumn(names []string, wanted string) (int, error) {
 	return at, nil
 }
 
-// dataRows returns the sampled rows that hold valid data. It also sets unitsLine, totalIsRow and allQuoted from the
-// sample.
+// dataRows returns the sampled rows that hold valid data. It also sets unitsLine, totalIsRow, proseFirst and allQuoted
+// from the sample.
 func (t *table) dataRows(rows []sampleRow) []sampleRow {
 	if len(rows) == 0 {
 		t.allQuoted = false
@@ -165,6 +168,7 @@ func (t *table) dataRows(rows []sampleRow) []sampleRow {
 	rows = slices.DeleteFunc(rows, func(row sampleRow) bool {
 		return t.check(&rawRow{number: row.line, text: row.text, last: true}, row.cells) != nil
 	})
+	t.proseFirst = slices.ContainsFunc(rows, func(row sampleRow) bool { return isProse(row.cells[0].text) })
 	t.allQuoted = t.allQuoted && t.escape != EscapePostgres &&
 		!slices.ContainsFunc(rows, func(row sampleRow) bool { return !row.allQuoted() })
 	return rows
@@ -192,6 +196,33 @@ func (t *table) check(raw *rawRow, cells []cell) error {
 		return errors.New("it repeats the header")
 	}
 	return nil
+}
+
+// isCutOff reports whether last, which was split from text at the end of the input, is the beginning of a row. It has
+// no line ending then, and lacks a closing quote or some cells. A footer such as "Source: census" can look the same, so
+// the first cell must also resemble those of the data.
+func (t *table) isCutOff(text []byte, last cut) bool {
+	if t.reader.options.RejectCutRow || len(last.row) == 0 || text[len(text)-1] == '\n' || text[len(text)-1] == '\r' {
+		return false
+	}
+	if last.err != nil {
+		return bytes.Count(last.row, []byte(`"`))%2 == 1
+	}
+	var p Piece
+	t.cut(&p, last.row)
+	switch first := p.cells[0].text; {
+	case len(p.cells) >= t.needed || isTotal(p.cells):
+		return false
+	case t.columns[0].kind == Number:
+		return len(first) == 0 || isMissing(first) || !bytes.ContainsFunc(first, unicode.IsLetter)
+	case isProse(first):
+		return t.proseFirst && len(p.cells) > 1
+	}
+	return true
+}
+
+func isProse(text []byte) bool {
+	return bytes.IndexByte(text, ' ') >= 0 && bytes.ContainsFunc(text, unicode.IsLetter)
 }
 
 func (t *table) decodeAny(p *Piece, raw *rawRow, row *Row) error {

@@ -40,6 +40,9 @@ func (t *table) splitRows(headerEnd int64) func(text []byte, whole bool) cut {
 func (e *emptyRows) split(text []byte, whole bool) cut {
 	next := e.table.split(text, whole)
 	line := e.line + 1
+	if line > e.headerEnd && next.size == len(text) && e.table.isCutOff(text, next) {
+		return cut{}
+	}
 	if e.line += next.count; next.size == 0 || line <= e.headerEnd {
 		return next
 	}

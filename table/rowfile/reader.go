@@ -44,7 +44,7 @@ type Options struct {
 	// Constants are added to each row, unless the rows are exported records.
 	Constants []Constant
 	Dumps     Dumps
-	// RejectCutRow makes a bad row of a last JSON value that is cut off. Otherwise the file counts as truncated.
+	// RejectCutRow makes a bad row of a last JSON or CSV row that is cut off. Otherwise the file counts as truncated.
 	RejectCutRow bool
 	// Cache should be the same for all files of an import. If it is nil, the Reader shares nothing.
 	Cache *Cache

@@ -199,7 +199,9 @@ type cutter struct {
 	split func(text []byte, whole bool) cut
 	end   func() error // if set, returns an error unless the text may end here
 	unit  string
-	skip  int64 // the number of leading title and header lines to skip
+	// advice is appended to the error about a row that is cut off.
+	advice string
+	skip   int64 // the number of leading title and header lines to skip
 
 	count int64  // lines or rows consumed so far
 	rest  []byte // input that was read but not yet split into rows
@@ -236,7 +238,8 @@ func (c *cutter) fill(p *Piece) error {
 func (c *cutter) ended() error {
 	err := c.err
 	if err == io.EOF && len(c.rest) > 0 {
-		return fmt.Errorf("%s %d: the file is truncated: it ends in the middle of this %[1]s", c.unit, c.count+1)
+		return fmt.Errorf("%s %d: the file is truncated: it ends in the middle of this %[1]s%[3]s", c.unit, c.count+1,
+			c.advice)
 	}
 	if err == io.EOF && c.end != nil {
 		err = c.end()

@@ -245,3 +245,25 @@ func TestRowsAreReadWithoutAllocating(t *testing.T) {
 		}
 	}
 }
+
+func TestACutOffCSVRowStopsTheFileButAFooterDoesNot(t *testing.T) {
+	const (
+		truncated, short = "the file is truncated", "but this row has"
+		numbers, names   = "id,a,b\n1,x,y\n", "name,a,b\nAda Lovelace,x,y\n"
+	)
+	for content, want := range map[string]string{
+		plain + "Bern,30": "line 5: " + truncated, plain + "Be": truncated, plain + `Bern,3000,1,"tr`: truncated,
+		numbers + "2": truncated, numbers + "2,x": truncated, names + "Alan Turing,x": truncated,
+		"at,a,b\n2026-03-01 12:00,x,y\n2026-03-01 1": truncated,
+
+		plain + "Bern,30\n": short, plain + "Source: census": short, plain + "Printed on May 1, 2026": short,
+		plain + "Total,3": short, numbers + "1 row selected.": short, numbers + "TRAILER,1": short, names + "(1 row)": short,
+	} {
+		if _, told := read(content, Options{}); !strings.Contains(told, want) {
+			t.Errorf("%q: got %q, want %q", content, told, want)
+		}
+		if _, told := read(content, Options{RejectCutRow: true}); told == "" || strings.Contains(told, truncated) {
+			t.Errorf("%q with RejectCutRow: got %q", content, told)
+		}
+	}
+}

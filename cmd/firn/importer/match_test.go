@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/firnlog/firn/internal/defect"
 )
 
 // manyRows returns more rows than the survey reads.
@@ -73,7 +71,7 @@ func TestRepairedFileWithOtherRowsStopsTheRun(t *testing.T) {
 	}
 }
 
-// A CSV file that is cut off within a line looks like one whose last row is malformed.
+// With --layout plain, a file that is cut off within a line counts as one whose last row is malformed.
 func TestRepairedLastRowIsImportedAlone(t *testing.T) {
 	u := newUser(t)
 	const lines = `{"n":1}` + "\n" + `{"n":2}` + "\n"
@@ -91,7 +89,7 @@ func TestRepairedLastRowIsImportedAlone(t *testing.T) {
 
 	const rows = "n,m\n1,a\nbad\n2,b\n3,c\n"
 	save(t, "f", rows[:len(rows)-7])
-	const line = "import t f --create --value n --header-line 1"
+	const line = "import t f --create --value n --header-line 1 --layout plain"
 	u.firn(line, 3, "2 rows rejected")
 	u.firn(line, 3, "already imported", "2 rows rejected")
 	save(t, "f", rows+"worse\n")
@@ -219,14 +217,10 @@ func TestRepairedKeysFileRepeatsNoRow(t *testing.T) {
 }
 
 func TestRepairedCSVKeepsTheOrder(t *testing.T) {
-	if defect.Expect(t, "a cut-off last row of CSV is rejected like a footer, so later files arrive before its repair",
-		`want 8: 1 4 2 3 +want 1 2 3 4`) {
-		return
-	}
 	u := newUser(t)
 	save(t, "d/1.csv", "k,v,w\na,1,x\na,2")
 	save(t, "d/2.csv", "k,v,w\na,4,x\n")
-	u.try("import t d --create --key k --value v")
+	u.firn("import t d --create --key k --value v", 1, "line 3: the file is truncated")
 	save(t, "d/1.csv", "k,v,w\na,1,x\na,2,x\na,3,x\n")
 	u.firn("import t d --key k --value v", 0)
 	u.has("t", "%v", "1\n2\n3\n4\n")
