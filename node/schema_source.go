@@ -35,11 +35,11 @@ func tableSchemas(b *base.Base, p *partitions, via network.Network) func(tables.
 	return func(table tables.Table) schema.Source {
 		switch {
 		case named != nil && !table.SourceSchemas:
-			return named.ForTopic(table.Topic)
+			return named.ForTopic(table.Topic).InContext(table.SchemaContext)
 		case table.Source.IsZero():
-			return stores.Source(b.Meta.Image().DefaultSchemas(), table.Topic)
+			return stores.Source(b.Meta.Image().DefaultSchemas(), table.Topic, table.SchemaContext)
 		}
-		return stores.Source(table.Source, table.Topic)
+		return stores.Source(table.Source, table.Topic, table.SchemaContext)
 	}
 }
 
@@ -53,7 +53,7 @@ func ownDecoders(stores *adminregistry.Stores) func(*call.Caller, string) (*sche
 		if _, found := img.SchemasTopic(id); !found {
 			return nil, nil
 		}
-		return schema.New(stores.Source(id, topic)), stores.Sees(id, c)
+		return schema.New(stores.Source(id, topic, "")), stores.Sees(id, c)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/broker/registry"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/schema"
+	"github.com/firnlog/firn/internal/schema/subjectname"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -20,10 +21,12 @@ type Stores struct {
 }
 
 // Source returns a schema.Source that decodes a topic's records with the registry that id selects (see Stores). It
-// makes no permission checks.
-func (s *Stores) Source(id kafka.UUID, topic string) schema.Source {
+// makes no permission checks. schemaContext is the name of the context to use, or "" to choose one by the topic.
+func (s *Stores) Source(id kafka.UUID, topic, schemaContext string) schema.Source {
 	reader := s.reader(id, nil)
-	reader.setTopic(topic)
+	if reader.setTopic(topic); schemaContext != "" {
+		reader.topicContext = subjectname.ContextPrefix(schemaContext)
+	}
 	return source{reader}
 }
 

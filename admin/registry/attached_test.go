@@ -65,7 +65,7 @@ func TestEachRequestGetsTheSchemasOfOneCluster(t *testing.T) {
 // Read replica and new schema: an id that the source's checkpoint has reserved, and that is not uploaded yet, gets a
 // retriable error.
 func TestASchemaThatTheSourceHasNotUploadedYetIsUnavailable(t *testing.T) {
-	schemas := storesOf(t, withSource(image.Empty(), 1, "")).Source(kafka.UUID{1}, "orders")
+	schemas := storesOf(t, withSource(image.Empty(), 1, "")).Source(kafka.UUID{1}, "orders", "")
 	for id, want := range map[int32]error{1: nil, 2: schema.ErrUnavailable, 3: schema.ErrUnavailable, 4: schema.ErrNotFound} {
 		if _, err := schemas.Schema(t.Context(), schema.ID{Number: id}); !errors.Is(err, want) {
 			t.Errorf("id %d: got %v, want %v", id, err, want)

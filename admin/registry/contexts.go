@@ -62,6 +62,9 @@ func (r *Reader) locate(ctx context.Context, subject string, number int32, delet
 	if r.topic != "" && subjectname.Topic(subject) != r.topic || r.hides(subject) {
 		return subject, nil
 	}
+	if r.topicContext != "" {
+		return subjectname.Resolve(r.topicContext, subject), nil
+	}
 	err := r.withState(ctx, func(state *registry.State) error {
 		subject = state.Locate(subject, number, deleted)
 		return nil

@@ -27,6 +27,8 @@ type Reader struct {
 	store  Store
 	caller *call.Caller
 	topic  string // the topic whose records are being decoded, without topicPrefix; may be empty
+	// topicContext is the prefix of the schema context that a source has been given, or "".
+	topicContext string
 
 	// For the registry of an attached cluster, source is that cluster's id, and topicPrefix the prefix of its topics'
 	// local names. image returns the current metadata; it is nil unless the Reader was created by Stores.

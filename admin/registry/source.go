@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const refreshTimeout = time.Second
 // resolve returns the versions that have a schema id. It prefers the leader's state to the cache, because a node
 // without a registry listener does not otherwise learn of deletions.
 func (s source) resolve(ctx context.Context, id schema.ID) ([]*registry.Version, error) {
-	l := registry.Lookup{ID: id.Number, Topic: s.reader.topic}
+	l := registry.Lookup{ID: id.Number, Topic: s.reader.topic, Subject: s.reader.topicContext}
 	if id.Number == 0 {
 		l.GUID = id.String()
 	}
@@ -42,9 +43,19 @@ func (s source) resolve(ctx context.Context, id schema.ID) ([]*registry.Version,
 func (s source) Schema(ctx context.Context, id schema.ID) (schema.Stored, error) {
 	versions, err := s.resolve(ctx, id)
 	if err != nil {
-		return schema.Stored{}, sourceError(err)
+		return schema.Stored{}, sourceError(cmp.Or(s.checkContext(), err))
 	}
 	return storedOf(versions[0], nil)
+}
+
+// checkContext returns an error if the named context has no schemas. Otherwise a misspelled name would turn every
+// record into a dead letter.
+func (s source) checkContext() error {
+	prefix, _ := subjectname.Split(s.reader.topicContext)
+	if state := s.reader.store.Cached(); prefix != "" && (state == nil || !slices.Contains(state.Contexts(), prefix)) {
+		return fmt.Errorf("it has no schemas in the context %s", subjectname.ContextName(prefix))
+	}
+	return nil
 }
 
 // Subjects implements schema.Source.

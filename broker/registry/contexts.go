@@ -98,7 +98,7 @@ func (s *State) notePurge(subject string, id int32) {
 
 // purgedFor returns the contexts with a permanently deleted version that could have matched a topic's lookup at least
 // as well as best does. A version with an unknown id does not count against the topic's own subject: it would block all
-// of the topic's ids, and a managed table cannot name a context.
+// of the topic's ids.
 func (s *State) purgedFor(l Lookup, best *Version) (contexts []string) {
 	borrowed := !l.owns(best)
 	anySubject := borrowed && len(s.contextsOf(l.Topic)) == 0

@@ -106,6 +106,8 @@ const (
 	CapsInPoints = 11
 	// The metadata records where the managed tables of each topic are.
 	TableLocations = 11
+	// A topic can name the schema registry context of its managed table.
+	TableContexts = 11
 	// A remote segment records how far the compaction that wrote it may have read.
 	RemoteCompactedEnd = 11
 	// The surviving records of a damaged object are uploaded again, and the object stays in the bucket.

@@ -88,6 +88,20 @@ func (c *Client) ForTopic(topic string) *Client {
 	return &Client{via: c.via, config: c.config, access: c.access, topic: topic, first: c.first}
 }
 
+// InContext returns a client for the schema context with the given name, or c if the name is empty.
+func (c *Client) InContext(name string) *Client {
+	if name == "" {
+		return c
+	}
+	within := *c
+	within.config.URLs = nil
+	for _, address := range c.config.URLs {
+		address = strings.TrimSuffix(address, "/") + "/contexts/" + url.PathEscape(subjectname.ContextPrefix(name))
+		within.config.URLs = append(within.config.URLs, address)
+	}
+	return &within
+}
+
 // ResponseError is an error response of a registry.
 type ResponseError struct {
 	Status  int    `json:"-"`

@@ -21,6 +21,9 @@ const (
 	ExportIntervalMs  = Prefix + "export.interval.ms"
 )
 
+// ExportContext is the topic setting that names the schema registry context in which its table looks up schema ids.
+const ExportContext = Prefix + "export.schema.context"
+
 // The broker settings that specify the warehouse and the catalog of exported tables.
 const (
 	ExportWarehouse = Prefix + "export.warehouse"
@@ -51,6 +54,9 @@ func topicExportRows() []leveledRow {
 				"Setting it also requires Read on the topic. Requires feature level 4."}},
 		{feature.ManagedTables, row{ExportIntervalMs, Int, "60000", ClusterWide, atLeast(1000), Acts,
 			"Milliseconds between two exports to the table, at least 1000. Each one with new records commits a snapshot."}},
+		{feature.TableContexts, row{ExportContext, String, "", ClusterWide, contextName, Acts,
+			"The schema registry context in which the table looks up schema ids, such as .eu, or . for the default context. " +
+				"If it is empty, the topic's subjects decide, and an ambiguous id stops the table. Requires feature level 11."}},
 	}
 	for _, option := range tableoption.All() {
 		rows = append(rows, leveledRow{option.Level, optionRow(option)})
@@ -118,6 +124,13 @@ func tableName(value string) error {
 	return fmt.Errorf("it must be NAMESPACE.TABLE, each of 1 to %d lower-case letters, digits and _", maxTableName)
 }
 
+func contextName(value string) error {
+	if len(value) > maxTableName || strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r == ':' }) {
+		return errors.New("it must be the name of a context, such as .eu, or . for the default context")
+	}
+	return nil
+}
+
 // ParseWarehouse validates firn.export.warehouse. Its errors do not quote the value, which may contain a password.
 func ParseWarehouse(value string) (string, error) {
 	if value == "" {
@@ -148,6 +161,8 @@ type Export struct {
 	// so that Export is comparable.
 	Encoded  string
 	Interval time.Duration
+	// SchemaContext is the name of the schema registry context, or "" if none is named.
+	SchemaContext string
 }
 
 // Options returns the values of the table's options by their names in tableoption. Apart from schema and mode, it omits
@@ -178,7 +193,7 @@ func ExportOf(overrides map[string]string) Export {
 	}
 	return Export{
 		Table: table, Schema: value(ExportSchema), Mode: value(ExportMode), Encoded: query.Encode(),
-		Interval: time.Duration(ms) * time.Millisecond,
+		Interval: time.Duration(ms) * time.Millisecond, SchemaContext: value(ExportContext),
 	}
 }
 

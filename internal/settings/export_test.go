@@ -19,7 +19,7 @@ func TestTableNames(t *testing.T) {
 }
 
 func TestATableHasDefaultsAndNeedsAName(t *testing.T) {
-	if got := ExportOf(map[string]string{ExportTable: " a.b"}); got != (Export{"a.b", "raw", "append", "", time.Minute}) {
+	if got := ExportOf(map[string]string{ExportTable: " a.b"}); got != (Export{"a.b", "raw", "append", "", time.Minute, ""}) {
 		t.Errorf("with only a name: %+v", got)
 	}
 	if got := ExportOf(map[string]string{ExportMode: "upsert"}); got != (Export{}) {

@@ -20,7 +20,7 @@ func TestLevelsOfSettingsKeepTheirNumbers(t *testing.T) {
 		6:  {RemoteRollMs},
 		9:  {"firn.export.types", "firn.export.max.misfits"},
 		10: {BackupIntervalMs},
-		11: {"firn.export.exclude"},
+		11: {"firn.export.exclude", ExportContext},
 	} {
 		for _, name := range names {
 			if got := LevelOf(name); got != want {

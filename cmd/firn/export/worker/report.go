@@ -63,5 +63,6 @@ func inSettings(text string) string {
 		"--to", settings.ExportWarehouse, "--table", settings.ExportTable, "omit the flag", "set that value",
 		"check -b; ", "", "; choose another directory with --scratch", "",
 		"--registry", "firn.console.schema.registry.url",
+		"append /contexts/NAME to the registry's URL", "set "+settings.ExportContext+" on the topic",
 	)...).Replace(text)
 }
