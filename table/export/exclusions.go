@@ -186,6 +186,10 @@ func (e *Export) checkExclusions(ctx context.Context, plan *Plan, seen *sampled)
 		case counts[i].found, l.isWithinAnother(path):
 		case optional:
 			e.warn("--exclude: no sampled record has the field %s; it is left out if other records have it", path)
+		case l.Where != "":
+			return fmt.Errorf("--exclude: no sampled record that matches --where has the field %s, so nothing was exported: "+
+				"check its spelling and its path (such as %s), or write %[1]s%[3]s if the matches may lack it or are yet to come",
+				path, example, tableoption.MayBeAbsent)
 		default:
 			return fmt.Errorf("--exclude: no sampled record has the field %s, so nothing was exported: check its spelling "+
 				"and its path (such as %s), or write %[1]s%[3]s for a field that is rare or yet to come", path, example,

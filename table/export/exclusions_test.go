@@ -309,6 +309,15 @@ func TestExclusionsAreEachCheckedForMisspellings(t *testing.T) {
 	w.exportHiding(1, 0)
 }
 
+func TestAnExclusionThatNoMatchHasNamesTheExpression(t *testing.T) {
+	w := newExcludingWorld(t, SchemaInfer, "email")
+	w.request.Layout.Where = "n > 1"
+	w.put(0, "k", plant(`{"n":1,"email":!}`))
+	w.checkRejected("no sampled record that matches --where has the field email")
+	w.put(0, "k", plant(`{"n":2,"note":+,"email":!}`))
+	w.exportHiding(1, 0)
+}
+
 func TestExclusionsRejectConflictingOptions(t *testing.T) {
 	for _, c := range [][3]string{
 		{tableoption.Schema, SchemaRaw, "--exclude requires --schema"},
