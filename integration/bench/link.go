@@ -112,6 +112,7 @@ func (b *bench) link(ctx context.Context, source, target *running, topic string,
 // their delays to a measurement.
 func (r *running) records(ctx context.Context) (sum int64, err error) {
 	broker, request := r.client.SeedBrokers()[0], kmsg.NewPtrListOffsetsRequest()
+	request.ReplicaID = -2 // a consumer gets a linked partition's end only once the copy has caught up
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
 	if err != nil {
 		return 0, err
