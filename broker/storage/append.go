@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
@@ -228,6 +229,9 @@ func (l *Log) noteAppended(batch record.Batch, note noted, marker *record.EndMar
 	l.size.Add(int64(len(batch)))
 	l.endOffset.Store(batch.NextOffset())
 	l.unflushedMessages += int64(batch.Count())
+	if l.unflushedBytes == 0 {
+		l.unflushedSince = time.Now()
+	}
 	l.unflushedBytes += int64(len(batch))
 	l.scheduleFlush()
 }

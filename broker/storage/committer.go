@@ -27,6 +27,8 @@ type committer struct {
 	alarm chan struct{} // signals that the earliest deadline has changed
 	idle  atomic.Int32  // number of workers waiting on work
 	steps chan struct{} // holds a token for each running step of writeBack
+	// writeStep is vfs.WriteBack, which tests replace.
+	writeStep func(file vfs.File, position, length int64) error
 
 	mu    sync.Mutex   // guards the fields below and the queuePlace of all logs of the directory
 	ready []*residence // logs to flush now, in request order
@@ -46,22 +48,43 @@ type queuePlace struct {
 func newCommitter() *committer {
 	return &committer{
 		work: make(chan struct{}, 1), alarm: make(chan struct{}, 1), steps: make(chan struct{}, writeBackSteps),
+		writeStep: vfs.WriteBack,
 	}
 }
 
 // writeBackSteps limits the concurrent steps of writeBack. With two, the disk has work while a step begins.
 const writeBackSteps = 2
 
+// maxPacedAge is the age of a log's oldest unflushed record from which its flush no longer waits for a turn. On a disk
+// with high latency, writeBackSteps may carry less than the appends. The waiting flushes would then occupy all workers,
+// and delay those that producers wait for.
+const maxPacedAge = 3 * soonFlushDelay
+
 // writeBack writes a range of a file to the disk in steps, which all logs of the directory take in turn. That keeps the
 // disk's queue short. ext4 reads block bitmaps while it holds the lock of the file that it flushes, so appends to that
-// file wait as long as the queue is. An error counts as a failed sync.
-func (c *committer) writeBack(file vfs.File, from, to int64) (err error) {
-	for at := from; at < to && err == nil; at += soonFlushBytes {
-		c.steps <- struct{}{}
-		err = vfs.WriteBack(file, at, min(to-at, soonFlushBytes))
+// file wait as long as the queue is. It leaves the rest to the sync if it gets no turn by the deadline. An error counts
+// as a failed sync.
+func (c *committer) writeBack(file vfs.File, from, to int64, deadline time.Time) (err error) {
+	for at := from; at < to && err == nil && c.takeTurn(deadline); at += soonFlushBytes {
+		err = c.writeStep(file, at, min(to-at, soonFlushBytes))
 		<-c.steps
 	}
 	return err
+}
+
+// takeTurn puts a token into c.steps, and reports whether it could. It waits only until the deadline.
+func (c *committer) takeTurn(deadline time.Time) bool {
+	select {
+	case c.steps <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case c.steps <- struct{}{}:
+		return true
+	case <-time.After(time.Until(deadline)):
+		return false
+	}
 }
 
 // request queues a log to be flushed as soon as possible.

@@ -125,6 +125,7 @@ type flushWork struct {
 	endOffset        int64
 	states           []pendingState
 	paced            int64 // the last bytes of each segment that committer.writeBack writes before the sync
+	pacedUntil       time.Time
 }
 
 type flushSegment struct {
@@ -165,7 +166,7 @@ func (l *Log) planFlush() (flushWork, error) {
 		})
 	}
 	if l.Policy() == FlushSoon && l.unflushedBytes >= soonFlushBytes {
-		work.paced = l.unflushedBytes
+		work.paced, work.pacedUntil = l.unflushedBytes, l.unflushedSince.Add(maxPacedAge)
 	}
 	l.partitionDirUnsynced, l.parentUnsynced, l.flushScheduled = false, false, false
 	l.unflushedMessages, l.unflushedBytes = 0, 0
@@ -189,7 +190,8 @@ func (w *flushWork) run(l *Log) error {
 			if err := part.segment.writeAgain(part.file); err != nil {
 				return err
 			}
-			if err := l.dir().committer.writeBack(part.file, max(part.size-w.paced, 0), part.size); err != nil {
+			from := max(part.size-w.paced, 0)
+			if err := l.dir().committer.writeBack(part.file, from, part.size, w.pacedUntil); err != nil {
 				return err
 			}
 			if err := part.file.SyncData(); err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
@@ -93,6 +94,7 @@ type Log struct {
 	partitionDirUnsynced bool  // a new file's directory entry may not be durable
 	parentUnsynced       bool  // the partition directory's own entry may not be durable
 	pendingStates        []pendingState
+	unflushedSince       time.Time // when the first of unflushedBytes was appended
 }
 
 // noUnstable is the value of Log.stableBound when no transaction is unstable. It is larger than any offset.

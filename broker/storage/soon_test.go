@@ -1,9 +1,16 @@
 package storage
 
 import (
+	"errors"
+	"io/fs"
+	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/vfs"
 )
 
 func TestSoonPolicyFlushesAfterASecondOrEnoughBytes(t *testing.T) {
@@ -66,5 +73,99 @@ func TestSoonPolicyTakesTurnsAtTheDiskOnlyForLargeFlushes(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// appendAtLeast appends batches of at least the given total size.
+func appendAtLeast(t *testing.T, l *Log, bytes int64) {
+	for want := l.Size() + bytes; l.Size() < want; {
+		appendBatch(t, l, batchOfBytes(600<<10), 0, 1)
+	}
+}
+
+func TestSoonPolicyDelaysAwaitedFlushesOnlyBrieflyIfTurnsAreSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, awaited := newDisk().open(t, Config{})
+		awaited.SetPolicy(FlushGroup)
+		steps := awaited.dir().committer.steps
+		for range writeBackSteps {
+			steps <- struct{}{}
+		}
+		logs := []*Log{awaited}
+		for i := range flushWorkers {
+			l, err := m.Create(kafka.TopicPartition{Topic: "busy", Partition: int32(i)}, kafka.TopicID{9}, Config{},
+				kafka.UUID{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.SetPolicy(FlushSoon)
+			appendAtLeast(t, l, soonFlushBytes)
+			logs = append(logs, l)
+		}
+		defer runManager(t, m)()
+		synctest.Wait()
+		appendAtLeast(t, awaited, 1)
+		awaited.RequestFlush()
+		time.Sleep(maxPacedAge)
+		synctest.Wait()
+		for _, l := range logs {
+			if l.FlushedOffset() < l.EndOffset() {
+				t.Errorf("%s is not flushed", l.topicPartition)
+			}
+		}
+		for range writeBackSteps {
+			<-steps
+		}
+	})
+}
+
+func TestSoonPolicyWritesBackExactlyTheUnflushedBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l := newDisk().open(t, Config{})
+		l.SetPolicy(FlushSoon)
+		var written [][2]int64
+		l.dir().committer.writeStep = func(_ vfs.File, position, length int64) error {
+			written = append(written, [2]int64{position, position + length})
+			time.Sleep(maxPacedAge) // a flush that need not wait for its turns continues in steps
+			return nil
+		}
+		flush := func(bytes int64) int64 {
+			appendAtLeast(t, l, bytes)
+			if err := l.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			return l.Size()
+		}
+		const step = soonFlushBytes
+		from := flush(1)
+		to := flush(2*step + 1)
+		want := [][2]int64{{from, from + step}, {from + step, from + 2*step}, {from + 2*step, to}}
+		if !slices.Equal(written, want) {
+			t.Errorf("wrote back %v, want %v", written, want)
+		}
+	})
+}
+
+func TestSoonPolicyTreatsAFailedWriteBackAsAFailedSync(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
+		_, l := newDisk().open(t, Config{})
+		l.SetPolicy(FlushSoon)
+		c, calls := l.dir().committer, 0
+		c.writeStep = func(vfs.File, int64, int64) error {
+			if calls++; calls > 1 {
+				return nil // Linux reports an error only once
+			}
+			return &fs.PathError{Op: string(vfs.OpSyncData), Err: errno}
+		}
+		appendAtLeast(t, l, 2*soonFlushBytes)
+		if err := l.Flush(); !errors.Is(err, errno) {
+			t.Errorf("the flush returned %v, want %v", err, errno)
+		}
+		if err := l.Flush(); err == nil || l.FlushedOffset() > 0 {
+			t.Errorf("after %v, a second flush returned %v, and the flushed offset is %d", errno, err, l.FlushedOffset())
+		}
+		if len(c.steps) > 0 {
+			t.Errorf("after %v, the flush has kept its turn", errno)
+		}
 	}
 }
