@@ -14,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/segment"
@@ -69,6 +70,16 @@ func (c *halfLocal) split(how string) []byte {
 	return intact
 }
 
+// stopSealing makes a single node keep its manifest entries in the metadata.
+func (c objectCluster) stopSealing() {
+	equip := c.Member(4).Equip
+	c.Member(4).Equip = func(d *firn.Dependencies) {
+		equip(d)
+		d.Thresholds.Manifest.Head = 100
+	}
+	c.Restart(4)
+}
+
 func (c *halfLocal) kept() bool { return slices.Contains(c.Segments(), c.key) }
 
 func (c *halfLocal) putBack(intact []byte) {
@@ -121,6 +132,21 @@ func TestObjectWithoutItsStartIsDeletedOnlyWhenItsRecordsAreGivenUp(t *testing.T
 	})
 }
 
+// An earlier checkpoint lists the corrupt object instead of the placeholder, and the object has the right size.
+func TestObjectWithoutItsStartIsNotRestoredAsWhole(t *testing.T) {
+	withSealedObjects(t, nil, func(cluster objectCluster) {
+		cluster.stopSealing()
+		c := mergeWithEvicted(cluster, cluster.upload(1))
+		c.split("corrupt")
+		c.Crash(machine.LoseAllUnsynced, 4)
+		c.Wipe(4)
+		c.RejectsRestore(4, firn.RestoreOptions{}, fmt.Sprintf("(offsets 0–%d) is missing", c.local))
+		c.Restore(4, firn.RestoreOptions{AllowDamaged: true})
+		c.Begin(4)
+		testbed.ExpectSame(t, c.ReadTo("t", 0, c.local, int64(len(c.sent))), c.sent[c.local:])
+	})
+}
+
 // mergeChunks is like mergeWithEvicted for 24 records, of which almost four fit into a chunk.
 func mergeChunks(c objectCluster) *halfLocal {
 	sent, client := testbed.Numbered("t", 0, 0, 24, segment.DefaultChunkBytes/4), c.Client()
@@ -156,12 +182,7 @@ func TestObjectWithoutItsStartKeepsServingTheRecordsBeforeItsCorruptChunk(t *tes
 		t.Run(ending, func(t *testing.T) {
 			withSealedObjects(t, nil, func(cluster objectCluster) {
 				if ending == "trimmed" { // the original may outlast a placeholder that expires in a manifest object
-					equip := cluster.Member(4).Equip
-					cluster.Member(4).Equip = func(d *firn.Dependencies) {
-						equip(d)
-						d.Thresholds.Manifest.Head = 100
-					}
-					cluster.Restart(4)
+					cluster.stopSealing()
 				}
 				c := mergeChunks(cluster)
 				intact := c.damage(c.key, "missing")

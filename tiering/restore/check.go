@@ -40,6 +40,8 @@ type defect struct {
 	key     segment.Key
 	reason  string
 	missing bool
+	// placeholder is true for offsets that a partial repair could not upload again.
+	placeholder bool
 }
 
 // isUnreadable reports whether err means that a segment or manifest object is missing, truncated, corrupt or archived,
@@ -269,7 +271,8 @@ func (w wanted) examine(ctx context.Context, bucket objectstore.Bucket, object o
 	}
 	switch {
 	case errors.Is(err, objectstore.ErrNotFound):
-		return defect{w.key, "is missing", true}, nil
+		d.reason, d.missing, d.placeholder = "is missing", true, w.bytes == command.PlaceholderBytes
+		return d, nil
 	case err != nil:
 		return d, err
 	case object.Size != w.bytes:

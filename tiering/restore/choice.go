@@ -243,6 +243,9 @@ func (p *planner) mayLoseDefect(ctx context.Context, older *checkpoint.Checkpoin
 		}
 		for i := range partition.defects {
 			d := &partition.defects[i]
+			if d.placeholder {
+				continue // an older checkpoint lists the damaged object instead, which may pass the check of its size
+			}
 			if d.key.BaseOffset >= end && d.key.Kind == segment.KindSegment && !d.missing {
 				continue // a listing would find it again
 			}
