@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"sync/atomic"
+	"time"
 
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
@@ -113,6 +114,27 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	})
 	h.indexer = newIndexer(b, h, packer, deps)
 	return h, h.rewriter.Prepare()
+}
+
+// lastCheckpointTimeout limits how long a shutdown waits for the object store.
+const lastCheckpointTimeout = 5 * time.Second
+
+// checkpointAtShutdown waits until ctx ends, and then brings the checkpoint of a single node up to date, because no
+// other node will. With the backup, the last restore point has the committed offsets instead.
+func (n *Node) checkpointAtShutdown(ctx context.Context) error {
+	<-ctx.Done()
+	img := n.base.Meta.Image()
+	if len(img.Voters) > 1 || len(img.Brokers) > 1 || img.Controller != n.base.Config.NodeID ||
+		!n.history.serving.Load() || !n.base.Live().Tier.Enabled || n.partitions.backup.Status().Interval > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpointTimeout)
+	defer cancel()
+	if err := n.history.checkpoints.Flush(ctx); err != nil {
+		n.base.Logger.Warn("failed to write a last checkpoint; the object store may lack the newest committed offsets "+
+			"and metadata", "err", err)
+	}
+	return nil
 }
 
 // brokerSettings returns a lookup of the node's static settings, for inclusion in checkpoints. It returns nil on a

@@ -34,6 +34,7 @@ func (n *Node) run() {
 		h.checkpoints.Run(ctx, p.coordinators.Committed)
 		return nil
 	})
+	parts.Run("last checkpoint", n.checkpointAtShutdown)
 	parts.Run("retention", p.retention.Run)
 	// Stops before the logs, coordinators and checkpoint writer, which its final restore point needs.
 	parts.Run("backup", p.backup.Run)

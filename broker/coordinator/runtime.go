@@ -287,6 +287,11 @@ func (r *Runtime) Shards() (serving []*Shard, loading bool) {
 	return serving, loading
 }
 
+// Current returns the shards for which Shard.IsCurrent is true, sorted by partition.
+func (r *Runtime) Current() []*Shard {
+	return slices.DeleteFunc(r.all(), func(shard *Shard) bool { return !shard.IsCurrent() })
+}
+
 func (r *Runtime) all() []*Shard {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

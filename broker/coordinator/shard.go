@@ -36,6 +36,7 @@ type Shard struct {
 
 	applied atomic.Int64 // the journal offset up to which the view is written
 	loaded  atomic.Bool  // the shard has finished loading at least once
+	drained atomic.Bool  // the shard was serving when the shutdown began
 
 	status atomic.Int32 // one of the statuses below; changed with mu held
 
@@ -104,6 +105,9 @@ func (s *Shard) Unlock() { s.mu.Unlock() }
 // Serving returns nil if the shard is serving, or else the reason. Call it after Lock and before using State. The
 // result is valid until Unlock.
 func (s *Shard) Serving() error { return s.err() }
+
+// IsCurrent reports whether the view is up to date: the shard is serving, or was until the shutdown began.
+func (s *Shard) IsCurrent() bool { return s.status.Load() == serving || s.drained.Load() }
 
 func (s *Shard) err() error {
 	switch s.status.Load() {
@@ -244,6 +248,7 @@ func (s *Shard) setLost(status int32) {
 	if before == resigned || before == draining && status != resigned {
 		return
 	}
+	s.drained.Store(before == serving && status == draining)
 	s.status.Store(status)
 	if before == serving {
 		s.runtime.options.Lost(s)

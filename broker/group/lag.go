@@ -60,11 +60,11 @@ func committedOf(key records.Key, value *kmsg.OffsetCommitValue) Committed {
 	return committed
 }
 
-// EachJournal calls visit for each journal that this broker serves, with its leader epoch and its offsets. The slice
-// lists the committed offsets group by group, followed by the states of share groups, including their states in deleted
-// topics.
+// EachJournal calls visit for each journal that this broker serves, or served until its shutdown began, with its
+// leader epoch and its offsets. The slice lists the committed offsets group by group, followed by the states of share
+// groups, including their states in deleted topics.
 func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEpoch, offsets []Committed) error) error {
-	return c.eachShard(func(shard *coordinator.Shard) error {
+	for _, shard := range c.runtime.Current() {
 		var offsets []Committed
 		add := func(one Committed) { offsets = append(offsets, one) }
 		if err := c.eachCommitted(shard, add); err != nil {
@@ -73,11 +73,14 @@ func (c *Coordinator) EachJournal(visit func(journal int32, epoch kafka.LeaderEp
 		if err := c.eachShareState(shard, records.Prefix(records.ShareState), add); err != nil {
 			return err
 		}
-		if !serves(shard) { // Leadership ended during the scan, so the view may already contain the next leader's changes.
-			return nil
+		if !shard.IsCurrent() {
+			continue // Leadership ended during the scan, so the view may already contain the next leader's changes.
 		}
-		return visit(shard.Partition(), shard.Epoch(), offsets)
-	})
+		if err := visit(shard.Partition(), shard.Epoch(), offsets); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Coordinator) eachShard(visit func(*coordinator.Shard) error) error {

@@ -121,7 +121,7 @@ func TestOwnershipAcceptsOnlyCompleteCopyOfStore(t *testing.T) {
 		c.Sleep(time.Second)
 		c.Members[4].Disks.Bucket = c.Bucket.Clone()
 		upload(c, "b=2")
-		c.Stop(4)
+		c.Crash(machine.LoseNothing, 4) // a clean stop would write another checkpoint
 		c.SetStore("s3://copy", 4)
 		startIsRejected(c, "it lacks the remote segment", "firn tier copy")
 		c.Members[4].Disks.Bucket = c.Bucket.Clone()

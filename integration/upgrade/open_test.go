@@ -87,19 +87,14 @@ func testUpgrade(t *testing.T, dir string) {
 	}
 	node.stop()
 
-	node = start(t, dir, "firn.tier.checkpoint.interval.ms=1000")
+	node = start(t, dir)
 	for _, topic := range []string{plainTopic, historyTopic, latestTopic, ledgerTopic} {
 		node.expect(topic, append(recordsOf(topic), "of today"))
 	}
-	bucket := "firn.object.store=file://" + filepath.ToSlash(filepath.Join(dir, "bucket"))
-	restored := t.TempDir()
-	// The archive's checkpoint is older than the offset, and a node's first one may precede the load of its groups.
-	node.await("a checkpoint with the committed offset", func(ctx context.Context) bool {
-		report, err := firn.Restore(ctx, config(t, restored, bucket), firn.Dependencies{}, firn.RestoreOptions{DryRun: true})
-		return err == nil && report.Offsets > 0
-	})
 	node.stop()
 
+	bucket := "firn.object.store=file://" + filepath.ToSlash(filepath.Join(dir, "bucket"))
+	restored := t.TempDir()
 	if _, err := firn.Restore(t.Context(), config(t, restored, bucket), firn.Dependencies{}, firn.RestoreOptions{}); err != nil {
 		t.Fatal(err)
 	}
