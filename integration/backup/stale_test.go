@@ -3,14 +3,11 @@
 package backup
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/defect"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -29,10 +26,6 @@ func TestRiskCountsRecordsWhoseBackupObjectsAreKnownToBeMissing(t *testing.T) {
 }
 
 func TestObjectsOfAnIdleClusterAreWrittenAgainIfTheBucketLosesThem(t *testing.T) {
-	if defect.Expect(t, "the backup of an idle cluster sends no requests, so only a verification notices the loss",
-		`the restore needs consent: - the backup is damaged: \S+/backup/offsets/\S+ is missing`) {
-		return
-	}
 	inCluster(t, 1, []string{"firn.tier.roll.ms=60000", "firn.tier.gc.grace.ms=60000"}, func(c *testbed.Cluster) {
 		create(c, "t", 1)
 		write(c, c.Client(), "t", 0, "a b")
@@ -40,9 +33,9 @@ func TestObjectsOfAnIdleClusterAreWrittenAgainIfTheBucketLosesThem(t *testing.T)
 		c.Sleep(20 * time.Minute)
 		c.Must(c.Bucket.Delete(c.Ctx(), objects(c, "offsets")...))
 		c.Sleep(70 * time.Minute)
-		fmt.Fprintln(c.Output(), testbed.GetJSON[view.Health](c, 1, view.PathHealth).Risk.Summary, c.Findings(1))
 		loseAllDisks(c)
 		expectExact(c, restore(c, firn.RestoreOptions{}))
+		c.ExpectOffset("g", "t", 2)
 	})
 }
 

@@ -19,6 +19,9 @@ const (
 	maxSweepInterval = 5 * time.Minute
 	// firstSweepAfter is the delay before a cluster whose backup is off sweeps once for leftovers of an earlier backup.
 	firstSweepAfter = time.Minute
+	// idleSweepInterval is how often an idle controller looks for its restore point and snapshots. Like the check of the
+	// newest checkpoint, it leaves time to replace them within an hour.
+	idleSweepInterval = 50 * time.Minute
 	// sweepTimeout ends a sweep that makes no progress.
 	sweepTimeout = 5 * time.Minute
 )
@@ -39,8 +42,8 @@ type sweeper struct {
 // sweeping is the objectstore.WithFlow key of the sweeper.
 type sweeping struct{}
 
-// run sweeps periodically while objects await deletion or backup objects are in use, and otherwise sleeps until woken.
-// It returns when ctx ends.
+// run sweeps periodically while objects await deletion or backup objects are in use, and otherwise when woken or after
+// idleSweepInterval. It returns when ctx ends.
 func (s *sweeper) run(ctx context.Context) {
 	interval := min(max(s.options.Grace/3, minSweepInterval), maxSweepInterval)
 	for wait := firstSweepAfter; retry.SleepUntil(ctx, wait, s.sweepNow) == nil; {
@@ -55,7 +58,13 @@ func (s *sweeper) run(ctx context.Context) {
 		if wait = interval; busy {
 			continue
 		}
+		var recheck <-chan time.Time
+		if s.controller.Load() != nil {
+			recheck = time.After(idleSweepInterval)
+		}
 		select {
+		case <-recheck:
+			wait = 0
 		case <-s.sweepWake:
 			wait = min(interval, firstSweepAfter)
 		case <-s.sweepNow:
