@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -52,6 +53,34 @@ func TestGarbageOfATopicThatCanComeBackIsNotReportedAsCollected(t *testing.T) {
 		t.Errorf("the collector proposed %+v", metadata.proposed)
 	}
 }
+
+func TestDeletedTopicsCountByWhatDelaysTheirDeletion(t *testing.T) {
+	recent := time.Hour.Milliseconds() // the view's elapsed time
+	for name, test := range map[string]struct {
+		topic    command.DeletedTopic
+		deadline time.Duration
+		want     Waits
+	}{
+		"kept":                 {command.DeletedTopic{Kept: true}, 0, Waits{}},
+		"in its grace period":  {command.DeletedTopic{ElapsedMs: recent, Index: 1}, 0, Waits{Grace: 1}},
+		"in no checkpoint":     {command.DeletedTopic{Index: 1}, 0, Waits{Checkpoints: 1}},
+		"pinned":               {command.DeletedTopic{ID: first.ID}, 0, Waits{Pins: 1}},
+		"with a late upload":   {command.DeletedTopic{}, 2 * time.Hour, Waits{Grace: 1}},
+		"waiting for no cause": {command.DeletedTopic{}, 0, Waits{Due: 1}},
+	} {
+		node := withRemoved(0, nil)
+		c := node.collector(1, objectstore.NewMemory())
+		c.options.Source = withPin{withDeleted{node, []command.DeletedTopic{test.topic}}}
+		c.options.CheckpointsNeeded, c.options.UploadDeadline = 2, test.deadline
+		if _, err := c.round(t.Context()); err != nil || c.Status().Waits != test.want {
+			t.Errorf("%s: the round counts %+v, want %+v: %v", name, c.Status().Waits, test.want, err)
+		}
+	}
+}
+
+type withPin struct{ withDeleted }
+
+func (withPin) Pins() ([]command.Pin, error) { return []command.Pin{{TopicID: first.ID}}, nil }
 
 // After tiered storage was disabled and enabled again, the log has segments in the range of an expired tree.
 func TestSegmentsOfATopicThatIsDeletedDuringAListingStay(t *testing.T) {

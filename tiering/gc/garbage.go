@@ -23,6 +23,10 @@ const pageSize = 8 * maxBatch
 // due. It reads the garbage list once, in pages. An object removed during the round is newer than r's checkpoints, so
 // it waits for a later round.
 func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, err error) {
+	topics, err := c.topicWaits(r)
+	if err != nil {
+		return 0, err
+	}
 	var waits Waits
 	var failure error // the first error; it stops deletions, but counting continues
 	nextMs, listed := int64(never), map[kafka.UUID]bool{}
@@ -35,7 +39,7 @@ func (c *Collector) collectGarbage(ctx context.Context, r rule) (nextMs int64, e
 		nextMs, waits = min(nextMs, work.nextMs), waits.plus(work.waits)
 		if next == nil {
 			c.metrics.pending.Set(float64(waits.notDue() + waits.Due))
-			c.setWaits(waits)
+			c.setWaits(waits.plus(topics))
 		}
 		if failure == nil {
 			failure = c.deleteDue(ctx, work)

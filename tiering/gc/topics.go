@@ -60,6 +60,31 @@ func (c *Collector) dropDuring(ctx context.Context, backoff time.Duration) (rest
 	return time.Until(end)
 }
 
+// topicWaits counts each topic whose deletion is final as one garbage entry.
+func (c *Collector) topicWaits(r rule) (waits Waits, err error) {
+	topics, err := c.options.Source.DeletedTopics()
+	for _, topic := range topics {
+		switch age := r.nowMs - topic.ElapsedMs; {
+		case topic.Kept:
+		case age < r.graceMs:
+			waits.Grace++
+		case r.lacksCheckpoints(topic):
+			waits.Checkpoints++
+		case r.topicPinned(topic.ID):
+			waits.Pins++
+		case age < r.uploadDeadlineMs:
+			waits.Grace++
+		default:
+			waits.Due++
+		}
+	}
+	return waits, err
+}
+
+func (r *rule) lacksCheckpoints(topic command.DeletedTopic) bool {
+	return topic.Index > max(r.settled, r.waiver.index)
+}
+
 // collectTopics deletes the objects of deleted topics that are due, and returns the cluster's elapsed time at which the
 // next topic's wait ends.
 func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, err error) {
@@ -74,7 +99,7 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 		case topic.Kept:
 		case at > r.nowMs:
 			nextMs = min(nextMs, at)
-		case topic.Index > max(r.settled, r.waiver.index) || r.topicPinned(topic.ID):
+		case r.lacksCheckpoints(topic) || r.topicPinned(topic.ID):
 			// The topic waits for a checkpoint or a pin, so it has no due time.
 		default:
 			due = append(due, topic)
