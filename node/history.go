@@ -75,7 +75,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Level:    func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
 		Internal: kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
 		Now: b.Now, Static: brokerSettings(&b.Config), Hosts: listenerHosts(b), Serving: h.serving.Load,
-		MinShards: deps.Thresholds.MinCheckpointShards,
+		MinShards: deps.Thresholds.MinCheckpointShards, HurryFirstRecord: tier.RefuseOccupied,
 	})
 	b.Meta.Serve(rpc.Checkpoint, h.checkpoints.HandleRequest)
 	h.reads, h.attachments = newAttachments(parts, b, bucket, deps)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
+	"github.com/firnlog/firn/internal/kafka"
+	planning "github.com/firnlog/firn/tiering/restore"
 )
 
 func TestBackupAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
@@ -55,6 +57,24 @@ func TestCheckpointAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 			testbed.ExpectWords(c.T, process.Err.Error(), "firn restore")
 			testbed.ExpectEqual(c.T, "lost ranges", len(restore(c, firn.RestoreOptions{}).Topics[0].Partitions[0].Lost), 1)
 		}
+	})
+}
+
+func TestFirstTieredRecordOccupiesThePrefixWithinSeconds(t *testing.T) {
+	onOneAndThree(t, []string{"firn.tier.refuse.occupied.prefix=true", intervalSetting + "=0"}, func(c *testbed.Cluster) {
+		create(c, "t", 1)
+		c.Sleep(10 * time.Second)
+		write(c, c.Client(), "t", 0, "a")
+		c.Sleep(6 * time.Second) // leaders sample their high watermarks every five seconds
+		occupants := testbed.Try(planning.Occupants(c.Ctx(), c.Bucket, []kafka.UUID{c.ClusterID()})).OrFail(c.T)
+		testbed.ExpectEqual(c.T, "occupants", len(occupants), 1)
+
+		before := metric(c, "firn_tier_checkpoints_total")
+		create(c, "u", 1)
+		write(c, c.Client(), "u", 0, "a")
+		write(c, c.Client(), "t", 0, "b")
+		c.Sleep(6 * time.Second)
+		testbed.ExpectEqual(c.T, "checkpoints for later records", metric(c, "firn_tier_checkpoints_total")-before, 0)
 	})
 }
 

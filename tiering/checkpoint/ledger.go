@@ -32,6 +32,7 @@ type savedMarks struct {
 	term  uint64 // the term of the controller that wrote the checkpoint
 	marks map[kafka.TopicIDPartition]mark
 	image *image.Image // the checkpointed metadata, which has the partitions' ceilings
+	used  bool         // some partition has had a record
 }
 
 // protection is a checkpoint's record of the offsets that a partition has used, so that a restore does not reuse them.
@@ -76,6 +77,20 @@ func (s *savedMarks) protection(tp kafka.TopicIDPartition) protection {
 		return protection{}
 	}
 	return protection{s.marks[tp].Watermark, tierOf(s.image, tp).Ceiling}
+}
+
+func newSavedMarks(term uint64, marks map[kafka.TopicIDPartition]mark, img *image.Image) *savedMarks {
+	saved := &savedMarks{term: term, marks: marks, image: img}
+	for _, m := range marks {
+		saved.used = saved.used || m.Offset > 0
+	}
+	return saved
+}
+
+// isFirstRecord reports whether a checkpoint is needed at once, because m shows a record and saved shows none. Until
+// then, a node with an empty disk would take the bucket for unused.
+func (w *Writer) isFirstRecord(saved *savedMarks, m mark) bool {
+	return w.options.HurryFirstRecord && saved != nil && !saved.used && m.Offset > 0
 }
 
 // savedIn returns the watermarks of the last checkpoint that this node wrote in the given term, or nil if it wrote
@@ -195,7 +210,7 @@ func (w *Writer) serveWatermarks(from kafka.BrokerID, c *command.Cursor) ([]byte
 	var protections []protection
 	for _, m := range marks {
 		p := saved.protection(m.tp)
-		if p.runsLow(img, m) {
+		if p.runsLow(img, m) || w.isFirstRecord(saved, m) {
 			w.tracker.nudge()
 		}
 		if saved != nil {

@@ -94,6 +94,8 @@ type Options struct {
 	Interval time.Duration // the time between two checkpoints, if anything changes
 	NewID    func() kafka.UUID
 	Now      func() time.Time // the wall clock; nil means time.Now
+	// HurryFirstRecord makes the cluster's first tiered record cause a checkpoint as soon as its leader reports it.
+	HurryFirstRecord bool
 	// MinShards overrides the minimum number of topic shards, for tests. It is a power of two, or 0 for the default.
 	MinShards uint32
 }

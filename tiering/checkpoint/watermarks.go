@@ -98,7 +98,7 @@ func (w *Writer) takeWatermarks(img *image.Image, next *Root, intervalOver bool)
 	marks = w.ledger.snapshot(img)
 	saved := w.ledger.savedIn(w.term)
 	for _, m := range marks {
-		if p := saved.protection(m.tp); p.runsLow(img, m) || intervalOver && p.isBehind(m) {
+		if p := saved.protection(m.tp); p.runsLow(img, m) || w.isFirstRecord(saved, m) || intervalOver && p.isBehind(m) {
 			return marks, true, nil
 		}
 	}

@@ -263,7 +263,7 @@ func (w *Writer) write(ctx context.Context) (err error) {
 		if err := w.writeRoot(ctx, next); err != nil {
 			return err
 		}
-		w.ledger.save(&savedMarks{term: w.term, marks: marks, image: img})
+		w.ledger.save(newSavedMarks(w.term, marks, img))
 	}
 	if offsets {
 		w.offsetsAt = begun
