@@ -19,7 +19,10 @@ import (
 
 // recoverResult is the result of `cluster recover`: the state of the stopped node, and whether it was made the only
 // voter.
-type recoverResult firn.RecoverReport
+type recoverResult struct {
+	firn.RecoverReport
+	namesLost bool // the command line has --lost
+}
 
 // RecoverCommand is `firn cluster recover`.
 func RecoverCommand() *cobra.Command {
@@ -71,11 +74,14 @@ func RecoverCommand() *cobra.Command {
 		}
 		logger := newLogger(cmd.ErrOrStderr(), cli.FormatText, slog.LevelWarn)
 		report, err := firn.Recover(cmd.Context(), cfg, firn.Dependencies{Logger: logger}, options)
+		if report == nil {
+			return nil, err
+		}
 		if err == nil && len(report.Damaged) > 0 {
 			err = cli.Partial(fmt.Errorf("skipped %s in the bucket: see the report",
 				human.Count(len(report.Damaged), "unreadable object")))
 		}
-		return (*recoverResult)(report), err
+		return &recoverResult{RecoverReport: *report, namesLost: len(options.Lost) > 0}, err
 	})
 }
 
@@ -210,12 +216,17 @@ func (r *recoverResult) advice() string {
 		return "Do not recover this node: " + strings.ReplaceAll(r.Refused, "\n", "; ") + "."
 	}
 	const start = "Nothing was changed. If most of these voters can still be started, start them: no recovery is needed.\n"
-	if !slices.ContainsFunc(r.Logs, func(log firn.MetadataLog) bool { return log.Position == "" }) {
-		return start + "If they are permanently lost, run the command again with --lost, listing the lost nodes, and\n" +
-			"--execute: no surviving node has a longer log."
-	}
-	return start +
-		"If they are permanently lost, list them with --lost. A node whose log is unknown may have a longer one:\n" +
+	const unknownLog = "A node whose log is unknown may have a longer one:\n" +
 		"stop it and add its directory to --dirs, or run the command there and add its position to --others.\n" +
 		"Then run the command again with --execute."
+	switch unknown := slices.ContainsFunc(r.Logs, func(log firn.MetadataLog) bool { return log.Position == "" }); {
+	case unknown && r.namesLost:
+		return start + unknownLog
+	case unknown:
+		return start + "If they are permanently lost, list them with --lost. " + unknownLog
+	case r.namesLost:
+		return start + "Otherwise, run the same command with --execute: no surviving node has a longer log."
+	}
+	return start + "If they are permanently lost, run the command again with --lost, listing the lost nodes, and\n" +
+		"--execute: no surviving node has a longer log."
 }

@@ -98,11 +98,22 @@ Node 3 is the only voter. Start it, then the other surviving nodes, then new one
 `},
 	} {
 		var out bytes.Buffer
-		if err := (*recoverResult)(&test.report).WriteText(&out); err != nil {
+		if err := (&recoverResult{RecoverReport: test.report}).WriteText(&out); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(test.want, out.String()); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
+		}
+	}
+}
+
+func TestRecoverDoesNotAskForLostNodesThatAreNamed(t *testing.T) {
+	for want, logs := range map[string][]firn.MetadataLog{
+		"run the same command with --execute": nil, "add its directory to --dirs": {{Node: 5}},
+	} {
+		result := recoverResult{RecoverReport: firn.RecoverReport{Logs: logs}, namesLost: true}
+		if got := result.advice(); !strings.Contains(got, want) || strings.Contains(got, "--lost") {
+			t.Errorf("the advice is %q, want %q and no --lost", got, want)
 		}
 	}
 }
