@@ -12,7 +12,7 @@ func (j *judge) disabling() {
 		"Bring all replicas in sync, with one more than `min.insync.replicas` if one lacks records. "+
 			"`firn tier drop "+topic+" --dry-run` lists the records that are in the way, and without `--dry-run` deletes "+
 			"them. Unless the topic is compacted, so does a `local.retention.ms` or `local.retention.bytes` that covers "+
-			"only what the disks still have, as after an eviction. "+
+			"only what the disks still have, as after an eviction or an erasure. "+
 			"`firn topic alter "+topic+" -c remote.storage.enable=true` keeps them and resumes the uploads. "+
 			"Do that too if the only replica is corrupt: the bucket may have the only intact copy.")
 }

@@ -24,7 +24,8 @@ func TestTierDropListsAndDeletesTheRecordsThatAreOnlyInTheBucket(t *testing.T) {
 			}
 		}
 		s.api(t, "tier drop flights", 1, "tiered storage is enabled")
-		s.ok(t, "", disable)
+		s.expectWarning(t, disable+" --dry-run", "in 1 partition, the leader's disk lacks", "`firn tier drop flights`")
+		s.expectWarning(t, disable, "firn does not download them")
 		if level < command.Level9 {
 			s.api(t, "tier drop flights", 1, "requires feature level 9")
 			continue

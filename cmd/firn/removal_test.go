@@ -53,6 +53,7 @@ func TestRemovalByRetentionIsAnnounced(t *testing.T) {
 		{"topic alter tiered -c local.retention.ms=1d --dry-run"},
 		{"topic alter tiered -c local.retention.ms=1d -c remote.storage.enable=false -c remote.log.delete.on.disable=true --dry-run",
 			three, "remote.storage.enable=true"},
+		{"topic alter tiered -c remote.storage.enable=false -c remote.log.delete.on.disable=true --dry-run"},
 		{"topic alter tiered --delete retention.ms --dry-run"},
 		{"broker config 1 -c log.retention.ms=1d --dry-run", "topic local: retention would " + three},
 		{"broker config -c log.retention.ms=1d", "topic local: retention will " + three},

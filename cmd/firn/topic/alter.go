@@ -64,6 +64,7 @@ func alterCommand() *cobra.Command {
 		warnings := change.Warnings(client, server, names)
 		change.warnOfNoEffect(client, names, warnings)
 		change.warnOfBackfill(client, server, names, warnings)
+		change.warnOfDisabling(client, server, names, warnings)
 		defer warnings.Print(cmd.ErrOrStderr())
 		return request.run(client, names, changes, warnings)
 	})
