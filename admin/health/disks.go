@@ -121,9 +121,7 @@ func (j *judge) logs() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Offline })
 	j.find("logs_offline", view.Warning, s,
 		s.of("log")+" on "+ids("broker", s.brokers)+" {is|are} offline or corrupt"+because(s.example.Reason)+".",
-		"A log is repaired automatically from the bucket or another replica. The latter waits until the ISR is larger than "+
-			"`min.insync.replicas` and the disk has room for a second copy. `firn broker scrub` lists the corrupt segments. "+
-			"If this is the last in-sync replica, run `firn log verify PATH` to find the problem.")
+		j.offlineLogAdvice())
 	j.recordsLost()
 }
 

@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/internal/kafka"
 )
@@ -41,4 +42,46 @@ func (j *judge) offlineAdvice(offline *subject) string {
 		"log directories hold no other copy. If the records are permanently lost, `firn topic alter " +
 		offline.topics.first("TOPIC") + " -c unclean.leader.election.enable=true` elects another replica, and discards the " +
 		"records that it lacks."
+}
+
+// offlineLogAdvice returns the advice for offline or corrupt logs. It promises a repair from another replica only for
+// topics that have one.
+func (j *judge) offlineLogAdvice() string {
+	replicated := false
+	single := j.topicsWith(func(r *Report) []Trouble {
+		return slices.DeleteFunc(slices.Clone(r.Offline), func(t Trouble) bool {
+			only, shared := j.replicaKinds(t.Name, r.Node)
+			replicated = replicated || shared || !only
+			return !only
+		})
+	})
+	var advice []string
+	if single.count > 0 {
+		advice = append(advice, "There is no other replica from which to repair "+single.topics.text("topic")+". "+
+			"The broker's log has the cause, and `firn log verify PATH` finds the damage. Put the file back from a backup, "+
+			"and restart the broker. Without a backup, see \"If no copy is intact\" in docs/guides/repair.md. Only a "+
+			"segment that is already uploaded is repaired automatically.")
+	}
+	if replicated {
+		advice = append(advice, "A replicated log is repaired automatically from the bucket or another replica. The latter "+
+			"waits until the ISR is larger than `min.insync.replicas` and the disk has room for a second copy. "+
+			"`firn broker scrub` lists the corrupt segments. If this is the last in-sync replica, run "+
+			"`firn log verify PATH` to find the problem.")
+	}
+	return strings.Join(advice, " ")
+}
+
+// replicaKinds reports whether a broker has the only replica of a partition of a topic, and whether it has one of
+// several. A Report names only the topics of offline logs, not their partitions.
+func (j *judge) replicaKinds(name string, broker kafka.BrokerID) (only, shared bool) {
+	topic, exists := j.Image.Topic(name)
+	if !exists {
+		return false, false
+	}
+	for _, p := range topic.Partitions {
+		if slices.Contains(p.Replicas, broker) {
+			only, shared = only || len(p.Replicas) == 1, shared || len(p.Replicas) > 1
+		}
+	}
+	return only, shared
 }

@@ -3,6 +3,8 @@ package health
 import (
 	"strings"
 	"testing"
+
+	"github.com/firnlog/firn/metastore/image"
 )
 
 func TestAnUncleanElectionIsAdvisedOnlyAfterASearchOfAllDisks(t *testing.T) {
@@ -25,6 +27,30 @@ func TestAnUncleanElectionIsAdvisedOnlyAfterASearchOfAllDisks(t *testing.T) {
 		advice := Judge(facts, Sight{Topic: sees, Group: sees}).Findings[0].Advice
 		if !strings.Contains(advice, want) || strings.Contains(advice, "enable=true") != strings.Contains(want, "enable=true") {
 			t.Errorf("want %q in: %s", want, advice)
+		}
+	}
+}
+
+func TestAdviceForOfflineLogsPromisesARepairOnlyWithAnotherReplica(t *testing.T) {
+	const manual, automatic = "There is no other replica from which to repair topic single.", "A replicated log is repaired"
+	for _, c := range []struct {
+		offline         []Trouble
+		first, excluded string
+	}{
+		{trouble("single"), manual, automatic},
+		{trouble("orders"), automatic, "no other replica"},
+		{trouble("deleted"), automatic, "no other replica"},
+		{append(trouble("orders"), trouble("single")...), manual, ""},
+	} {
+		facts := well()
+		facts.topic("single", 2, func(p *image.Partition) {
+			p.Leader, p.Replicas, p.ISR, p.MinISR = 2, brokers{2}, brokers{2}, 1
+		})
+		facts.Reports[1].Offline = c.offline
+		advice := judged(facts).Findings[0].Advice
+		if !strings.HasPrefix(advice, c.first) || c.excluded != "" && strings.Contains(advice, c.excluded) ||
+			c.excluded == "" && !strings.Contains(advice, automatic) {
+			t.Errorf("the advice for %v is: %s", c.offline, advice)
 		}
 	}
 }

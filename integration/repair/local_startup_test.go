@@ -64,7 +64,8 @@ func TestOfflineOnlyReplicaServesUploadedRecordsWithoutShowingAnEnd(t *testing.T
 		c.Crash(machine.LoseNothing, 1)
 		c.Begin(1)
 		c.Sleep(30 * time.Second)
-		testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", "offsets 54 to 59 of t-0")
+		testbed.ExpectWords(c.T, c.Findings(4), "logs_offline", "offsets 54 to 59 of t-0",
+			"There is no other replica from which to repair topic t.")
 		c.SendSequence(1, 7, 0, kerr.KafkaStorageError)
 		c.Equal("the high watermark", c.FetchAt(1, "", 5).HighWatermark, 60)
 		for offset, want := range map[int64]kafka.Errno{
