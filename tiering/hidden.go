@@ -107,9 +107,10 @@ func (m *Manager) mayRemove(tp kafka.TopicIDPartition, start int64) int64 {
 const findTimeout = 2 * time.Second
 
 // oldestTimestamp returns a time, in Unix milliseconds, that is not after the oldest record in [from, to). It is
-// negative if that is unknown, and math.MaxInt64 if there are no records.
+// negative if that is unknown, and math.MaxInt64 if there are no records. A segment that is not uploaded, and whose
+// smallest timestamp is unknown, counts with the largest timestamp of its first batch, which can be later.
 func (m *Manager) oldestTimestamp(ctx context.Context, p *led, from, to int64) int64 {
-	oldest := int64(math.MaxInt64)
+	oldest := p.log.MinTimestamp(max(from, p.tier.End), to)
 	note := func(timestamp, appendedAt int64) {
 		if timestamp < 0 || appendedAt < 0 {
 			oldest = min(oldest, max(timestamp, appendedAt))

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"runtime/debug"
 	"slices"
 
@@ -54,6 +55,20 @@ func (l *Log) Segments() []SegmentInfo {
 		}
 	}
 	return infos
+}
+
+// MinTimestamp returns the smallest record timestamp in the segments that overlap [from, to), or math.MaxInt64. It
+// omits the segments whose minimum is unknown, such as those that were begun before a restart.
+func (l *Log) MinTimestamp(from, to int64) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	oldest := int64(math.MaxInt64)
+	for _, s := range l.segments {
+		if s.state.Size > 0 && s.minTimestamp.Known && s.state.EndOffset > from && s.baseOffset < to {
+			oldest = min(oldest, s.minTimestamp.Ms)
+		}
+	}
+	return oldest
 }
 
 // SegmentFiles are the data and indexes of a sealed segment, for an upload.

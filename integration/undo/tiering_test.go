@@ -79,6 +79,21 @@ func TestRecordsAreHiddenBeforeTheFirstUpload(t *testing.T) {
 	})
 }
 
+func TestTheOldestRecordSetsTheTimeLimitBeforeTheFirstUpload(t *testing.T) {
+	testbed.BesideUndoController(t, func(c *testbed.Cluster) {
+		c.CreateOn([]int{1, 2, 3}, "t", map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"})
+		sent := []*kgo.Record{
+			{Topic: "t", Value: []byte("new")},
+			{Topic: "t", Value: []byte("old"), Timestamp: time.Now().Add(-100 * time.Minute)},
+		}
+		testbed.Must(t, c.Client().ProduceSync(c.Ctx(), sent...).FirstErr())
+		testbed.Must(t, c.DeleteBelow(2))
+		c.Sleep(3 * time.Minute) // the grace period is one minute, and a tenth of the age is ten
+		testbed.Try(c.UndoRecords()).OrFail(t)
+		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
+	})
+}
+
 func TestHiddenRecordsKeepTheirDueTimeWhenTheTopicIsDeleted(t *testing.T) {
 	for _, lowered := range []string{"firn.undo.ms=60000", "firn.undo.ms=0"} {
 		t.Run(lowered, func(t *testing.T) {
