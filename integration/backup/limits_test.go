@@ -40,8 +40,8 @@ func TestASmallNodeUploadsSmallObjectsAndCompressesOnlyTheFirst(t *testing.T) {
 		var total int64
 		for _, key := range objects(c, "records") {
 			size := testbed.Try(c.Bucket.Stat(c.Ctx(), key)).OrFail(t).Size
-			if total += size; size > memory/5 {
-				t.Errorf("five objects of %d bytes exceed the memory limit", size)
+			if total += size; size > memory/6 {
+				t.Errorf("six objects of %d bytes exceed the memory limit", size)
 			}
 		}
 		if plain := int64(count * recordBytes); total < plain-(5<<20) || total > plain-(3<<20) {

@@ -16,7 +16,7 @@ import (
 const (
 	// Limits on the number and uncompressed size of the objects that a check reads concurrently.
 	checkedObjects = 8
-	checkedBytes   = 2 * maxObjectBytes
+	checkedBytes   = 16 << 20
 )
 
 // verdict is the controller's response to a request from Service.Check.

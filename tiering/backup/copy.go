@@ -22,8 +22,9 @@ import (
 
 const (
 	// Bounds for the target size of a backup object. The target starts as high as Options.MemoryBytes allows, and shrinks
-	// toward minObjectBytes when uploads time out.
-	maxObjectBytes = 8 << 20
+	// toward minObjectBytes when uploads time out. Larger objects would save requests, but the garbage collector
+	// doubles the memory of their buffers.
+	maxObjectBytes = 4 << 20
 	minObjectBytes = 256 << 10
 	// partBytes limits the size of the batches in one Part. A single batch may exceed it.
 	partBytes = 1 << 20
@@ -33,7 +34,7 @@ const (
 	// costs four times as much CPU as the rest of the backup, and the objects are soon deleted.
 	packedPerRound = 4 << 20
 	// parallelObjects limits a broker's concurrent uploads of backup objects. One more object is being assembled.
-	parallelObjects = 4
+	parallelObjects = 5
 	// spareBytes is the room in a full-sized buffer for the list of parts.
 	spareBytes = 256 << 10
 	// uploadTimeout limits the uploads of one step. The next round reuses the objects that were completed in time.
