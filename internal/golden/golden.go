@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files and generated pages; released bytes must never change")
+var rewrite = flag.Bool("rewrite", false, "write the golden files and pages; released bytes must never change")
 
 // Read returns the content of a file without comparing it. With -rewrite, it first stores got there.
 func Read(t testing.TB, path, got string) string {
@@ -30,7 +30,7 @@ func Check(t testing.TB, path, got string) {
 	}
 }
 
-// CheckPart is like Check for the part of a file between two markers. If end is empty, the part is the rest of the file.
+// CheckPart is like Check for the part of a file between two markers. An empty end means the end of the file.
 func CheckPart(t testing.TB, path, begin, end, got string) {
 	t.Helper()
 	before, rest, found := strings.Cut(content(t, path), begin)

@@ -247,7 +247,7 @@ func TestGoldenPackedObject(t *testing.T) {
 		t.Errorf("%d bytes of data instead of %d: %v", len(data), len(b.data), err)
 	}
 	stored := slices.Clone(golden.data[:tail.StoredBytes()])
-	if diff := cmp.Diff(string(text), annotate(tailOfPacked(plain, len(stored)).AppendTo(stored))); diff != "" {
+	if diff := cmp.Diff(text, annotate(tailOfPacked(plain, len(stored)).AppendTo(stored))); diff != "" {
 		t.Errorf("the encoding differs (-golden +got):\n%s", diff)
 	}
 }
