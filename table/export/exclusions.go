@@ -115,15 +115,25 @@ func (e *Export) excludeFrom(l *Layout, s *sampled, fields columns.Schema) {
 // occurrences counts how often an excluded field occurs in a sample.
 type occurrences struct {
 	found          bool
-	values, inKeys int // the strings and numbers in records with a key, and those that the key contains
+	values, inKeys int             // the strings and numbers in records with a key, and those that the key contains
+	header         *columns.Header // the first header that contains the field's value
 }
 
-func (o *occurrences) see(key []byte, path string, value []byte) {
+func (o *occurrences) see(key []byte, headers []columns.Header, path string, value []byte) {
 	o.found = true
-	if key == nil || len(bytes.Trim(value, `"`)) == 0 || strings.IndexByte("{[ntf", value[0]) >= 0 {
+	length, name := len(bytes.Trim(value, `"`)), path[strings.LastIndexByte(path, '.')+1:]
+	if length == 0 || strings.IndexByte("{[ntf", value[0]) >= 0 {
 		return
 	}
-	if o.values++; keyHolds(key, path[strings.LastIndexByte(path, '.')+1:], value) {
+	for i := 0; i < len(headers) && o.header == nil && length >= leastKeyPart; i++ {
+		if keyHolds(headers[i].Value, name, value) {
+			o.header = &headers[i]
+		}
+	}
+	if key == nil {
+		return
+	}
+	if o.values++; keyHolds(key, name, value) {
 		o.inKeys++
 	}
 }
@@ -158,7 +168,7 @@ func (l Layout) isWithinAnother(path string) bool {
 }
 
 // checkExclusions rejects a destination's first records if an exclusion would not keep its field out: because it
-// matches nothing and so may be misspelled, or because the keys have the field too.
+// matches nothing and so may be misspelled, or because the keys have the field too. It warns if a header has it.
 func (e *Export) checkExclusions(ctx context.Context, plan *Plan, seen *sampled) error {
 	l := plan.Layout
 	if !l.excludes() || len(plan.Columns) > 0 {
@@ -196,6 +206,12 @@ func (e *Export) checkExclusions(ctx context.Context, plan *Plan, seen *sampled)
 				tableoption.MayBeAbsent)
 		}
 	}
+	for i, count := range counts {
+		if count.header != nil {
+			e.warn("--exclude: the header %q has the value of the field %s, and headers are exported unchanged; keep readers "+
+				"away from the column of headers, or export a topic without that header", count.header.Key, l.excludedPaths()[i])
+		}
+	}
 	return nil
 }
 
@@ -208,14 +224,15 @@ func (e *Export) countExcluded(ctx context.Context, plan *Plan, seen *sampled) (
 	}
 	paths := plan.Layout.excludedPaths()
 	counts, fields, key := make([]occurrences, len(paths)), exclude.New(paths), []byte(nil)
-	fields.Found = func(path int, value []byte) { counts[path].see(key, paths[path], value) }
+	var headers []columns.Header
+	fields.Found = func(path int, value []byte) { counts[path].see(key, headers, paths[path], value) }
 	fields.Without(seen.allFields)
 	decoding := Plan{Layout: plan.Layout}
 	decoding.Layout.Bytes = "" // look into keys even if the table stores them undecoded
 	decoder := fields.Decoder(decoding.plainDecoder(ctx, schemas))
 	for _, g := range seen.glances {
 		for _, record := range g.records {
-			key = record.Key
+			key, headers = record.Key, record.Headers
 			event, keyErr := decoder.Decode(&columns.Record{Key: key, Headers: record.Headers})
 			if errors.Is(keyErr, exclude.ErrInKey) || typed.EndsRun(keyErr) {
 				return nil, keyErr

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/avro/ocf"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/golden"
 	"github.com/firnlog/firn/internal/tableoption"
 	"github.com/firnlog/firn/table/iceberg"
@@ -294,6 +295,21 @@ func TestExclusionsOfValuesThatKeysHoldInAnotherFormAreRejected(t *testing.T) {
 	w.put(0, registry.Avro("events-key", record("id"))(fields{"id": 123456789}),
 		registry.Avro("events-value", record("ssn"))(fields{"ssn": 123456789}))
 	w.checkRejected("the key has the excluded field ssn")
+}
+
+func TestExclusionsOfValuesThatHeadersHoldGiveAWarning(t *testing.T) {
+	for header, warns := range map[string]bool{"to:" + hidden: true, shown: false, "7": false} {
+		w := newExcludingWorld(t, SchemaInfer, "email,age")
+		w.batch(0, record.PlainProducer(), func(b *record.Builder) {
+			b.Append(0, nil, []byte(plant(`{"note":+,"email":!,"age":7}`)),
+				record.Header{Key: "null"}, record.Header{Key: "user", Value: []byte(header)})
+		})
+		same(t, w.export().Rows, int64(1))
+		notes := fmt.Sprint(w.notes)
+		same(t, strings.Contains(notes, "the header"), warns)
+		same(t, strings.Contains(notes, `the header "user" has the value of the field email`), warns)
+		same(t, strings.Contains(notes, hidden), false)
+	}
 }
 
 func TestExclusionsAreEachCheckedForMisspellings(t *testing.T) {

@@ -32,7 +32,7 @@ const (
 // glance is one sample read: the first records of a range, and their stored size.
 type glance struct {
 	Range
-	records         []columns.Record // the sampled records, with only their keys, values and schema headers
+	records         []columns.Record // keys, values and schema headers; other headers only if fields are excluded
 	stored, offsets int64
 	plan            *Plan
 	anyFound        *atomic.Bool // true once any read of the same sample has found a record
@@ -100,7 +100,7 @@ func (g *glance) read(ctx context.Context, source Source, chosen *selector, maxR
 			r := it.Record()
 			kept := columns.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 			for key, value := range r.Headers() {
-				if schema.IsHeader(string(key)) {
+				if schema.IsHeader(string(key)) || g.plan.Layout.excludes() && len(value) >= leastKeyPart {
 					kept.Headers = append(kept.Headers, columns.Header{Key: bytes.Clone(key), Value: bytes.Clone(value)})
 					maxBytes -= len(key) + len(value)
 				}
