@@ -30,6 +30,7 @@ func TestARestoreSaysWhatIsWrong(t *testing.T) {
 		{"restore --cluster x", cli.ExitUsage, "--cluster"},
 		{"restore --take-over x", cli.ExitUsage, "--take-over"},
 		{"restore --rewind-groups soon", cli.ExitUsage, "--rewind-groups"},
+		{"restore --skip-check", cli.ExitUsage, "add --allow-damaged to accept that"},
 		{"restore --offset-gap 0", cli.ExitUsage, "for no gap, use --reuse-offsets"},
 		{"restore --offset-gap -5", cli.ExitUsage, "not between 1 and 1073741824"},
 		{"restore --offset-gap 1073741825", cli.ExitUsage, "not between 1 and 1073741824"},

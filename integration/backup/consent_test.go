@@ -78,6 +78,22 @@ func TestUncheckedPartitionIsNotExact(t *testing.T) {
 	})
 }
 
+func TestUncheckedRestoreNeedsConsentAndIsNotWhole(t *testing.T) {
+	inCluster(t, 1, []string{quickCheckpoints}, func(c *testbed.Cluster) {
+		create(c, "t", 1, "firn.remote.roll.ms=1000")
+		write(c, c.Client(), "t", 0, "a b c")
+		c.Sleep(time.Minute)
+		write(c, c.Client(), "t", 0, "d")
+		c.Sleep(aPoint)
+		loseAllDisks(c)
+		testbed.ExpectWords(c.T, refusal(c, firn.RestoreOptions{SkipCheck: true}), "t-0: the check was skipped")
+		report := restore(c, firn.RestoreOptions{SkipCheck: true, AllowDamaged: true})
+		testbed.ExpectEqual(c.T, "state", report.State, verdict.Unknown)
+		testbed.ExpectEqual(c.T, "objects checked", report.ObjectsChecked, false)
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "a b c d")
+	})
+}
+
 // The only whole state precedes the lost segment. The later records of the other topic are only in the backup.
 func TestOneLostSegmentNeedNotCostTheBackupOfOtherTopics(t *testing.T) {
 	inCluster(t, 1, nil, func(c *testbed.Cluster) {

@@ -202,7 +202,8 @@ func checkRestore(c *Cluster) {
 	restored.Equip = func(d *firn.Dependencies) { d.Bucket = store }
 	c.Store.TakeUsage()
 	begun := time.Now()
-	restored.RestoreWith(firn.RestoreOptions{Cluster: cluster, AllowDamaged: true}) // for the same objects
+	// The reference has 319 million segments, whose check would take 40 minutes.
+	restored.RestoreWith(firn.RestoreOptions{Cluster: cluster, AllowDamaged: true, SkipCheck: *reference > 0})
 	defer restored.Stop()
 	awaitRecord(c, restored, "the first record after a restore", begun)
 }

@@ -32,6 +32,9 @@ type RestoreOptions struct {
 	// SkipBackup ignores the continuous backup, and restores only the remote segments and the committed offsets of the
 	// last checkpoint. This is faster, but loses the records that are only in the backup.
 	SkipBackup bool
+	// SkipCheck saves the time of comparing all manifests with the bucket. Missing objects can then go unnoticed, so the
+	// restore's state is at best unknown, and it needs AllowDamaged.
+	SkipCheck bool
 	// At ignores the checkpoints and restore points that were written later, and accepts the age of the result. Only
 	// records and committed offsets go back, and later segments are still adopted. Zero selects the newest whole state.
 	At time.Time
@@ -75,6 +78,7 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	begun := time.Now()
 	r := &restoration{options: options, files: node.BaseOptions(cfg, deps), deps: deps}
 	r.checker = plan.NewChecker(options.Progress)
+	r.checker.Skip = options.SkipCheck
 	r.newIDs = map[kafka.TopicID]kafka.TopicID{}
 	parts := lifecycle.New(r.files.Logger)
 	defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()

@@ -98,6 +98,9 @@ func (p *Partition) noteDefects(found []defect) {
 // Checker compares manifests with listings of the bucket. It remembers the result for each top-level manifest item, so
 // that a plan for another checkpoint checks only the items that differ. It may serve one plan at a time.
 type Checker struct {
+	// Skip leaves every partition Unchecked, without a request.
+	Skip bool
+
 	progress func(done, total int)
 
 	mu    sync.Mutex // guards the field below
@@ -125,7 +128,9 @@ func (c *Checker) checkTopics(ctx context.Context, p *planner, topics []*Topic) 
 	var jobs []job
 	for _, topic := range topics {
 		for i := range topic.Partitions {
-			if topic.Partitions[i].Tiered {
+			if topic.Partitions[i].Tiered && c.Skip {
+				topic.Partitions[i].Unchecked = "the check was skipped"
+			} else if topic.Partitions[i].Tiered {
 				jobs = append(jobs, job{&topic.Partitions[i], kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}})
 			}
 		}

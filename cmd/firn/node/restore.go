@@ -37,6 +37,7 @@ type restoreFlags struct {
 	force    bool
 	drill    bool
 	skip     bool
+	noCheck  bool
 }
 
 // RestoreCommand is `firn restore`.
@@ -87,6 +88,8 @@ func RestoreCommand() *cobra.Command {
 		"restore although objects are missing, corrupt or archived, and exit with 0 even if the restore is not exact")
 	cmd.Flags().BoolVar(&flags.skip, "skip-backup", false,
 		"restore only remote segments and the last checkpoint, which is quicker and loses up to an hour")
+	cmd.Flags().BoolVar(&flags.noCheck, "skip-check", false,
+		"do not check the objects first, which takes about 8 s for a million segments; needs --allow-damaged")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
 		"restore although the old cluster is running, as from a copy of its bucket; then implies --drill")
 	cmd.Flags().BoolVar(&flags.drill, "drill", false,
@@ -141,11 +144,14 @@ func (f *restoreFlags) checkGap(given bool) error {
 func (f *restoreFlags) load(cmd *cobra.Command) (firn.Config, firn.RestoreOptions, error) {
 	options := firn.RestoreOptions{
 		Topics: f.topics, DryRun: f.dryRun, AllowDamaged: f.damaged, ReuseOffsets: f.reuse, Force: f.force,
-		SkipBackup: f.skip,
-		OffsetGap:  f.gap,
+		SkipBackup: f.skip, SkipCheck: f.noCheck, OffsetGap: f.gap,
 	}
 	if cmd.Flags().Changed("drill") {
 		options.Drill = &f.drill
+	}
+	if f.noCheck && !f.damaged && !f.dryRun {
+		return firn.Config{}, options, cli.UsageError(cmd,
+			errors.New("--skip-check can overlook missing objects: add --allow-damaged to accept that"))
 	}
 	if err := f.checkGap(cmd.Flags().Changed("offset-gap")); err != nil {
 		return firn.Config{}, options, cli.UsageError(cmd, err)
