@@ -74,6 +74,7 @@ func TestNoKafkaRequestCostsMoreThanIsReserved(t *testing.T) {
 }
 
 func TestNoHTTPRequestCostsMoreThanItsBound(t *testing.T) {
+	profileHeap(t)
 	node := startNodeWith(t, withExporter(), "firn.object.store=file://"+t.TempDir(), "firn.http.pprof=true", "firn.http.metrics.auth=true",
 		"firn.backup.interval.ms=0") // its allocations would count as those of a request
 	api := endpoint(node.HTTPAddr())
