@@ -62,6 +62,9 @@ func (t *Transport) serve(conn net.Conn) {
 		if _, err := conn.Write(buffer); err != nil || rpc.Reader != nil {
 			return
 		}
+		if kind == raftAppend { // another node leads
+			t.closeUnused()
+		}
 	}
 }
 

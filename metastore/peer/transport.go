@@ -18,6 +18,9 @@ import (
 const (
 	// maxPooled is how many unused connections to a node are kept: one for heartbeats, one for entries.
 	maxPooled = 2
+	// poolLife is how long a node that sends no messages keeps its unused connections. It gives a former leader time to
+	// call the new one, which would otherwise see it disconnect.
+	poolLife = 10 * time.Second
 	// maxSending limits concurrent snapshot transfers, because each reads the snapshot from disk.
 	maxSending = 2
 	// snapshotPace scales the time that a node has to install a snapshot: it gets an additional Transport.timeout for each
@@ -50,6 +53,7 @@ type Transport struct {
 	ended     bool
 	wait      sync.WaitGroup // the goroutines that End waits for; none is added after Close
 	pool      map[raft.ServerAddress][]*lane
+	pooledAt  time.Time // when a connection was last added to pool
 	followers map[raft.ServerAddress]*follower
 	away      map[raft.ServerID]chan struct{} // one channel per unreachable node, closed when a heartbeat reaches it
 }
@@ -128,12 +132,29 @@ func (t *Transport) lane(target raft.ServerAddress) (*lane, error) {
 func (t *Transport) put(target raft.ServerAddress, l *lane) error {
 	t.mu.Lock()
 	if !t.ended && len(t.pool[target]) < maxPooled {
-		t.pool[target] = append(t.pool[target], l)
+		t.pool[target], t.pooledAt = append(t.pool[target], l), time.Now()
 		t.mu.Unlock()
 		return nil
 	}
 	t.mu.Unlock()
 	return l.conn.Close()
+}
+
+// closeUnused empties the pool if it has not been used for poolLife. Otherwise every former leader would keep its
+// connections to all nodes.
+func (t *Transport) closeUnused() {
+	var unused []*lane
+	t.mu.Lock()
+	if len(t.pool) > 0 && time.Since(t.pooledAt) >= poolLife {
+		for _, lanes := range t.pool {
+			unused = append(unused, lanes...)
+		}
+		clear(t.pool)
+	}
+	t.mu.Unlock()
+	for _, l := range unused {
+		_ = l.conn.Close()
+	}
 }
 
 // call sends a request and waits for the response.

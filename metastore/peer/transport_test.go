@@ -259,3 +259,28 @@ func TestAVoteRequestIsRetriedIfPooledConnectionsHaveClosed(t *testing.T) {
 		})
 	}
 }
+
+func TestTransportOfAFormerLeaderClosesItsUnusedConnections(t *testing.T) {
+	inTransit(t, func(leader, former *Transport, target raft.ServerAddress) {
+		conn, other := net.Pipe()
+		defer other.Close()
+		if err := former.put("elsewhere", &lane{conn: conn}); err != nil {
+			t.Fatal(err)
+		}
+		for beat, wantClosed := range []bool{false, true} {
+			go func() {
+				rpc := <-former.Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+			}()
+			err := leader.AppendEntries("2", target, &raft.AppendEntriesRequest{Term: 3}, &raft.AppendEntriesResponse{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if closed := conn.SetDeadline(time.Time{}) != nil; closed != wantClosed {
+				t.Errorf("after heartbeat %d, closed is %t", beat, closed)
+			}
+			time.Sleep(poolLife)
+		}
+	})
+}
