@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/peer"
 )
@@ -176,7 +177,8 @@ func (s *Store) append(ctx context.Context, cmd command.Command) applied {
 	case <-s.stopping:
 		return applied{err: ErrStopped, proposing: true}
 	case <-ctx.Done():
-		return applied{err: ctx.Err(), proposing: true}
+		// The Kafka code makes another node retry: ctx may be that of a controller that is stopping.
+		return applied{err: fmt.Errorf("%w (%w)", kafka.RequestTimedOut, ctx.Err()), proposing: true}
 	}
 	select {
 	case outcome := <-p.done:

@@ -395,3 +395,18 @@ func TestElapsedTimeCountsRunningTimeOnly(t *testing.T) {
 		}
 	})
 }
+
+// A starting broker exits if the controller's response has no retriable code.
+func TestProposalThatIsCanceledHasARetriableCode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewCrashableMem())
+		defer n.stop()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 100 { // the cancellation is noticed before or after the command is queued
+			if _, err := n.store.Propose(ctx, registration(1)); err != nil && !errors.Is(err, kafka.RequestTimedOut) {
+				t.Fatal(err)
+			}
+		}
+	})
+}
