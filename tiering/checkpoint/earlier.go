@@ -110,6 +110,7 @@ func (t *Topic) takeRecords(older *Topic) {
 		if older != nil && i < len(older.Partitions) {
 			then = &older.Partitions[i]
 		}
+		cutByRebuild := p.StartsAtGap && p.Start > then.Start
 		if p.Start > then.End {
 			// While tiered storage is being disabled, a restore does not list the segments of an empty manifest.
 			if then = p.beforeUploads(); !settings.IsTiered(t.Configs) {
@@ -122,7 +123,9 @@ func (t *Topic) takeRecords(older *Topic) {
 		if p.Watermark.Known {
 			p.Watermark.Offset = max(p.Watermark.Offset, p.End)
 		}
-		p.LaterStart, p.Rebuilt = p.Start, ""
+		if p.LaterStart = p.Start; !cutByRebuild { // otherwise only the note shows that records are missing
+			p.Rebuilt = ""
+		}
 		p.Start, p.End, p.Segments, p.Bytes, p.Items = then.Start, then.End, then.Segments, then.Bytes, then.Items
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -65,5 +67,35 @@ func TestSalvageDoesNotCompactByOlderSettings(t *testing.T) {
 	c.loseShards(func(s *checkpoint.Shard) bool { return len(s.Topics) > 0 })
 	if configs := c.plan(restore.Options{Salvage: true}).Topics[0].Configs; configs["cleanup.policy"] != "delete" {
 		t.Errorf("a topic that was held gets %v", configs)
+	}
+}
+
+// The rebuilt manifest's first offset cuts the older manifest, as a log start offset would.
+func TestSalvageReportsRecordsBelowAGapWhenGoingBack(t *testing.T) {
+	for _, gap := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			topic, first := c.topic("t", 20, true), time.Now()
+			early, _ := c.upload(topic, 0, 0, 10, nil)
+			c.commit(topic, 0, early)
+			c.checkpoint()
+			time.Sleep(time.Second)
+			middle, key := c.upload(topic, 0, 10, 20, nil)
+			late, _ := c.upload(topic, 0, 20, 50, nil)
+			c.commit(topic, 0, middle, late)
+			c.checkpoint()
+			c.loseShards(func(s *checkpoint.Shard) bool {
+				return slices.ContainsFunc(s.Partitions, func(p checkpoint.ShardPartition) bool { return p.End > 0 })
+			})
+			var start int64
+			if gap {
+				must(t, c.bucket.Delete(t.Context(), key))
+				start = 20
+			}
+			p := c.plan(restore.Options{Salvage: true, At: first}).Topics[0].Partitions[0]
+			if p.Start != start || p.Incomplete != gap || (len(p.Damaged) > 0) != gap {
+				t.Errorf("gap %t: %+v", gap, p)
+			}
+		})
 	}
 }
