@@ -46,7 +46,7 @@ func (s *segmentMaps) open() (*indexMaps, error) {
 		}
 		reason = err
 	}
-	if err := segment.remakeIndexes(reason); err != nil {
+	if _, err, _ := segment.rebuilding.Do("", func() (any, error) { return nil, segment.remakeIndexes(reason) }); err != nil {
 		if err == errSegmentRemoved {
 			return nil, err
 		}

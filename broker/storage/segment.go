@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync/atomic"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -28,6 +30,8 @@ type segment struct {
 	rebuildIndexes atomic.Bool // the index files are invalid; the next lookup rebuilds them, unless the segment is corrupt
 	indexInterval  int32       // index.interval.bytes when the segment was made or opened
 	trusted        trustedSpans
+	// rebuilding lets concurrent readers share one rebuild of the indexes. Two rebuilds would use the same temporary files.
+	rebuilding singleflight.Group
 	// The segment's checksums; nil until its indexes are written or it is first scrubbed.
 	checked         atomic.Pointer[checkState]
 	checkUnsaved    atomic.Bool

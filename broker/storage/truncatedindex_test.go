@@ -4,9 +4,12 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/internal/vfs"
@@ -125,4 +128,36 @@ func truncatedMapping(t *testing.T) *vfs.Mapping {
 		t.Fatal(err)
 	}
 	return mapping
+}
+
+// Each rebuild writes the same temporary file, so that only one of two concurrent rebuilds could rename it.
+func TestAnIndexThatTwoReadersNeedIsRebuiltOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newResting(t)
+		var renames atomic.Int32
+		r.fs = vfs.NewFaulty(r.fs, func(op vfs.Op) error {
+			if op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, offsetIndexSuffix+vfs.TempSuffix) {
+				renames.Add(1)
+			}
+			if op.Kind == vfs.OpRename || op.Kind == vfs.OpSyncDir {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		r.restart()
+		r.must(r.fs.Remove(r.first(offsetIndexSuffix)))
+		var readers sync.WaitGroup
+		for range 2 {
+			readers.Go(func() {
+				if _, err := r.read(ReadRequest{Offset: 8}); err != nil {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		readers.Wait()
+		if err := r.Damage(); err != nil || renames.Load() != 1 {
+			t.Errorf("the index was rebuilt %d times, and the damage is: %v", renames.Load(), err)
+		}
+	})
 }
