@@ -46,7 +46,8 @@ func (s *segmentMaps) open() (*indexMaps, error) {
 		}
 		reason = err
 	}
-	if _, err, _ := segment.rebuilding.Do("", func() (any, error) { return nil, segment.remakeIndexes(reason) }); err != nil {
+	_, err, _ := segment.rebuilding.Do("", func() (any, error) { return nil, segment.remakeIndexes(reason) })
+	if err != nil {
 		if err == errSegmentRemoved {
 			return nil, err
 		}

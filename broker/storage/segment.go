@@ -30,7 +30,7 @@ type segment struct {
 	rebuildIndexes atomic.Bool // the index files are invalid; the next lookup rebuilds them, unless the segment is corrupt
 	indexInterval  int32       // index.interval.bytes when the segment was made or opened
 	trusted        trustedSpans
-	// rebuilding lets concurrent readers share one rebuild of the indexes. Two rebuilds would use the same temporary files.
+	// rebuilding lets concurrent readers share one rebuild of the indexes. Two would use the same temporary files.
 	rebuilding singleflight.Group
 	// The segment's checksums; nil until its indexes are written or it is first scrubbed.
 	checked         atomic.Pointer[checkState]

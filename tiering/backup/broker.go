@@ -335,8 +335,8 @@ func (b *broker) copy(ctx context.Context) result {
 }
 
 // fail adds an upload error to done, which lists the objects completed before the error. The broker then skips rounds
-// for as long as the failed step took, so that the other brokers still get restore points. A step takes much longer than
-// uploadTimeout only if the whole process was frozen.
+// for as long as the failed step took, so that the other brokers still get restore points. A step takes much longer
+// than uploadTimeout only if the whole process was frozen.
 func (b *broker) fail(done result, err error) result {
 	b.failure, b.failedUntil = err.Error(), time.Now().Add(min(b.copier.took, uploadTimeout))
 	done.Failure = b.failure
