@@ -19,6 +19,7 @@ func headlines() []report.Headline {
 		line("produce-1KiB-1MiB-p1-acks1-none", report.Rate, "MB/s", "Produce, `acks=1`, 1 MiB requests"),
 		line("steady-1MiB-lz4", report.Rate, "MB/s", "The same with lz4, while retention deletes segments"),
 		line("replicated-1MiB", report.Rate, "MB/s", "Three nodes: produce, `acks=all`, 1 MiB requests"),
+		line("replicated-1MiB", report.P99, "ms", "The same, p99 latency"),
 		// These clients fill their own core, so their rate says nothing about the broker.
 		cpu("rdkafka-producer-perf", "librdkafka producer, `acks=1`, one partition"),
 		cpu("rdkafka-producer-tls", "librdkafka producer, `acks=1`, one partition, TLS"),
