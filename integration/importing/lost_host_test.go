@@ -62,3 +62,13 @@ func TestImportStartsWhileTheFirstBootstrapBrokerDropsPackets(t *testing.T) {
 		s.expectImported(a, o)
 	})
 }
+
+// A coordinator that may have been replaced rejects only requests for stable offsets.
+func TestImportAsksForStableOffsetsUnlessATransactionIsOpen(t *testing.T) {
+	atSite(t, 1, nil, func(s *site) {
+		a := s.newArchive(1, 20)
+		s.Must((<-s.startImport(nil, a.dir)).err)
+		s.Equal("earlier records", (<-s.startImport(nil, a.dir)).Earlier, len(a.keys))
+		s.Equal("other requests for offsets", s.unstableFetches.Load(), int64(0))
+	})
+}

@@ -30,6 +30,8 @@ type site struct {
 	onRequest   func(kmsg.Key) // called after a request was written
 	refuseUntil atomic.Int64   // in Unix milliseconds
 	old         bool           // the brokers seem not to know DescribeTransactions
+	// unstableFetches counts the OffsetFetch requests that do not ask for stable offsets.
+	unstableFetches atomic.Int64
 }
 
 func atSite(t *testing.T, nodes int, settings []string, body func(s *site)) {
@@ -77,6 +79,9 @@ func (c watchedConn) Write(request []byte) (int, error) {
 	}
 	n, err := c.Conn.Write(request)
 	key := kmsg.Key(binary.BigEndian.Uint16(request[4:]))
+	if key == kmsg.OffsetFetch && request[len(request)-2] == 0 { // RequireStable precedes the empty list of tags
+		c.site.unstableFetches.Add(1)
+	}
 	if c.site.onRequest != nil {
 		c.site.onRequest(key)
 	}

@@ -87,8 +87,12 @@ func (p *producer) readLedgers(ctx context.Context, groups []string, version int
 func (p *producer) fetchOffsets(ctx context.Context, groups []string) (fetched kadm.FetchOffsetsResponses, err error) {
 	err = p.ask("read the position in group "+groups[0], func() (err error) {
 		fetched, err = cli.RetryCoordinator(p.client, func() (kadm.FetchOffsetsResponses, error) {
-			fetched := p.client.Admin.FetchManyOffsets(ctx, groups...)
+			// A coordinator that may have been replaced rejects only requests for stable offsets, so ask for those first.
+			fetched := p.client.Admin.FetchManyOffsets(kadm.RequireStable(ctx), groups...)
 			for _, group := range groups {
+				if errors.Is(fetched[group].Fetched.Error(), kerr.UnstableOffsetCommit) {
+					fetched[group] = p.client.Admin.FetchManyOffsets(ctx, group)[group]
+				}
 				one, found := fetched[group]
 				err := cmp.Or(cli.RequireInResponse(found), one.Err, one.Fetched.Error())
 				if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
