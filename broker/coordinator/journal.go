@@ -33,6 +33,8 @@ type Bounds struct {
 	Replicated    bool  // another broker has a replica
 	// This replica has been in the ISR, without a restart, since the first leader epoch, so it has every committed record.
 	AlwaysInSync bool
+	// This leader has lost the controller and its in-sync followers, so a successor may have newer records.
+	CutOff bool
 }
 
 // Journal is this broker's replica of one partition of an internal topic.

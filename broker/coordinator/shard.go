@@ -106,6 +106,14 @@ func (s *Shard) Unlock() { s.mu.Unlock() }
 // result is valid until Unlock.
 func (s *Shard) Serving() error { return s.err() }
 
+// CheckInContact returns NOT_COORDINATOR if the broker is cut off from the cluster, and so may have been replaced.
+func (s *Shard) CheckInContact() error {
+	if s.journal.Bounds().CutOff {
+		return s.notCoordinator()
+	}
+	return nil
+}
+
 // IsCurrent reports whether the view is up to date: the shard is serving, or was until the shutdown began.
 func (s *Shard) IsCurrent() bool { return s.status.Load() == serving || s.drained.Load() }
 

@@ -16,7 +16,8 @@ import (
 // the client knows them.
 //
 // With requireStable, it waits for earlier commits, and returns UNSTABLE_OFFSET_COMMIT for offsets that an open
-// transaction is about to replace (KIP-447).
+// transaction is about to replace (KIP-447). A coordinator that is cut off rejects such a request, because a job would
+// repeat what it has committed with the next coordinator.
 func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *PendingResponse {
 	if c.follows(asked.Group, "") {
 		return c.fetchLinked(asked, requireStable)
@@ -27,6 +28,11 @@ func (c *Coordinator) Fetch(asked *kmsg.OffsetFetchRequestGroup, requireStable b
 func (c *Coordinator) fetchStored(asked *kmsg.OffsetFetchRequestGroup, requireStable bool) *PendingResponse {
 	reject := func(err error) kmsg.Response { return FetchRejected(asked.Group, errorCode(err)) }
 	return c.serve(asked.Group, reject, func(t turn) (machine.Step, error) {
+		if requireStable {
+			if err := t.shard.CheckInContact(); err != nil {
+				return machine.Step{}, err
+			}
+		}
 		if err := t.checkRenamed(asked); err != nil {
 			return machine.Step{}, err
 		}

@@ -59,6 +59,7 @@ type Partition struct {
 	repeated    atomic.Int64 // the offset up to which repeatDeletion applied a DeleteRecords
 	failedReads atomic.Int64 // consumer reads that hit a damaged segment: see readsAround
 	isolated    atomic.Bool  // the leader is cut off from its in-sync followers, and rejects acks=all; see Manager.Isolate
+	cutOff      atomic.Bool  // like isolated, but also set for internal topics
 	// While the partition epoch is below narrowsBy, the leader must flush before it commits. A leader that requests an ISR
 	// within one failure domain sets it to the next partition epoch, in which the request's outcome is known.
 	// Manager.applying guards it.

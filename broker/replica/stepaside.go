@@ -64,8 +64,10 @@ func (m *Manager) Isolate(silent func(kafka.BrokerID) bool, alone bool) map[kafk
 	successors := map[kafka.TopicIDPartition]kafka.BrokerID{}
 	for _, p := range m.Partitions() {
 		spec, found := img.PartitionByID(p.id)
-		isolated := found && spec.Leader == own && len(spec.ISR) > 1 && !kafka.IsInternalTopic(p.topicPartition.Topic) &&
+		cutOff := found && spec.Leader == own && len(spec.ISR) > 1 &&
 			!slices.ContainsFunc(spec.ISR, func(id kafka.BrokerID) bool { return id != own && !silent(id) })
+		p.cutOff.Store(cutOff)
+		isolated := cutOff && !kafka.IsInternalTopic(p.topicPartition.Topic)
 		if was := p.isolated.Swap(isolated); isolated && !was {
 			m.WakeSoon()
 		}
@@ -77,6 +79,9 @@ func (m *Manager) Isolate(silent func(kafka.BrokerID) bool, alone bool) map[kafk
 	}
 	return successors
 }
+
+// CutOff reports whether the leader has lost the controller and its in-sync followers, and so may have been replaced.
+func (p *Partition) CutOff() bool { return p.cutOff.Load() }
 
 // mayBeOvertaken reports whether a consumer may have obtained its offset or leader epoch from a successor of this
 // isolated leader. The consumer must not get an out-of-range error, which would reset its position.

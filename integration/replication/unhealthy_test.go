@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
@@ -314,5 +315,43 @@ func TestUnhealthyVotersYieldToHealthyOneAtLevel1(t *testing.T) {
 		if leader := c.ControllerOf(healthy); leader != healthy {
 			t.Errorf("node %d is the controller, and only node %d is healthy", leader, healthy)
 		}
+	})
+}
+
+// A job that got an outdated offset would repeat the work that it has committed with the next coordinator.
+func TestIsolatedCoordinatorRejectsRequestsForStableOffsets(t *testing.T) {
+	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+		c.Begin(c.Voters...)
+		c.CreateOn([]int{1}, "t", nil)
+		c.CommitOffsets("g", "t", 0)
+		c.Sleep(5 * time.Second)
+		old := c.CoordinatorOf("g")
+		fetch := func(stable bool) error {
+			client := c.ClientOf(old)
+			defer client.Close()
+			request := &kmsg.OffsetFetchRequest{
+				RequireStable: stable, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", MemberEpoch: -1}},
+			}
+			response := testbed.Try(request.RequestWith(c.Ctx(), client.SeedBrokers()[0])).OrFail(c.T)
+			return kerr.ErrorForCode(response.Groups[0].ErrorCode)
+		}
+		expectRejection := func(when string) {
+			c.Sleep(15 * time.Second)
+			if err := fetch(true); !errors.Is(err, kerr.NotCoordinator) {
+				t.Errorf("%s, the request for stable offsets returned %v", when, err)
+			}
+			c.Must(fetch(false))
+		}
+
+		others := c.Others(old)
+		c.Crash(machine.LoseNothing, others...)
+		expectRejection("while the other nodes are down")
+		c.Start(others...)
+		c.Sleep(15 * time.Second)
+		c.Equal("coordinator", c.CoordinatorOf("g"), old)
+		c.Must(fetch(true))
+
+		c.Cut(old)
+		expectRejection("while the node is cut off")
 	})
 }

@@ -61,7 +61,7 @@ func (j journal) Bounds() coordinator.Bounds {
 	}
 	return coordinator.Bounds{
 		Start: log.LogStartOffset(), HighWatermark: log.HighWatermark(), End: log.EndOffset(),
-		Cleaned: j.Cleaned(), Replicated: j.Replicated(), AlwaysInSync: j.AlwaysInSync(),
+		Cleaned: j.Cleaned(), Replicated: j.Replicated(), AlwaysInSync: j.AlwaysInSync(), CutOff: j.CutOff(),
 	}
 }
 

@@ -25,7 +25,8 @@ func (m *Monitor) pingTimeout() time.Duration { return m.options.SessionTimeout 
 type contacts struct {
 	*Monitor
 	followers map[kafka.BrokerID]follower
-	rejecting int // the number of partitions that reject acks=all
+	rejecting int  // the number of partitions that reject acks=all
+	lost      bool // the last check found that the controller was lost
 	// inSync caches inSyncReplicas for the image whose index is scanned.
 	inSync  []kafka.BrokerID
 	scanned uint64
@@ -137,9 +138,10 @@ func (m *Monitor) silentPeers(found *findings) []kafka.BrokerID {
 // presumed new leaders. Internal topics are exempt. If lostController is false, it lifts the rejection instead: a
 // reachable controller removes either the followers or this broker from the ISR.
 func (c *contacts) isolate(lostController, alone bool) map[kafka.TopicIDPartition]kafka.BrokerID {
-	if !lostController && c.rejecting == 0 {
+	if !lostController && !c.lost {
 		return nil
 	}
+	c.lost = lostController
 	successors := c.options.Replicas.Isolate(func(id kafka.BrokerID) bool {
 		return lostController && c.followers[id].silent >= c.fetchTimeout()
 	}, alone)
