@@ -182,6 +182,7 @@ func newHistory(s *script, topic string, seed uint64, settings []string) *histor
 // write writes some batches and markers, in which all transactions end, and then enough for the active segment to hold
 // none of them.
 func (h *history) write(steps int) {
+	h.awaitDeletePolicy()
 	for range steps {
 		switch choice := h.random.IntN(10); {
 		case choice < 3:
@@ -199,6 +200,18 @@ func (h *history) write(steps int) {
 		}
 	}
 	h.fill()
+}
+
+// awaitDeletePolicy writes one record without a key, as soon as the broker accepts it. Kafka responds to a change of
+// cleanup.policy before it applies the change, and until then it rejects such records.
+func (h *history) awaitDeletePolicy() {
+	builder := record.NewBuilder(record.PlainProducer())
+	builder.Append(h.start+h.next, nil, []byte("no key"))
+	request := produceRequest(-1, 8, h.topic, h.id(h.topic), 0, builder.Build())
+	h.poll("a record without a key is still rejected", func() bool {
+		return quiet[*kmsg.ProduceResponse](h.script, request, 8).Topics[0].Partitions[0].ErrorCode == 0
+	})
+	h.next++
 }
 
 // fill writes more than a segment.
