@@ -154,6 +154,9 @@ func offsetsIn(saved *checkpoint.Checkpoint, img *image.Image) map[groupPartitio
 			}
 		}
 		for _, o := range group.Offsets {
+			if topic, found := img.TopicInfo(o.Topic); found && !o.TopicID.IsZero() && o.TopicID != topic.ID {
+				continue // it belongs to an earlier topic of that name, and must not come back
+			}
 			offsets[groupPartition{group.Name, kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}}] = o.Offset
 		}
 	}
