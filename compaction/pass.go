@@ -112,10 +112,11 @@ func (p *pass) run(ctx context.Context) (err error) {
 	if err := p.rewrite(ctx); err != nil {
 		return err
 	}
-	if err := p.log.SetCleaned(storage.Cleaned{Offset: p.mapped, Left: p.writing.left}); err != nil {
+	cleaned := max(p.mapped, p.state.Cleaned.Offset)
+	if err := p.log.SetCleaned(storage.Cleaned{Offset: cleaned, Left: p.writing.left}); err != nil {
 		return err
 	}
-	p.stats.EndOffset = p.mapped
+	p.stats.EndOffset = cleaned
 	return nil
 }
 

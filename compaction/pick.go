@@ -4,7 +4,7 @@ import "math"
 
 // assessment describes how much of a log can be cleaned, and how urgently.
 type assessment struct {
-	StartOffset int64 // the first dirty offset
+	StartOffset int64 // the first dirty offset, or the base offset of its segment if that may not be cleaned
 	// Exclusive end of the cleanable range: a segment's base offset, or StartOffset if the range is empty.
 	EndOffset      int64
 	CleanBytes     int64 // the size of the segments before StartOffset
@@ -49,6 +49,13 @@ func assess(state LogState, now int64) assessment {
 			a.CleanableBytes += s.Size
 			a.EndOffset = s.EndOffset
 			written = min(written, s.LastTimestamp)
+		}
+	}
+	// DeleteRecords or a full key map can leave the first dirty offset within a segment. A pass works on whole segments,
+	// so if that one may not be cleaned, a pass for due tombstones must end before it.
+	for _, s := range state.Segments {
+		if a.EndOffset == a.StartOffset && s.BaseOffset < a.StartOffset && a.StartOffset < s.EndOffset {
+			a.StartOffset, a.EndOffset = s.BaseOffset, s.BaseOffset
 		}
 	}
 	if due := now - max(0, state.Settings.MaxLagMs); earliest < due {
