@@ -6,7 +6,7 @@ const (
 	// Feature names the feature whose level selects the cluster's storage formats.
 	Feature = command.Feature
 	// NewestLevel is the highest feature level that this release supports.
-	NewestLevel = command.Level11
+	NewestLevel = command.Level12
 )
 
 // Features returns the features that this release supports, with their ranges of levels.

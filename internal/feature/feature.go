@@ -84,7 +84,7 @@ const (
 	EmptySegmentAge      = 10 // a segment that compaction has emptied does not extend the undo period
 )
 
-// The features of feature level 11, which is not released yet.
+// The features that feature level 11 enables.
 const (
 	// The transaction markers of `firn import` and `firn replay` take the timestamps of their records.
 	ImportMarkerTimes = 11
@@ -112,4 +112,10 @@ const (
 	RemoteCompactedEnd = 11
 	// The surviving records of a damaged object are uploaded again, and the object stays in the bucket.
 	PartialRepair = 11
+)
+
+// The features of feature level 12, which is not released yet.
+const (
+	// Defaults that the nodes must agree on apply once all brokers support this level, whether or not it is raised.
+	SafeDefaults = 12
 )

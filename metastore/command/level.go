@@ -27,6 +27,7 @@ const (
 	Level9
 	Level10
 	Level11
+	Level12
 )
 
 // RaiseCommand returns the command line that raises a cluster to a feature level. Errors and health findings quote it.
