@@ -55,7 +55,8 @@ func TestReleasedGoAPIStays(t *testing.T) {
 		"FoundHistory": firn.FoundHistory{}, "Quorum": firn.Quorum{}, "Roles": firn.Roles{}, "Voter": firn.Voter{},
 		"MetadataLog": firn.MetadataLog{}, "RestoreRange": firn.RestoreRange{}, "RestoreLimit": firn.RestoreLimit{},
 		"OffsetGap": firn.OffsetGap{}, "RestoreChangelog": firn.RestoreChangelog{}, "RestoredBackup": firn.RestoredBackup{},
-		"InexactPartition": firn.InexactPartition{},
+		"InexactPartition": firn.InexactPartition{}, "RestoreTime": firn.RestoreTime{},
+		"RestoreReason": firn.RestoreReason{}, "RestorePaused": firn.RestorePaused{},
 	} {
 		released.GoFields(name, reflect.TypeOf(value), api)
 	}

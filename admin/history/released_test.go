@@ -10,4 +10,5 @@ func TestReleasedRPCFieldsStay(t *testing.T) {
 	released.CheckRPC(t, dropRPC)
 	released.CheckRPC(t, packRPC)
 	released.CheckRPC(t, verifyRPC)
+	released.CheckRPC(t, coverageRPC)
 }

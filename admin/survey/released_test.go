@@ -19,4 +19,5 @@ func TestReleasedRPCFieldsStay(t *testing.T) {
 	released.CheckRPC(t, sharesRPC)
 	released.CheckRPC(t, riskRPC)
 	released.CheckRPC(t, ScrubRPC)
+	released.CheckRPC(t, controllerRPC)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestRPCListHasEveryRPCOfARelease(t *testing.T) {
-	releases := []string{"0.3", "0.4", "0.5", "0.6"}
+	releases := []string{"0.3", "0.4", "0.5", "0.6", "0.7"}
 	names := Names(t, rpcList)
 	for _, spec := range rpc.Table() {
 		listed := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, spec.Name+" ") })
