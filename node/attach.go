@@ -52,16 +52,6 @@ func attachEndpoints(b *base.Base) attachments.Endpoints {
 	}
 }
 
-// lendsCredentials returns a function that reports whether an attachment's URL sends the node's credentials to an
-// endpoint that a user, rather than the operator, has chosen. The function always returns false if the node has no
-// authorizer, or has a list of allowed endpoints.
-func lendsCredentials(b *base.Base) func(url string) bool {
-	endpoints := attachEndpoints(b)
-	return func(url string) bool {
-		return b.Authorizer != nil && len(endpoints.Allowed) == 0 && endpoints.Unlisted(url) != ""
-	}
-}
-
 // attachAtStart attaches the clusters listed in firn.attach. It must run before clients are served, or a client could
 // create a topic under a name that an attached topic needs.
 func (f *front) attachAtStart(ctx context.Context, parts *lifecycle.Parts) error {

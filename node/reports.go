@@ -72,8 +72,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 		},
 		health: &overview.Health{
 			Nodes: nodes, Risks: risks, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
-			OwnLevel: b.KnownLevel(), Attachments: attached.Describe, UnlistedEndpoint: lendsCredentials(b),
-			EndpointsUnrestricted: b.Authorizer != nil && len(cfg.AttachAllowedEndpoints) == 0,
+			OwnLevel: b.KnownLevel(), Attachments: attached.Describe,
 		},
 		watch: &survey.Watch{
 			NodeID: cfg.NodeID, Image: b.Meta.Image, MetadataError: b.Trouble, MetadataAge: b.MetadataAge,

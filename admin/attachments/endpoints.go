@@ -14,8 +14,7 @@ import (
 type Endpoints struct {
 	// Own holds the URLs in the node's firn.object.store and firn.attach settings. Their endpoints are allowed.
 	Own []string
-	// Allowed is firn.attach.allowed.endpoints. If it is empty, any S3 endpoint is allowed, because an S3 request
-	// signature, unlike a bearer token, cannot be reused elsewhere by its recipient.
+	// Allowed is firn.attach.allowed.endpoints.
 	Allowed []string
 }
 
@@ -33,10 +32,9 @@ func (e Endpoints) Unlisted(storeURL string) string {
 
 // Check rejects the URL of a store whose endpoint is not allowed.
 func (e Endpoints) Check(storeURL string) error {
-	location, _ := storeurl.Parse(storeURL) // an invalid URL has no endpoint
-	if endpoint := e.Unlisted(storeURL); endpoint != "" && (len(e.Allowed) > 0 || location.UsesBearerTokens()) {
-		return fmt.Errorf("the endpoint %s may not receive this node's credentials: add it to %s on all nodes", endpoint,
-			settings.AttachAllowedEndpoints)
+	if endpoint := e.Unlisted(storeURL); endpoint != "" {
+		return fmt.Errorf("the endpoint %s may not receive this node's credentials: if you trust it, add it to %s on all "+
+			"nodes, and restart them", endpoint, settings.AttachAllowedEndpoints)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package attachments
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -14,8 +15,9 @@ func TestOnlyListedEndpointsReceiveCredentials(t *testing.T) {
 		if err := e.Check(url); (err == nil) != allowed {
 			t.Errorf("%s: %v", url, err)
 		}
-		if err := (Endpoints{}).Check(url); err != nil {
-			t.Errorf("without a list: %v", err)
+		own := url == "s3://b" || strings.HasSuffix(url, "https://own.example/")
+		if err := (Endpoints{Own: e.Own}).Check(url); (err == nil) != own {
+			t.Errorf("%s without a list: %v", url, err)
 		}
 	}
 }

@@ -50,7 +50,6 @@ func (a *API) attach(r *http.Request, c *call.Caller) (view.Attachment, error) {
 	if err := call.Read(r, &request); err != nil {
 		return view.Attachment{}, err
 	}
-	// Audit first: even a failed attempt sends credentials to the endpoint.
 	if endpoint := a.Endpoints.Unlisted(request.URL); endpoint != "" {
 		c.Audit("attachment with an unlisted endpoint requested", "endpoint", endpoint)
 	}

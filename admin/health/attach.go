@@ -8,12 +8,6 @@ import (
 )
 
 func (j *judge) attachments() {
-	if j.EndpointsUnrestricted {
-		j.find("attach_endpoints_unrestricted", view.Notice, &subject{count: 1},
-			"A user with Alter on the cluster can attach a bucket at any endpoint, which then receives the nodes' object "+
-				"store credentials.",
-			"Set `firn.attach.allowed.endpoints` on all nodes: to the endpoints that you trust, or to `none`.")
-	}
 	skipped := &subject{}
 	for _, a := range j.Attachments {
 		source, one := sanitized(cmp.Or(a.Cluster, a.URL)), &subject{count: 1}
@@ -28,11 +22,6 @@ func (j *judge) attachments() {
 				"The source "+source+" writes a newer format than release "+buildinfo.Release+
 					" reads, so its topics get no new records.",
 				"Upgrade the nodes of this cluster to the source's release.")
-		}
-		if j.UnlistedEndpoint != nil && j.UnlistedEndpoint(a.URL) {
-			j.find("attachment_endpoint_unlisted", view.Notice, one,
-				"The nodes send their object store credentials to the endpoint of the source "+source+", which a user chose.",
-				"List the endpoints that you trust in `firn.attach.allowed.endpoints` on all nodes.")
 		}
 		for _, topic := range a.Skipped {
 			if !topic.Conflict {

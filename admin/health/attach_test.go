@@ -12,7 +12,6 @@ func TestAttachmentsAreReported(t *testing.T) {
 	for want, attachment := range map[string]view.Attachment{
 		"is healthy": {Cluster: "c1", State: view.AttachmentFollowing, Skipped: []view.SkippedTopic{{Topic: "untiered"}}},
 		"source s3://b cannot be updated (denied)": {URL: "s3://b", State: view.AttachmentFailing, Reason: "denied"},
-		"source c2, which a user chose":            {Cluster: "c2", URL: "unlisted", State: view.AttachmentFollowing},
 		"source c1 writes a newer format":          {Cluster: "c1", State: view.AttachmentOutdated},
 		"topics a and 1 more are not attached (a is in use)": {Skipped: []view.SkippedTopic{
 			{Topic: "secret", Reason: "secret is in use", Conflict: true}, {Topic: "a", Reason: "a is in use", Conflict: true},
@@ -20,19 +19,9 @@ func TestAttachmentsAreReported(t *testing.T) {
 	} {
 		f := well()
 		f.Attachments = []view.Attachment{attachment}
-		f.UnlistedEndpoint = func(url string) bool { return url == "unlisted" }
 		got := fmt.Sprint(Judge(f, Sight{func(topic string) bool { return topic != "secret" }, all}))
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("got %s, want %q", got, want)
 		}
-	}
-}
-
-func TestAttachEndpointsThatAreUnrestrictedAreANotice(t *testing.T) {
-	f := well()
-	f.EndpointsUnrestricted = true
-	got := Judge(f, Sight{all, all})
-	if got.Status != view.OK || len(got.Findings) != 1 || got.Findings[0].Check != "attach_endpoints_unrestricted" {
-		t.Errorf("%+v", got)
 	}
 }

@@ -34,12 +34,6 @@ type Facts struct {
 	Cordoned []kafka.BrokerID
 	// Attachments is the state of the attached clusters, as reported by the controller.
 	Attachments []view.Attachment
-	// EndpointsUnrestricted is true if this node has an authorizer but does not set firn.attach.allowed.endpoints. A user
-	// who attaches a bucket can then make the node send its object store credentials to any S3 endpoint.
-	EndpointsUnrestricted bool
-	// UnlistedEndpoint reports whether to warn that a store URL sends the nodes' credentials to an endpoint that is not in
-	// the node's configuration. It returns false unless EndpointsUnrestricted is true. The field may be nil.
-	UnlistedEndpoint func(url string) bool
 	// Links is the state of the cluster links, as reported by the controller.
 	Links []view.Link
 	// Risk describes the records that a restore from the bucket would lose. It may be nil.

@@ -32,9 +32,6 @@ type Health struct {
 	BrokerListener string
 	// OwnLevel is the highest feature level that this node supports.
 	OwnLevel int16
-	// EndpointsUnrestricted and UnlistedEndpoint are copied to health.Facts, which documents them.
-	EndpointsUnrestricted bool
-	UnlistedEndpoint      func(url string) bool
 	// Attachments describes the attached clusters.
 	Attachments func(ctx context.Context, sees func(topic string) bool) []view.Attachment
 
@@ -81,7 +78,6 @@ func (h *Health) gather(ctx context.Context) *health.Facts {
 	if h.Risks != nil {
 		asking.Go(func() { facts.Risk = &h.Risks.Losses(ctx, kafka.TopicID{}).Risk })
 	}
-	facts.EndpointsUnrestricted, facts.UnlistedEndpoint = h.EndpointsUnrestricted, h.UnlistedEndpoint
 	asking.Go(func() { facts.Attachments = h.Attachments(ctx, func(string) bool { return true }) })
 	answers := h.Nodes.CallAll(ctx, rpc.Health, nil)
 	asking.Wait()

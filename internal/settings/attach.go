@@ -56,8 +56,7 @@ func attachRows() []row {
 	return []row{
 		{AttachAllowedEndpoints, List, "", ReadOnly, nil, Acts,
 			"Endpoints (https://HOST:PORT) that an attached store's URL may name, besides those in firn.object.store and " +
-				"firn.attach. They receive this node's credentials. `none` allows no others; empty allows all for S3, " +
-				"and no others for Azure and Google."},
+				"firn.attach. They receive this node's credentials."},
 		{Attach, List, "", ReadOnly, nil, Acts,
 			"URLs of other clusters' object stores that this node attaches at startup, to serve their topics read-only. " +
 				"Removing a URL does not detach it. Requires feature level 6."},

@@ -60,8 +60,7 @@ type Config struct {
 	// (firn.attach, none).
 	Attach []string
 	// AttachAllowedEndpoints lists the additional endpoints that an attached store's URL may name, and that thus receive
-	// this node's credentials (firn.attach.allowed.endpoints). If it is empty, any endpoint is allowed for S3, and no
-	// additional one for Azure and Google.
+	// this node's credentials (firn.attach.allowed.endpoints).
 	AttachAllowedEndpoints []string
 	Links                  Links
 	// RegistryListener is the HOST:PORT of the schema registry (firn.registry.listener, none).
