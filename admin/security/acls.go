@@ -196,6 +196,9 @@ func addACLs(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	}
 	request := kmsg.NewPtrCreateACLsRequest()
 	for _, rule := range rules {
+		if err := rule.CheckMatches(); err != nil {
+			return done, call.Reject(http.StatusBadRequest, "%w", err)
+		}
 		request.Creations = append(request.Creations, kmsg.CreateACLsRequestCreation{
 			Principal: rule.Principal, Host: rule.Host, PermissionType: kmsg.ACLPermissionType(rule.Permission),
 			Operation: kmsg.ACLOperation(rule.Operation), ResourceType: kmsg.ACLResourceType(rule.Resource.Type),

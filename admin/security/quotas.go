@@ -63,6 +63,11 @@ func setQuota(r *http.Request, c *call.Caller) (done view.Done, err error) {
 	if err := call.Read(r, &asked); err != nil {
 		return done, err
 	}
+	if asked.User != "" && asked.Value != 0 { // a quota that matches nobody can still be removed
+		if err := access.CheckUserName(asked.User); err != nil {
+			return done, call.Reject(http.StatusBadRequest, "%w", err)
+		}
+	}
 	entry := kmsg.AlterClientQuotasRequestEntry{
 		Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: asked.Key, Value: asked.Value, Remove: asked.Value == 0}},
 	}

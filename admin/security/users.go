@@ -53,6 +53,9 @@ func (a *API) setUser(r *http.Request, c *call.Caller) (done view.Done, err erro
 		return done, call.Reject(http.StatusBadRequest, `a user is {"password":"…"}, and the password is not empty`)
 	}
 	wanted, name := mechanisms(), r.PathValue("name")
+	if err := access.CheckUserName(name); err != nil {
+		return done, call.Reject(http.StatusBadRequest, "%w", err)
+	}
 	if len(asked.Mechanisms) > 0 {
 		wanted = nil
 	}

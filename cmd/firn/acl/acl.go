@@ -2,11 +2,8 @@ package acl
 
 import (
 	"errors"
-	"fmt"
 	"io"
-	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -79,7 +76,7 @@ func addCommand() *cobra.Command {
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, users []string) (*rules, error) {
 		wanted, err := selected.rules(users)
 		for i := 0; err == nil && i < len(wanted); i++ {
-			err = neverMatches(wanted[i])
+			err = wanted[i].CheckMatches()
 		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)
@@ -91,25 +88,6 @@ func addCommand() *cobra.Command {
 		defer client.Close()
 		return create(client, wanted)
 	})
-}
-
-// neverMatches returns an error for an ACL that a cluster would accept, but that no request could match.
-func neverMatches(a access.ACL) error {
-	if name, isUser := strings.CutPrefix(a.Principal, "User:"); !isUser || name == "" {
-		return fmt.Errorf("%q is not a user principal: use NAME or User:NAME", a.Principal)
-	}
-	address, _, _ := strings.Cut(a.Host, "/") // the broker validates the prefix length
-	if _, err := netip.ParseAddr(address); err != nil && a.Host != access.Wildcard {
-		return fmt.Errorf("--host %q is not an IP address or a range such as 10.0.0.0/8: host names never match", a.Host)
-	}
-	if name := a.Resource.Name; strings.HasSuffix(name, "*") && (name != access.Wildcard || a.Pattern == access.Prefixed) {
-		return fmt.Errorf("%q: * is a wildcard only on its own; to match a prefix, use --prefix with the start of the names",
-			name)
-	}
-	if a.Resource.Type == access.Topic && strings.Contains(a.Resource.Name, ",") {
-		return fmt.Errorf("%q is not a topic name: repeat --topic for each topic", a.Resource.Name)
-	}
-	return nil
 }
 
 func listCommand() *cobra.Command {

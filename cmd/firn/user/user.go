@@ -1,7 +1,6 @@
 package user
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -81,11 +80,11 @@ func addCommand() *cobra.Command {
 	readMechanisms, open := addMechanismFlag(cmd), addRegistryFlags(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*users, error) {
 		mechanisms, err := readMechanisms()
-		switch {
+		switch mistake := access.CheckUserName(args[0]); {
 		case err != nil:
 			return nil, err
-		case args[0] == "" || strings.HasPrefix(args[0], "User:"):
-			return nil, cli.UsageError(cmd, errors.New("specify the user name without the User: prefix"))
+		case mistake != nil:
+			return nil, cli.UsageError(cmd, mistake)
 		case *iterations < access.MinIterations || *iterations > access.MaxIterations:
 			return nil, cli.UsageError(cmd,
 				fmt.Errorf("--iterations must be between %d and %d", access.MinIterations, access.MaxIterations))
