@@ -39,6 +39,14 @@ type Access struct {
 	Memory *memory.Budget
 	// Closed requires authentication even without an Authorizer. ClosedMetrics requires it for /metrics.
 	Closed, ClosedMetrics bool
+	// ClosedNow, if not nil, reports whether the cluster's current state requires authentication.
+	ClosedNow func() bool
+	// OpenMetrics serves all series of /metrics to everyone. Otherwise, if authentication is required, those that name
+	// topics, groups or clients need Describe on the cluster.
+	OpenMetrics bool
+	// Implied is set if the operator has not chosen TLS and Logins for this listener. It then serves plain HTTP as well as
+	// TLS, so that probes and scrapes work, but accepts passwords and tokens without TLS only from this machine.
+	Implied bool
 	// ReadOnly rejects changes, unless the listener requires authentication.
 	ReadOnly bool
 	// Anonymous treats callers without a certificate as User:ANONYMOUS for ACL checks, as a Kafka listener does.
@@ -91,7 +99,9 @@ func (s *Server) admit(route call.Route) http.HandlerFunc {
 }
 
 // NeedsLogin reports whether callers must authenticate.
-func (a *Access) NeedsLogin() bool { return a.Closed || a.Authorizer != nil && !a.Anonymous }
+func (a *Access) NeedsLogin() bool {
+	return a.Closed || a.Authorizer != nil && !a.Anonymous || a.ClosedNow != nil && a.ClosedNow()
+}
 
 // readOnly returns why the listener is read-only, or "".
 func (a *Access) readOnly() string {
@@ -120,7 +130,7 @@ func (s *Server) identify(r *http.Request) (who identity, err error) {
 	name, password, basic := r.BasicAuth()
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	current, inSession := s.sessionOf(r)
-	switch err = s.checkCertificate(r); {
+	switch err = s.checkConnection(r); {
 	case err != nil:
 	case inSession:
 		secret := s.secretOf(r)

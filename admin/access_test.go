@@ -159,3 +159,11 @@ func TestClosedMetricsStayClosedWhileTheNodeWaits(t *testing.T) {
 		t.Errorf("status %d", status)
 	}
 }
+
+func TestImpliedLoginsTakeNoPasswordFromAnotherMachineWithoutTLS(t *testing.T) {
+	s, parts := serverWith(Access{Logins: everyone{}, Closed: true, Implied: true})
+	got := callAs(s, "GET "+view.PathTier, "root", "root's")
+	if got.Code != http.StatusUnauthorized || parts.acts > 0 || !strings.Contains(got.Body.String(), "firn.http.security.listener") {
+		t.Errorf("%d %s", got.Code, got.Body)
+	}
+}

@@ -82,7 +82,7 @@ const (
 func New(options Options) *Server {
 	s := &Server{options: options}
 	s.server = http.Server{
-		Handler: s.guard(s.routes()), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler: withOptionalTLS(s.guard(s.routes())), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		ReadTimeout: requestTimeout, WriteTimeout: responseTimeout, MaxHeaderBytes: maxHeaderBytes,
 		ConnState: s.connState, ConnContext: connContext,
 		ErrorLog: slog.NewLogLogger(options.Logger.Handler(), slog.LevelDebug),

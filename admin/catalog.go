@@ -42,7 +42,7 @@ func (s *Server) issueToken(w http.ResponseWriter, r *http.Request) {
 		reject(http.StatusUnauthorized, "invalid_client", "the credential must be USER:PASSWORD")
 	default:
 		var token string
-		err := s.checkCertificate(r)
+		err := s.checkConnection(r)
 		if err == nil {
 			token, err = a.Catalog.IssueCatalogToken(r.Context(), r.RemoteAddr, name, password)
 			err = rejectedLogin(err, rejectedPassword)

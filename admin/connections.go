@@ -194,14 +194,17 @@ func (c *limitedConn) CloseWrite() error {
 
 // limited returns the limitedConn under a connection that the server has accepted.
 func limited(conn net.Conn) *limitedConn {
-	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn()
+	switch outer := conn.(type) {
+	case *tls.Conn:
+		conn = outer.NetConn()
+	case *optionalConn:
+		conn = outer.limitedConn
 	}
 	return conn.(*limitedConn)
 }
 
 func connContext(ctx context.Context, conn net.Conn) context.Context {
-	return call.WithMeter(ctx, limited(conn))
+	return call.WithMeter(withOptionalConn(ctx, conn), limited(conn))
 }
 
 func (s *Server) connState(conn net.Conn, state http.ConnState) {

@@ -2,11 +2,8 @@ package admin
 
 import (
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/pprof"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/firnlog/firn/admin/call"
 	"github.com/firnlog/firn/admin/view"
@@ -26,11 +23,9 @@ func plain(pattern string, permission call.Permission, handler http.HandlerFunc,
 // Table returns the listener's routes: the built-in ones and, if Options.Metadata is set, Options.Routes. A listener
 // with a Service does not use them.
 func (s *Server) Table() []call.Route {
-	metrics := plain("GET /metrics", call.Public, promhttp.HandlerFor(s.options.Gatherer, promhttp.HandlerOpts{
-		ErrorHandling: promhttp.ContinueOnError, // one failing collector must not hide the other metrics
-		ErrorLog:      slog.NewLogLogger(s.options.Logger.Handler(), slog.LevelError),
-	}).ServeHTTP, "Returns the [metrics](metrics.md). With `firn.http.metrics.auth=true` it needs "+
-		"Describe on the cluster.")
+	metrics := plain("GET /metrics", call.Public, s.serveMetrics, "Returns the [metrics](metrics.md). If the API requires "+
+		"authentication, series that name topics, groups or users need Describe on the cluster; see "+
+		"`firn.http.metrics.auth`.")
 	if s.options.Access.ClosedMetrics {
 		metrics.Permission = call.DescribeCluster
 	}

@@ -68,14 +68,15 @@ func (s *Server) sessionOf(r *http.Request) (session, bool) {
 
 // noLogin returns the reason why the caller cannot log in to a session, or "" if it can.
 func (s *Server) noLogin(r *http.Request) string {
-	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is not an IP address
 	switch a := &s.options.Access; {
 	case !a.NeedsLogin():
 		return "this listener does not require authentication"
 	case a.Logins == nil:
 		return "this listener does not accept passwords or tokens: use a client certificate if it accepts those, or set " +
 			"firn.http.security.listener to a SASL listener"
-	case r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
+	case exposed(r) && a.TLS != nil:
+		return "logging in from another machine requires TLS: use https://"
+	case exposed(r):
 		return "logging in from another machine requires TLS: set firn.http.security.listener to a SASL_SSL listener, or " +
 			"connect through a tunnel to 127.0.0.1"
 	}
@@ -141,7 +142,7 @@ func (s *Server) ticket(r *http.Request) (ticket login.Ticket, err error) {
 	if why := s.noLogin(r); why != "" {
 		return ticket, call.Reject(http.StatusConflict, "%s", why)
 	}
-	if err := s.checkCertificate(r); err != nil {
+	if err := s.checkConnection(r); err != nil {
 		return ticket, call.Reject(http.StatusUnauthorized, "%w", err)
 	}
 	var asked view.Login

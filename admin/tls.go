@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 
 	"github.com/firnlog/firn/broker/auth/audit"
 )
@@ -28,10 +29,32 @@ func (s *Server) secured(listener net.Listener) net.Listener {
 		}
 		return c, err
 	}
+	if s.options.Access.Implied {
+		return optionalListener{listener, config}
+	}
 	return tls.NewListener(listener, config)
 }
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.PeerCertificates) > 0 }
+
+// exposed reports whether a request has come from another machine without TLS.
+func exposed(r *http.Request) bool {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is not an IP address
+	return r.TLS == nil && !remote.Addr().Unmap().IsLoopback()
+}
+
+// checkConnection returns why nobody can authenticate over the connection of a request, or nil.
+func (s *Server) checkConnection(r *http.Request) error {
+	switch a := &s.options.Access; {
+	case !a.Implied || r.TLS != nil:
+	case a.TLS != nil && (exposed(r) || a.TLS.RequiresClientCertificate()):
+		return errors.New("authentication required: connect with https://")
+	case a.Logins != nil && exposed(r):
+		return errors.New("authentication required, but passwords and tokens from other machines need TLS: connect from " +
+			"the node's machine, or set firn.http.security.listener on the node")
+	}
+	return s.checkCertificate(r)
+}
 
 // checkCertificate verifies the client certificate of a request. It runs for each request, because a CA may have been
 // removed from the trust store since the handshake.
@@ -49,6 +72,9 @@ func (s *Server) checkCertificate(r *http.Request) error {
 // noteHandshake logs a failed TLS handshake. It ignores clients that disconnect or send plain HTTP, which are mostly
 // probes.
 func (s *Server) noteHandshake(conn net.Conn, state http.ConnState) {
+	if optional, ok := conn.(*optionalConn); ok {
+		conn = optional.current()
+	}
 	secured, ok := conn.(*tls.Conn)
 	if !ok || state != http.StateClosed {
 		return

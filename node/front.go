@@ -167,7 +167,7 @@ func (f *front) httpListener() httpaddr.Listener {
 	_, open, _ := net.SplitHostPort(f.httpAddress)
 	port, _ := strconv.Atoi(open)
 	return httpaddr.Listener{
-		Host: host, Port: port, TLS: f.base.Channels.Store(cfg.HTTPAccess.Listener) != nil, Advertised: cfg.HTTPAdvertised,
+		Host: host, Port: port, TLS: f.base.Channels.Store(cfg.HTTPKeys()) != nil, Advertised: cfg.HTTPAdvertised,
 	}
 }
 

@@ -2,7 +2,9 @@ package node
 
 import (
 	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
+	"github.com/firnlog/firn/node/config"
 )
 
 // httpAccess returns the TLS, authentication and authorization settings of the HTTP listener. It reuses the keys, users
@@ -10,14 +12,34 @@ import (
 func httpAccess(b *base.Base) admin.Access {
 	cfg := b.Config.HTTPAccess
 	access := admin.Access{
-		TLS: b.Channels.Store(cfg.Listener), Authorizer: b.Authorizer, Audit: b.Audit, Memory: b.Memory,
+		TLS: b.Channels.Store(b.Config.HTTPKeys()), Authorizer: b.Authorizer, Audit: b.Audit, Memory: b.Memory,
 		ClosedMetrics: cfg.MetricsLogin, ReadOnly: !cfg.Write && !b.Config.HTTPOnLoopback(),
+		OpenMetrics: cfg.OpenMetrics, Closed: b.Config.AlwaysAuthenticates(), Implied: cfg.Listener == "",
 	}
 	if logins := b.Logins.Listener(b.Config.HTTPLogins()); logins != nil {
-		access.Logins, access.Catalog, access.Closed = logins, logins, cfg.Listener != ""
+		access.Logins, access.Catalog, access.Closed = logins, logins, access.Closed || cfg.Listener != ""
 	}
 	if access.TLS != nil && access.TLS.RequiresClientCertificate() {
 		access.Closed = true
 	}
+	if !isBroker(&b.Config) {
+		access.ClosedNow = func() bool {
+			some, all := securedListeners(b.Meta.Image())
+			return all || some && access.ReadOnly
+		}
+	}
 	return access
+}
+
+// securedListeners reports whether some, and whether all, of the registered brokers' listeners use SASL or TLS. A
+// dedicated controller must not serve what they protect. It cannot tell whether TLS includes client certificates.
+func securedListeners(img *image.Image) (some, all bool) {
+	open := false
+	for _, broker := range img.Brokers {
+		for _, listener := range broker.Listeners {
+			plain := listener.Protocol == config.Plaintext
+			some, open = some || !plain, open || plain
+		}
+	}
+	return some, some && !open
 }

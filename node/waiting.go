@@ -25,7 +25,8 @@ func serveWhileWaiting(ctx context.Context, options base.Options, deps Dependenc
 	server := admin.New(admin.Options{
 		Logger: deps.Logger, Gatherer: deps.Registry, Hosts: httpHosts(cfg), Sites: cfg.HTTPHosts,
 		Access: admin.Access{
-			TLS: options.Channels.Store(cfg.HTTPAccess.Listener), ClosedMetrics: cfg.HTTPAccess.MetricsLogin,
+			TLS: options.Channels.Store(cfg.HTTPKeys()), Implied: cfg.HTTPAccess.Listener == "",
+			ClosedMetrics: cfg.HTTPAccess.MetricsLogin,
 		},
 		Ready: func() error {
 			if reason := meta.Waits(); reason != "" {

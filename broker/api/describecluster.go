@@ -58,7 +58,7 @@ func (h *Handlers) describeCluster(req *wire.Request, request *kmsg.DescribeClus
 	}
 	if own, known := img.Broker(h.options.BrokerID); known && h.options.HTTP != nil && httpaddr.Asks(request) {
 		host, _ := h.address(own, req.Conn)
-		h.options.HTTP().For(host, audit.AddressOf(req.Conn.Local), audit.AddressOf(req.Conn.Remote)).Tell(resp)
+		h.options.HTTP().ForClient(host, audit.AddressOf(req.Conn.Local), req.Conn.Remote).Tell(resp)
 	}
 	if own, known := img.Broker(h.options.BrokerID); known && h.options.RegistryListener != nil {
 		if listener, open := h.options.RegistryListener(); open && httpaddr.AsksForRegistry(request) {

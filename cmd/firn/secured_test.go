@@ -305,7 +305,7 @@ func TestQuotasAreSetListedAndDeleted(t *testing.T) {
 	}
 }
 
-func TestAPasswordGoesOverPlainHTTPOnlyIfAskedFor(t *testing.T) {
+func TestAPasswordGoesOverPlainHTTPOnlyOnLoopbackOrIfAskedFor(t *testing.T) {
 	_, http := startNode(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="word";`,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")
@@ -314,8 +314,10 @@ func TestAPasswordGoesOverPlainHTTPOnlyIfAskedFor(t *testing.T) {
 	} {
 		t.Setenv("FIRN_CLIENT_"+name, value)
 	}
-	expect(t, cli.ExitDenied, "tier pins --http "+http, "use --http http://"+http)
-	expect(t, 0, "tier pins --http http://"+http)
+	named := byName(http) // a name may resolve to another machine
+	expect(t, cli.ExitDenied, "tier pins --http "+named, "use --http http://"+named)
+	expect(t, 0, "tier pins --http http://"+named)
+	expect(t, 0, "tier pins --http "+http)
 	t.Setenv("FIRN_CLIENT_SECURITY_PROTOCOL", "SASL_SSL")
 	expect(t, cli.ExitFailed, "tier pins --http "+http, "does not use TLS")
 	expect(t, 0, "healthcheck --http "+http)

@@ -38,6 +38,9 @@ type Place struct {
 	// ServerName, if set, is the host name against which to verify the TLS certificate instead of the host of Address.
 	ServerName string `json:"server_name,omitempty"`
 	Problem    string `json:"problem,omitempty"`
+	// Client is the client's IP:PORT as the broker sees it, if that is on loopback and the broker has bound Address. A
+	// client that has this address is on the broker's machine.
+	Client string `json:"client,omitempty"`
 }
 
 // Parse parses an advertised address: HOST:PORT, :PORT or a URL without a path. An omitted scheme or host is empty, and
@@ -65,6 +68,16 @@ func Parse(advertised string) (scheme, host, port string, err error) {
 // local and remote are the broker's and the client's addresses on their Kafka connection.
 func (l Listener) For(brokerHost string, local, remote netip.Addr) Place {
 	return l.place("HTTP listener", "firn.http.listener", brokerHost, local, remote)
+}
+
+// ForClient is like For, and also sets Place.Client. remote is the client's end of the Kafka connection.
+func (l Listener) ForClient(brokerHost string, local netip.Addr, remote net.Addr) Place {
+	client, _ := netip.ParseAddrPort(fmt.Sprint(remote)) // zero if it is not an IP address
+	place := l.For(brokerHost, local, client.Addr().Unmap().WithZone(""))
+	if client.Addr().IsLoopback() && l.Advertised == "" {
+		place.Client = client.String()
+	}
+	return place
 }
 
 func (l Listener) place(name, setting, brokerHost string, local, remote netip.Addr) Place {

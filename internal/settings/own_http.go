@@ -13,12 +13,16 @@ func httpRows() []row {
 				"it. IP addresses, localhost, the machine's name and the hosts in advertised.listeners are always accepted. " +
 				"/metrics, /healthz and /readyz accept any host."},
 		{"firn.http.security.listener", String, "", ReadOnly, nil, Acts,
-			"The listener whose TLS settings, client certificates and users the HTTP listener uses."},
+			"The listener whose TLS settings, client certificates and users the HTTP listener uses. If this is unset " +
+				"and every listener requires authentication, HTTP does too, with the users of one of them, and serves TLS " +
+				"next to plain HTTP if that listener has TLS."},
 		{"firn.http.write", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether an HTTP listener that other machines can reach without authentication accepts requests that change " +
 				"something. Pins count as reads."},
 		{"firn.http.metrics.auth", Boolean, "false", ReadOnly, nil, Acts,
-			"Whether /metrics requires authentication and, with ACLs, Describe on the cluster."},
+			"Whether /metrics requires authentication and, with ACLs, Describe on the cluster. If this is unset and the " +
+				"HTTP API requires authentication, only the series that name topics, groups or users do. An explicit false " +
+				"serves all series to everyone."},
 		{"firn.http.pprof", Boolean, "false", ReadOnly, nil, Acts,
 			"Whether the HTTP listener also serves Go's profiles under /debug/pprof."},
 		{"firn.registry.listener", String, "", ReadOnly, nil, Acts,

@@ -18,6 +18,9 @@ type HTTPAccess struct {
 	Write bool
 	// MetricsLogin requires authentication for /metrics (firn.http.metrics.auth, false).
 	MetricsLogin bool
+	// OpenMetrics shows the names of topics, groups and users to every caller of /metrics, even if the API requires
+	// authentication. It is true if firn.http.metrics.auth is explicitly false.
+	OpenMetrics bool
 }
 
 // HTTPOnLoopback reports whether the HTTP listener is bound to a loopback address.
@@ -26,13 +29,51 @@ func (c Config) HTTPOnLoopback() bool {
 	return loopback(host)
 }
 
-// HTTPLogins returns the name of the Kafka listener whose users can log in over HTTP, or "". It defaults to the first
-// SASL listener only if HTTP is bound to loopback, because accepting passwords from other machines must be configured
-// explicitly.
+// doors returns the Kafka listeners of a broker, or the listener of a dedicated controller.
+func (c Config) doors() []Listener {
+	if own, needed := c.ControllerListener(); len(c.Listeners) == 0 && needed {
+		return []Listener{*own}
+	}
+	return c.Listeners
+}
+
+// Secured reports whether the node has an authorizer, or a listener that requires authentication.
+func (c Config) Secured() bool {
+	return c.Authorization.Enabled || slices.ContainsFunc(c.doors(), c.Settings.authenticates)
+}
+
+// AlwaysAuthenticates reports whether every Kafka listener requires SASL or a client certificate. HTTP then requires
+// authentication too.
+func (c Config) AlwaysAuthenticates() bool {
+	doors := c.doors()
+	return len(doors) > 0 && !slices.ContainsFunc(doors, func(l Listener) bool { return !c.Settings.authenticates(l) })
+}
+
+// HTTPLogins returns the name of the Kafka listener whose users can log in over HTTP, or "". Without
+// firn.http.security.listener there is a default only on loopback, or if every listener authenticates: the first SASL
+// listener, or else the first with client certificates. Beyond loopback, listeners with TLS come first.
 func (c Config) HTTPLogins() string {
-	first := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.SASL })
-	if c.HTTPAccess.Listener == "" && c.HTTPOnLoopback() && first >= 0 {
-		return c.Listeners[first].Name
+	local := c.HTTPOnLoopback()
+	if c.HTTPAccess.Listener != "" || !local && !c.AlwaysAuthenticates() {
+		return c.HTTPAccess.Listener
+	}
+	for _, fits := range []func(Listener) bool{
+		func(l Listener) bool { return l.SASL && (local || l.TLS) },
+		func(l Listener) bool { return l.TLS && c.AlwaysAuthenticates() },
+		func(l Listener) bool { return l.SASL },
+	} {
+		if i := slices.IndexFunc(c.doors(), fits); i >= 0 {
+			return c.doors()[i].Name
+		}
+	}
+	return ""
+}
+
+// HTTPKeys returns the name of the Kafka listener whose TLS settings, if it has any, HTTP uses. Without
+// firn.http.security.listener, TLS is offered in addition to plain HTTP.
+func (c Config) HTTPKeys() string {
+	if c.AlwaysAuthenticates() {
+		return c.HTTPLogins()
 	}
 	return c.HTTPAccess.Listener
 }
@@ -60,6 +101,8 @@ func (c Config) httpSecurityListener() (Listener, error) {
 // if /metrics requires a login that nobody could provide.
 func (r *reader) http(cfg *Config) {
 	cfg.HTTPAccess.Listener = strings.ToUpper(cfg.HTTPAccess.Listener)
+	_, explicit := r.lookup("firn.http.metrics.auth")
+	cfg.HTTPAccess.OpenMetrics = explicit && !cfg.HTTPAccess.MetricsLogin
 	lender, err := cfg.httpSecurityListener()
 	if err != nil {
 		return // Validate reports the error
@@ -68,7 +111,7 @@ func (r *reader) http(cfg *Config) {
 	if lender.TLS {
 		certificates, _ = r.settings.OfListener(lender.Name, "", "ssl.client.auth")
 	}
-	closed := lender.SASL || strings.EqualFold(certificates, "required")
+	closed := cfg.AlwaysAuthenticates() || lender.SASL || strings.EqualFold(certificates, "required")
 	noLogin := cfg.HTTPLogins() == "" || lender.TLS && !lender.SASL && strings.EqualFold(certificates, "none")
 	const remedy = "specify a listener with SASL or client certificates in " + httpSecuritySetting
 	switch {

@@ -88,7 +88,7 @@ func (c Config) UsesTLS() bool {
 // authenticates reports whether a listener requires client authentication.
 func (s *Settings) authenticates(l Listener) bool {
 	clientAuth, _ := s.OfListener(l.Name, "", "ssl.client.auth")
-	return l.SASL || l.TLS && clientAuth == "required"
+	return l.SASL || l.TLS && strings.EqualFold(clientAuth, "required")
 }
 
 // checkKey returns an error for a TLS listener without a key.

@@ -146,6 +146,8 @@ type Session struct {
 	// rejected the login for too long. context.Cause returns the reason.
 	Ctx    context.Context
 	Cancel context.CancelCauseFunc
+
+	ends *loopbackEnds
 }
 
 // Close closes the client without flushing it. A group member leaves its group, even while it is blocking a
@@ -158,7 +160,9 @@ func (s *Session) Close() {
 // Within returns a session with the same client, whose context ends after a timeout. End it with Cancel, not Close.
 func (s *Session) Within(timeout time.Duration) *Session {
 	ctx, cancel := context.WithTimeout(s.Ctx, timeout)
-	return &Session{Client: s.Client, Admin: s.Admin, Login: s.Login, Ctx: ctx, Cancel: func(error) { cancel() }}
+	limited := *s
+	limited.Ctx, limited.Cancel = ctx, func(error) { cancel() }
+	return &limited
 }
 
 // Connect creates a client and waits for one broker's response, so that a wrong address fails at once and clearly.
@@ -173,6 +177,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 	}
 	f.config.active().announce()
 	ctx, cancel := context.WithCancelCause(ctx)
+	ends := &loopbackEnds{}
 	options = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(cmp.Or(cfg.ClientID, "firn")),
@@ -181,7 +186,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), // with kgo's default, a new topic could appear missing for 5 s
 		kgo.MetadataMaxAge(metadataMaxAge),
-		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, giveUpAfter: f.UnreachableTimeout}),
+		kgo.WithHooks(&reachability{config: cfg, cancel: cancel, giveUpAfter: f.UnreachableTimeout}, ends),
 		kgo.DisableClientMetrics(),
 	}, options...)
 	if cfg.Login != nil {
@@ -192,7 +197,7 @@ func (f *BrokerFlag) Connect(ctx context.Context, options ...kgo.Opt) (*Session,
 		cancel(nil)
 		return nil, err
 	}
-	s := &Session{Client: client, Admin: kadm.NewClient(client), Login: cfg.Login, Ctx: ctx, Cancel: cancel}
+	s := &Session{Client: client, Admin: kadm.NewClient(client), Login: cfg.Login, Ctx: ctx, Cancel: cancel, ends: ends}
 	if err := s.ping(cfg, seeds); err != nil {
 		defer s.Close()
 		if ctx.Err() != nil {

@@ -156,12 +156,15 @@ func (f *HTTPFlag) use(ctx context.Context, call func(httpapi.Client) error) err
 	client := httpapi.Client{Address: f.Address, TLS: cfg.TLS}
 	switch {
 	case f.given:
+		client.Local = onLoopback(f.Address)
 	case cfg.HTTP != "":
-		client.Address = cfg.HTTP
+		client.Address, client.Local = cfg.HTTP, onLoopback(cfg.HTTP)
 	case f.missed != nil:
 		client.Cluster = f.found.cluster
 	case f.found != nil:
 		client = f.found.client(cfg)
+	case f.brokers != nil && !f.brokers.named(): // the credentials are meant for this machine's node
+		client.Local = onLoopback(f.Address)
 	}
 	if cfg.Login != nil {
 		client.Authorization = cfg.Login.Authorization

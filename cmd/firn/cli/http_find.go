@@ -29,12 +29,14 @@ var errNoListener = errors.New("no broker advertises firn's HTTP listener: use -
 type foundListener struct {
 	httpaddr.Place
 	cluster string
+	local   bool // the broker runs on this machine, and has bound the listener's loopback address
 }
 
 // client returns a client for the listener. It sends credentials only if TLS authenticates both the listener and the
-// broker that advertised it.
+// broker that advertised it, or if they stay on this machine.
 func (l *foundListener) client(cfg *clientconfig.Config) httpapi.Client {
-	client := httpapi.Client{Address: "http://" + l.Address, Cluster: l.cluster, Anonymous: !l.TLS || cfg.TLS == nil}
+	trusted := l.local || l.TLS && cfg.TLS != nil
+	client := httpapi.Client{Address: "http://" + l.Address, Cluster: l.cluster, Anonymous: !trusted}
 	if l.TLS {
 		client.Address, client.TLS = "https://"+l.Address, cfg.TLS.Clone()
 	}
@@ -76,6 +78,7 @@ func askForListener(client *Session, broker *kgo.Broker, cfg *clientconfig.Confi
 	told.cluster = response.ClusterID
 	var knows bool
 	if told.Place, knows = httpaddr.PlaceFrom(response); knows || len(response.Brokers) == 0 {
+		told.local = client.ends.sameMachine(told.Place)
 		return told, true
 	}
 	// Older releases expose the address only as a broker setting, which needs the DescribeConfigs permission.

@@ -35,7 +35,7 @@ func (f *HTTPFlag) ClientAt(address string) (httpapi.Client, error) {
 		return httpapi.Client{}, err
 	}
 	cfg = f.config.httpConfig(cfg, address)
-	client := httpapi.Client{Address: address, TLS: cfg.TLS}
+	client := httpapi.Client{Address: address, TLS: cfg.TLS, Local: onLoopback(address)}
 	if cfg.Login != nil {
 		client.Authorization = cfg.Login.Authorization
 	}

@@ -58,8 +58,10 @@ type Client struct {
 	Address string
 	TLS     *tls.Config
 	// Authorization, if not nil, returns the value of the Authorization header. The header exposes the password or token,
-	// so it is sent without TLS only if Address explicitly starts with http://.
+	// so it is sent without TLS only if Address explicitly starts with http://, or if Local is set.
 	Authorization func(ctx context.Context) (string, error)
+	// Local is set if Address is a loopback address that the user has chosen.
+	Local bool
 	// Anonymous omits the Authorization header, for an Address that is not trusted.
 	Anonymous bool
 	// Cluster, if set, is the expected cluster id. Listeners of other clusters reject the request.
@@ -178,7 +180,7 @@ func (c Client) target() (scheme, address string) {
 }
 
 func (c Client) logsIn() bool {
-	return c.Authorization != nil && !c.Anonymous && (c.TLS != nil || strings.Contains(c.Address, "://"))
+	return c.Authorization != nil && !c.Anonymous && (c.TLS != nil || c.Local || strings.Contains(c.Address, "://"))
 }
 
 func (c Client) exchange(ctx context.Context, method, path string, sent []byte) (rawResponse, error) {
