@@ -120,6 +120,10 @@ func (c *Caller) Audit(what string, attrs ...any) {
 	c.rules.Audit.Changed(c.Who, what, append([]any{"api", c.route}, attrs...)...)
 }
 
+// AuditRead records that the caller has been told where the records of a topic are in the object store. Reads through
+// SendTo are audited by the broker that serves them.
+func (c *Caller) AuditRead(topic string) { c.rules.Audit.Read(c.Who, topic, c.route) }
+
 // SendTo runs a Kafka request on a broker, on behalf of the caller. The request's version must be set. SendTo returns
 // after any quota throttling has ended.
 func (c *Caller) SendTo(ctx context.Context, broker kafka.BrokerID, request kmsg.Request) (kmsg.Response, error) {

@@ -82,6 +82,7 @@ func (p *Pins) pin(r *http.Request, c *call.Caller) (view.Pin, error) {
 		return view.Pin{}, fmt.Errorf("pin topic %s: %w", spec.topic.Name, err)
 	}
 	c.Audit("pin created", "pin", id.Hex(), "topic", spec.topic.Name)
+	c.AuditRead(spec.topic.Name)
 	return pin, nil
 }
 
@@ -205,7 +206,10 @@ func (p *Pins) extendPin(r *http.Request, c *call.Caller) (view.PinStatus, error
 		if err != nil {
 			return shown, err
 		}
-		return p.findPin(id)
+		if shown, err = p.findPin(id); shown.Topic != "" {
+			c.AuditRead(shown.Topic)
+		}
+		return shown, err
 	})
 }
 

@@ -121,5 +121,6 @@ func (r *request) loadTable() (document, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.caller.AuditRead(table.topic)
 	return document{"metadata-location": table.file, "metadata": table.metadata, "config": document{}}, nil
 }

@@ -22,6 +22,7 @@ func (h *Handlers) alterClientQuotas(req *wire.Request, request *kmsg.AlterClien
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
+		before := h.options.Metadata.Image()
 		_, err := h.options.Metadata.Propose(ctx, change)
 		err = commitError(err)
 		for i := range resp.Entries {
@@ -30,12 +31,14 @@ func (h *Handlers) alterClientQuotas(req *wire.Request, request *kmsg.AlterClien
 			}
 		}
 		for _, one := range change.Quotas {
+			old := before.Quota(one.Entity, one.Key)
 			if one.Value == 0 {
-				h.auditChange(who, err, "quota removed", "entity", one.Entity.String(), "quota", one.Key.String())
+				h.auditChange(who, err, "quota removed", "entity", one.Entity.String(), "quota", one.Key.String(),
+					"old_value", old)
 				continue
 			}
 			h.auditChange(who, err, "quota set", "entity", one.Entity.String(), "quota", one.Key.String(),
-				"value", one.Value)
+				"value", one.Value, "old_value", old)
 		}
 		return resp
 	})

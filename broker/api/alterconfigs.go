@@ -72,7 +72,7 @@ func (h *Handlers) incremental(request *kmsg.AlterConfigsRequest) *kmsg.Incremen
 				Name: setting.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: setting.Value,
 			})
 		}
-		for name := range overrides(img, asked) {
+		for name := range overridesOf(img, command.ResourceType(asked.ResourceType), asked.ResourceName) {
 			if !named[name] && !staysIfOmitted(name) {
 				resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 					Name: name, Op: kmsg.IncrementalAlterConfigOpDelete,
@@ -84,17 +84,17 @@ func (h *Handlers) incremental(request *kmsg.AlterConfigsRequest) *kmsg.Incremen
 	return same
 }
 
-// overrides returns the current config overrides of a resource.
-func overrides(img *image.Image, asked *kmsg.AlterConfigsRequestResource) map[string]string {
-	switch command.ResourceType(asked.ResourceType) {
+// overridesOf returns the current config overrides of a resource.
+func overridesOf(img *image.Image, resource command.ResourceType, name string) map[string]string {
+	switch resource {
 	case command.ResourceTopic:
-		if topic, ok := img.Topic(asked.ResourceName); ok {
+		if topic, ok := img.Topic(name); ok {
 			return topic.Configs
 		}
 	case command.ResourceBroker:
-		return img.BrokerConfig(asked.ResourceName)
+		return img.BrokerConfig(name)
 	case command.ResourceGroup:
-		return img.GroupConfig(asked.ResourceName)
+		return img.GroupConfig(name)
 	}
 	return nil
 }

@@ -19,6 +19,18 @@ func (h *Handlers) auditChange(who audit.Who, outcome error, what string, attrs 
 	}
 }
 
+// auditRead records that a client has read a topic. It does not allocate unless it writes a line.
+func (h *Handlers) auditRead(conn *wire.Conn, key int16, topic string) {
+	log := h.options.Audit
+	if !log.LogsReads() || log.HasRead(conn.Principal(), topic) {
+		return
+	}
+	if rights, set := conn.Rights.Load().(*connAuthorization); set && rights == nil {
+		return // the node's own table export
+	}
+	log.Read(whoOf(conn), topic, kmsg.NameForKey(key))
+}
+
 // afterwards wraps a deferred reply so that note is called after its response is built, or when the client disconnects
 // first.
 func afterwards(reply wire.Reply, note func()) wire.Reply {

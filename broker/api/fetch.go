@@ -36,6 +36,7 @@ type fetchCall struct {
 	response           wire.FetchResponse
 	partitionResponses []wire.FetchPartitionResponse
 	hints              leaderHints
+	audited            string        // the last topic that was reported to the audit log
 	quotas             *quota.Client // the consumer's quotas; nil for a follower, or if no quota applies
 }
 
@@ -240,6 +241,13 @@ func (c *fetchCall) count(p *replica.Partition, result *replica.FetchResult) {
 		return
 	}
 	p.CountFetch(result)
+	if !c.handlers.options.Audit.LogsReads() || result.Size() == 0 {
+		return
+	}
+	if topic := p.TopicPartition().Topic; topic != c.audited {
+		c.audited = topic
+		c.handlers.auditRead(c.conn, wire.KeyFetch, topic)
+	}
 }
 
 // setLocalStart sets result.LogStartOffset to the local log start offset if a follower's fetch offset is outside the

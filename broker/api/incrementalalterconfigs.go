@@ -103,14 +103,11 @@ func (h *Handlers) alter(ctx context.Context, c caller, who audit.Who, request *
 	if err = cmp.Or(err, stale); err != nil || request.ValidateOnly || len(change.Ops) == 0 {
 		return err
 	}
+	attrs := append([]any{"resource", asked.ResourceType.String() + ":" + asked.ResourceName},
+		h.changedSettings(change)...)
 	_, err = h.options.Metadata.Propose(ctx, change)
 	err = commitError(err)
-	names := make([]string, len(change.Ops)) // without the values, which may be secrets
-	for j, op := range change.Ops {
-		names[j] = op.Name
-	}
-	h.auditChange(who, err, "settings changed", "resource", asked.ResourceType.String()+":"+asked.ResourceName,
-		"settings", strings.Join(names, ","))
+	h.auditChange(who, err, "settings changed", attrs...)
 	return err
 }
 

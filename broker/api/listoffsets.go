@@ -43,6 +43,11 @@ func (h *Handlers) listOffsets(req *wire.Request, request *kmsg.ListOffsetsReque
 				// Replace the tagged field with a copy: it aliases the request's buffer, which is reused before the lookup runs.
 				brokerinfo.AskSkips(asked, query)
 			}
+			if h.options.Audit.LogsReads() && asksLookup(*asked) {
+				if topic, found := h.options.Metadata.Image().TopicInfo(request.Topics[i].Topic); found {
+					h.auditRead(req.Conn, req.Key, topic.Name)
+				}
+			}
 			brokerinfo.DetachLookup(asked)
 			p, err := h.partition(request.Topics[i].Topic, asked.Partition)
 			if err == nil && reachesToTheEnd(asked.Timestamp) && p.Behind() {

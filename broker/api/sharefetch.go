@@ -81,7 +81,7 @@ func (h *Handlers) shareFetchResponse(conn *wire.Conn, call *share.Call) (
 	response = &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: int32(call.LockDuration().Milliseconds())}
 	var hints leaderHints
 	for _, results := range shareResultsByTopic(call) {
-		topic := kmsg.ShareFetchResponseTopic{TopicID: results[0].ID.ID}
+		topic, before := kmsg.ShareFetchResponseTopic{TopicID: results[0].ID.ID}, bytes
 		for i := range results {
 			result := &results[i]
 			partition := kmsg.ShareFetchResponseTopicPartition{
@@ -99,6 +99,10 @@ func (h *Handlers) shareFetchResponse(conn *wire.Conn, call *share.Call) (
 			topic.Partitions, bytes = append(topic.Partitions, partition), bytes+read.Size()
 		}
 		response.Topics = append(response.Topics, topic)
+		if bytes > before && h.options.Audit.LogsReads() {
+			known, _ := h.options.Metadata.Image().TopicInfoByID(topic.TopicID)
+			h.auditRead(conn, wire.KeyShareFetch, known.Name)
+		}
 	}
 	for _, endpoint := range hints.endpoints {
 		response.NodeEndpoints = append(response.NodeEndpoints, shareEndpoint(endpoint))

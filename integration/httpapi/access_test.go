@@ -172,6 +172,17 @@ func TestAccessAPIManagesUsersACLsAndQuotas(t *testing.T) {
 		deny := view.ACL{Principal: "User:*", Host: "10.0.0.7", Permission: "DENY", Operation: "WRITE", ResourceType: "TOPIC", Pattern: "LITERAL", Resource: "*"}
 		root.Call("POST /acls", view.ACLChange{ACLs: []view.ACL{allow, deny, allowing("carol", "read", "group", "g")}}, 200)
 		root.Call("POST /acls", view.ACLChange{ACLs: []view.ACL{allowing("bob", "peek", "topic", "t")}}, 400, "READ")
+		byName := allowing("bob", "read", "topic", "salaries")
+		byName.Host = "app.example.com"
+		for words, rule := range map[string]view.ACL{
+			"wildcard only": allowing("bob", "read", "topic", "sal*"), "host names never match": byName,
+			"not a user principal": allowing("user:bob", "read", "topic", "salaries"),
+		} {
+			root.Call("POST /acls", view.ACLChange{ACLs: []view.ACL{rule}}, 400, words)
+			root.Call("DELETE /acls", view.ACLChange{ACLs: []view.ACL{rule}}, 404)
+		}
+		root.Call("PUT /users/User:bob", view.UserChange{Password: "hush"}, 400, "without the User: prefix")
+		root.Call("PUT /quotas", view.Quota{User: "User:bob", Key: "producer_byte_rate", Value: 1}, 400, "User: prefix")
 		testbed.ExpectEqual(t, "the ACLs of bob", testbed.Sees[view.ACLs](root, "/acls?principal=bob").ACLs, []view.ACL{deny, allow})
 		root.Call("GET /topics/orders/acls", nil, 200, "the name starts with or", "it applies to all topics")
 		const check = "/acls/check?principal=bob&resource_type=topic&resource=orders&operation="
@@ -246,6 +257,26 @@ func TestAccessOfLiveSearchEndsWithPassword(t *testing.T) {
 			}
 			_ = response.Body.Close()
 			cancel()
+		}
+	})
+}
+
+func TestAccessToRecordsIsAuditedOnEveryRoute(t *testing.T) {
+	withLogins(t, func(g *testbed.Guarded, root *testbed.Visitor) {
+		for _, topic := range []string{"shown", "pinned"} {
+			g.CreateTopic(topic, 1, testbed.Tiered(nil))
+			g.ProduceBatches(topic, 0, 0, 1)
+		}
+		g.Sleep(time.Second)
+		if g.Logged("msg=read ") {
+			g.Error("replication is audited as a read")
+		}
+		root.Call("GET /messages/shown/0/0", nil, 200)
+		root.Call("POST /pins", view.PinRequest{Topic: "pinned"}, 200)
+		for _, line := range []string{"audit.topic=shown audit.api=Fetch", `audit.topic=pinned audit.api="POST /api/v1/pins"`} {
+			if !g.Logged(line) {
+				g.Errorf("the audit log lacks %q", line)
+			}
 		}
 	})
 }

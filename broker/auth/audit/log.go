@@ -37,11 +37,12 @@ const (
 	loggedIn
 	loginFailed
 	changed
+	read
 	kinds
 )
 
 func (k kind) String() string {
-	return [kinds]string{"denied", "logged in", "login failed", "changed"}[k]
+	return [kinds]string{"denied", "logged in", "login failed", "changed", "read"}[k]
 }
 
 // event is the key by which repeated events are deduplicated.
@@ -60,6 +61,7 @@ type repeats struct {
 // window holds the events of one interval.
 type window struct {
 	seen     map[event]*repeats
+	reads    map[topicRead]bool
 	byClient map[event]int // lines logged per client; see event.client
 	lines    [kinds]int
 	leftOut  [kinds]int
@@ -67,11 +69,12 @@ type window struct {
 
 // Log is the audit log of a node. A nil *Log discards all events, but Run must not be called on it.
 type Log struct {
-	logger *slog.Logger
-	begun  chan struct{} // tells Run that an interval has begun
+	logger    *slog.Logger
+	begun     chan struct{} // tells Run that an interval has begun
+	logsReads bool
 
-	mu            sync.Mutex // guards the fields below
-	window        *window    // the events of the current interval; nil until the first event after a flush
+	mu            sync.RWMutex // guards the fields below
+	window        *window      // the events of the current interval; nil until the first event after a flush
 	recentDenials map[event]*RecentDenial
 }
 
@@ -138,7 +141,7 @@ func (l *Log) Changed(who Who, what string, attrs ...any) {
 		return
 	}
 	l.mu.Lock()
-	room := l.current().takeChange(who.Principal)
+	room := l.current().takeUserLine(changed, who.Principal, maxChanges)
 	l.mu.Unlock()
 	if room {
 		l.logger.Info(what, append(who.attrs(), attrs...)...)
@@ -160,7 +163,7 @@ func (l *Log) note(e event, describe func(texts [3]string) []any) {
 // current returns the current window, and starts one if necessary. The caller holds l.mu.
 func (l *Log) current() *window {
 	if l.window == nil {
-		l.window = &window{seen: map[event]*repeats{}, byClient: map[event]int{}}
+		l.window = &window{seen: map[event]*repeats{}, reads: map[topicRead]bool{}, byClient: map[event]int{}}
 		retry.Wake(l.begun)
 	}
 	return l.window
@@ -186,16 +189,17 @@ func (w *window) add(e event, describe func(texts [3]string) []any) []any {
 	return attrs
 }
 
-func (w *window) takeChange(principal string) bool {
-	user := event{kind: changed, who: Who{Principal: strings.Clone(cut(principal))}}
-	if w.byClient[user] >= maxChanges {
-		w.leftOut[changed]++
+// takeUserLine counts a line against a user's limit, and against twice that limit for all users together.
+func (w *window) takeUserLine(k kind, principal string, limit int) bool {
+	user := event{kind: k, who: Who{Principal: cut(principal)}}
+	if w.byClient[user] >= limit {
+		w.leftOut[k]++
 		return false
 	}
-	if !w.takeLine(changed, 2*maxChanges) {
+	if !w.takeLine(k, 2*limit) {
 		return false
 	}
-	w.byClient[user]++
+	w.byClient[user.mapped(strings.Clone)]++
 	return true
 }
 
