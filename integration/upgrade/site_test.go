@@ -88,6 +88,8 @@ func (s *site) settings(id int) []string {
 		listeners += ",GUESTS://" + siteAddress(guestPort, id)
 		settings = append(settings, "sasl.enabled.mechanisms=SCRAM-SHA-256", "super.users=User:ANONYMOUS",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	} else {
+		settings = append(settings, "authorizer.class.name=") // the site has ACLs
 	}
 	if s.size > 1 {
 		var voters []string

@@ -2,6 +2,7 @@ package base
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -51,7 +52,7 @@ func (d disks) open(t *testing.T, newCluster kafka.UUID, changes ...func(*Option
 	}
 	o.Base, err = Open(t.Context(), o.parts, options)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, o.parts.Stop(context.Background()))
 	}
 	o.parts.Run("logs", o.Logs.Run)
 	return o, nil
@@ -146,23 +147,35 @@ func TestLogsWithoutTheirMetadataAreRefused(t *testing.T) {
 	})
 }
 
-func TestANodeWithACLsAndNoAuthorizerWarns(t *testing.T) {
+func TestANodeWithACLsNeedsAnAuthorizerOrAnEmptySetting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := disks{files: vfs.NewMem(), databases: pebblevfs.NewCrashableMem()}
-		for i, start := range []struct{ authorizer, warns bool }{{false, false}, {true, false}, {false, true}} {
+		for i, start := range []struct{ authorizer, empty, restoring, refused bool }{
+			{}, {refused: true}, {authorizer: true}, {empty: true}, {restoring: true},
+		} {
 			var lines strings.Builder
 			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
 				o.Logger, o.Config.Authorization.Enabled = slog.New(slog.NewTextHandler(&lines, nil)), start.authorizer
+				if o.Restoring = start.restoring; start.empty {
+					cfg, err := config.Load(config.Sources{Set: []string{"authorizer.class.name="}})
+					if err != nil {
+						t.Fatal(err)
+					}
+					o.Config.Settings = cfg.Settings
+				}
 			})
-			if err != nil {
-				t.Fatal(err)
+			if start.refused && err != nil && strings.Contains(err.Error(), "has 1 ACL, which this node would not enforce") {
+				continue
+			}
+			if start.refused || err != nil {
+				t.Fatalf("start %d: %v", i, err)
 			}
 			node.propose(t, command.AlterACLs{Add: []access.ACL{{
 				Resource: access.Resource{Type: access.Topic, Name: "t"}, Pattern: access.Literal,
 				Principal: access.Everybody, Host: access.Wildcard, Operation: access.Read, Permission: access.Deny,
 			}}})
 			node.stop(t)
-			if strings.Contains(lines.String(), "authorizer.class.name") != start.warns {
+			if strings.Contains(lines.String(), "authorizer.class.name") != start.empty {
 				t.Errorf("start %d: %s", i, &lines)
 			}
 		}

@@ -26,7 +26,9 @@ func TestOtherListenersAndRestoredACLsCloseTheImagesPorts(t *testing.T) {
 			{"ACLs that were created through these ports", true, false, config.ImagePortsMark},
 			{"a restore with ACLs", true, true, ""},
 		} {
-			node, err := d.open(t, kafka.UUID{}, func(o *Options) { o.Config.ImagePorts, o.Restoring = start.imagePorts, start.restoring })
+			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
+				o.Config.ImagePorts, o.Restoring, o.Config.Authorization.Enabled = start.imagePorts, start.restoring, true
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,8 +18,10 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
@@ -106,7 +108,7 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := options.makeMetadataDir(); err != nil {
 		return nil, fmt.Errorf("metadata.log.dir: %w", err)
 	}
-	m.Audit = audit.New(options.Logger)
+	m.Audit = audit.New(options.Logger).WithReads(cfg.Secured())
 	parts.Run("audit", m.Audit.Run)
 	m.Authorizer = acl.NewAuthorizer(cfg.Authorization, m.currentImage, m.Audit)
 	first, err := m.openLogins(parts)
@@ -139,6 +141,9 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
+	if err := m.checkAuthorizer(); err != nil {
+		return nil, err
+	}
 	m.current.Store(true)
 	if err := m.claim(ctx); err != nil {
 		return nil, err
@@ -149,17 +154,25 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.closeRestoredPorts(); err != nil {
 		return nil, err
 	}
-	m.warnOfIdleACLs()
 	m.Follow(m.Meta.Image()) // ignore the warnings: Node.applySettings logs them later
 	return m, nil
 }
 
-// warnOfIdleACLs warns if ACLs exist but no authorizer is configured, as after a restore on another machine.
-func (m *Metadata) warnOfIdleACLs() {
-	if count := m.Meta.Image().ACLCount(); count > 0 && m.Authorizer == nil && !m.Restoring {
-		m.Logger.Warn("the cluster has ACLs, but this node does not enforce them; set authorizer.class.name",
-			"acls", count)
+// checkAuthorizer fails if the cluster has ACLs that this node would not enforce, unless its settings ask for that. A
+// dedicated controller is no exception, because its HTTP and controller listeners can change all metadata.
+func (m *Metadata) checkAuthorizer() error {
+	count := m.Meta.Image().ACLCount()
+	if count == 0 || m.Authorizer != nil || m.Restoring {
+		return nil
 	}
+	if _, explicit := m.Config.Settings.Lookup("authorizer.class.name"); !explicit {
+		return fmt.Errorf("the cluster has %s, which this node would not enforce: set authorizer.class.name=%s and "+
+			"super.users; to allow all operations instead, set authorizer.class.name to an empty value",
+			human.Count(count, "ACL"), settings.StandardAuthorizer)
+	}
+	m.Logger.Warn("the cluster has ACLs, but this node does not enforce them, because authorizer.class.name is empty",
+		"acls", count)
+	return nil
 }
 
 // openState locks the metadata directory and opens the state database. It returns the options for the raft database.

@@ -44,7 +44,7 @@ func (r *restoreResult) WriteText(w io.Writer) error {
 	}
 	fmt.Fprintf(w, "\n%s of %s.\n", human.Count(r.Offsets, "committed offset"), human.Count(r.Groups, "group"))
 	if r.ACLs+r.Credentials+r.Quotas > 0 {
-		fmt.Fprintf(w, "%s, %s, %s. ACLs and credentials take effect only with the security settings of the old cluster.\n",
+		fmt.Fprintf(w, "%s, %s, %s. Start the node with the security settings of the old cluster.\n",
 			human.Count(r.ACLs, "ACL"), human.Count(r.Credentials, "SCRAM credential"), human.Count(r.Quotas, "quota"))
 	}
 	if r.ACLsLeftOut > 0 {
