@@ -15,13 +15,17 @@ import (
 
 func TestTheCommandsOfTheSecurityPage(t *testing.T) {
 	run := runPage(t, securityScript(t), nil, "openssl", "curl")
-	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice is not authorized to ALTER", "authentication required"} {
+	for _, want := range []string{"\nhello\n", "TOPIC_AUTHORIZATION_FAILED", "User:alice is not authorized to ALTER"} {
 		if !strings.Contains(run.printed, want) {
 			t.Errorf("the commands do not print %q", want)
 		}
 	}
 	if !strings.Contains(run.read("metrics.txt"), "kafka_server_kafkaserver_brokerstate") {
 		t.Error("the user for metrics gets none")
+	}
+	if totals := run.read("totals.txt"); !strings.Contains(totals, "brokerstate") || strings.Contains(totals, "orders") ||
+		!strings.Contains(run.read("metrics.txt"), `topic="orders"`) {
+		t.Error("the topic's name does not depend on the login")
 	}
 	if entries, _ := os.ReadDir(filepath.Join(run.dir, "bucket")); len(entries) == 0 {
 		t.Error("the nodes do not use the common object store")
