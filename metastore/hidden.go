@@ -17,16 +17,26 @@ func (t *transition) hideRecords(cmd command.HideRecords) (any, error) {
 	if err != nil {
 		return tier, err
 	}
-	switch visible := tier.VisibleStart(); {
+	visible, undo := tier.VisibleStart(), tier.Undo
+	switch {
 	case cmd.From > visible:
 		return tier, fmt.Errorf("the log start offset has moved back from %d to %d: %w", cmd.From, visible,
 			command.ErrTierMoved)
 	case cmd.WaitMs < 0 || cmd.WaitMs > math.MaxInt64-max(cmd.ElapsedMs, t.image.ElapsedMs):
 		return tier, fmt.Errorf("invalid wait of %d ms: %w", cmd.WaitMs, kafka.InvalidRequest)
-	case cmd.To <= visible:
+	case cmd.To > visible:
+		undo = undo.WithHidden(image.HiddenRange{End: cmd.To, DueMs: t.observe(cmd.ElapsedMs) + cmd.WaitMs})
+		if cmd.ForTable && !undo.ForTable {
+			undo.ForTable, undo.TableFrom = true, visible
+		}
+	}
+	if !cmd.ForTable {
+		undo = undo.WithoutTableBelow(cmd.To)
+	}
+	if undo == tier.Undo {
 		return tier, nil
 	}
-	tier.Undo = tier.Undo.WithHidden(image.HiddenRange{End: cmd.To, DueMs: t.observe(cmd.ElapsedMs) + cmd.WaitMs})
+	tier.Undo = undo
 	return t.setTier(cmd.Partition, cmd.LeaderEpoch, tier), nil
 }
 
@@ -102,7 +112,9 @@ func (t *transition) dropRecords(cmd command.DropRecords) error {
 	}
 	// Use a due time of 0, which has passed even on nodes whose clocks lag behind this one.
 	t.observe(cmd.ElapsedMs)
-	t.changeHidden(cmd.TopicID, func(tier *image.TierState) image.Undo { return tier.Undo.DueBy(0) })
+	t.changeHidden(cmd.TopicID, func(tier *image.TierState) image.Undo {
+		return tier.Undo.DueBy(0).WithoutTableBelow(math.MaxInt64)
+	})
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/api"
 	"github.com/firnlog/firn/cluster/tables"
 	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore/command"
@@ -113,8 +114,13 @@ func newTables(b *base.Base, h *history, p *partitions, handlers *api.Handlers, 
 	})
 	tables.StatusRPC.Serve(p.questions, manager.Status)
 	b.Registerer.MustRegister(tables.NewCollector(manager))
-	p.reports.watch.Tables = manager.Statuses
+	p.reports.watch.Tables, p.reports.watch.KeptForTables = manager.Statuses, p.upkeep.KeptForTables
 	return manager
+}
+
+// tableNeeds returns the function that tells retention which records the managed tables still need.
+func tableNeeds(b *base.Base, p *partitions) func(context.Context, kafka.TopicIDPartition) int64 {
+	return (&tables.Positions{Brokers: p.questions, Image: b.Meta.Image, Layers: b.Layers}).Needs
 }
 
 // writesTable reports whether a topic has an exported table and its export is not failing. It implements

@@ -56,6 +56,10 @@ type PartitionState struct {
 	// cleanup.policy lacks delete, under a legal hold, and for a linked partition that follows its source's log start
 	// offset.
 	KeepsAll bool
+	// If Waits is set, retention.ms and retention.bytes remove no record at or above WaitsAt, because the topic's managed
+	// table still needs it.
+	Waits   bool
+	WaitsAt int64
 }
 
 // timestamp returns the segment's largest record timestamp, capped at the time of the last append, so that a producer
@@ -79,6 +83,21 @@ func (s Segment) Expired(maxAge, now int64) bool {
 
 // Bytes returns the size of the log. Data that is both local and remote counts once.
 func (v PartitionState) Bytes() int64 { return bytesOf(v.whole()) }
+
+// BytesIn returns the size of the segments that overlap the offsets [from, to). A summary counts in proportion to its
+// offsets, so that nothing is read from the bucket.
+func (v PartitionState) BytesIn(from, to int64) (total int64) {
+	for _, s := range v.whole() {
+		switch overlap := min(s.EndOffset, to) - max(s.BaseOffset, from); {
+		case overlap <= 0:
+		case s.Parts == nil:
+			total += s.Bytes
+		default:
+			total += int64(float64(s.Bytes) * float64(overlap) / float64(s.EndOffset-s.BaseOffset))
+		}
+	}
+	return total
+}
 
 // whole returns the remote segments, followed by the local data at or above RemoteEnd, so that each record is counted
 // once.
@@ -208,7 +227,7 @@ func (v PartitionState) reason(segment Segment, excess, now int64) (Reason, bool
 	switch {
 	case segment.EndOffset <= v.LogStart:
 		return ByStart, true
-	case v.KeepsAll:
+	case v.KeepsAll, v.Waits && segment.EndOffset > v.WaitsAt:
 		return 0, false
 	case v.Limits.Bytes != Unlimited && excess >= segment.Bytes:
 		return BySize, true

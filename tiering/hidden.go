@@ -61,6 +61,18 @@ func (m *Manager) undoOf(p *led, onlyRemote bool) settings.Undo {
 func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling bool) (
 	bool, error,
 ) {
+	return m.hide(ctx, tp, seen, offset, disabling, false)
+}
+
+// HideForTable hides the records below offset, which must be uploaded, and keeps them for the topic's managed table.
+func (m *Manager) HideForTable(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64) error {
+	_, err := m.hide(ctx, tp, seen, offset, false, true)
+	return err
+}
+
+func (m *Manager) hide(ctx context.Context, tp kafka.TopicIDPartition, seen, offset int64, disabling, forTable bool) (
+	bool, error,
+) {
 	p, err := m.led(tp)
 	if err != nil {
 		return false, err
@@ -73,20 +85,22 @@ func (m *Manager) Hide(ctx context.Context, tp kafka.TopicIDPartition, seen, off
 	if !undo.On() && !p.tier.Undo.Hides() && (offset <= visible || m.mayRemove(tp, offset) == offset) {
 		return false, nil
 	}
-	if offset <= visible {
+	// DeleteRecords also takes records away from the table that retention has hidden already.
+	if offset <= visible && (disabling || forTable || offset <= p.tier.TableStart()) {
 		return p.tier.Undo.Hides(), nil
 	}
 	var waitMs int64
-	if undo.On() {
+	undoable := undo.On() && offset > visible
+	if undoable {
 		waitMs = undo.WaitMs(m.options.Now().UnixMilli(), m.oldestTimestamp(ctx, p, visible, offset))
 	}
 	if _, err := m.options.Metadata.Propose(ctx, command.HideRecords{
 		Partition: tp, LeaderEpoch: p.epoch, From: visible, To: offset, ElapsedMs: m.options.Metadata.ElapsedMs(),
-		WaitMs: waitMs,
+		WaitMs: waitMs, ForTable: forTable,
 	}); err != nil {
 		return false, fmt.Errorf("hide the records of %s below offset %d: %w", tp, offset, err)
 	}
-	if undo.On() {
+	if undoable {
 		m.options.Logger.Info("hid records; `firn undo records` brings them back", "topic", p.topic.Name,
 			"partition", tp.Partition, "from", visible, "to", offset, "wait", time.Duration(waitMs)*time.Millisecond)
 	}
@@ -142,8 +156,8 @@ func (m *Manager) oldestTimestamp(ctx context.Context, p *led, from, to int64) i
 }
 
 // Expire permanently removes the hidden records whose undo period has ended, unless the topic is under a legal hold.
-// This broker must lead the partition.
-func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
+// It keeps those from the offset needed on that were hidden for the topic's table. This broker must lead the partition.
+func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition, needed int64) error {
 	p, err := m.led(tp)
 	if err != nil {
 		return err
@@ -152,6 +166,9 @@ func (m *Manager) Expire(ctx context.Context, tp kafka.TopicIDPartition) error {
 	end := p.tier.Undo.DueEnd(now)
 	if breakage.ExpireEarly {
 		end = p.tier.VisibleStart()
+	}
+	if p.tier.Undo.ForTable {
+		end = min(end, max(p.tier.TableStart(), needed))
 	}
 	if end <= p.tier.Start || m.options.Metadata.Image().Forbids(p.topic, image.RemoveRecords) {
 		return nil

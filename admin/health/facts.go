@@ -107,6 +107,8 @@ type Report struct {
 	Unavailable, Coordinators, OpenTransactions []Trouble
 	// Tables are the node's exported tables that have a problem.
 	Tables []Table `json:",omitempty"`
+	// KeptForTables lists the partitions that the node leads and whose expired records stay until their table has them.
+	KeptForTables []Trouble `json:",omitempty"`
 }
 
 // Disk describes a log directory, or the metadata directory if that is on a separate volume.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -25,7 +26,7 @@ type Table struct {
 	Failures      int   // number of consecutive failed exports
 	Waiting       bool  // the export is waiting because it has reached hidden records
 	Reason        string
-	Lacks         int64 // number of records missing from the table: dead letters, and offsets deleted before their export
+	Lacks         int64 // number of dead letters
 	Misfits       int64 // number of misfits; 0 if the user has accepted them
 	InheritsSSEC  bool  // the table inherits SSE-C encryption from the object store
 
@@ -76,6 +77,32 @@ func (j *judge) pausedTables() {
 		"If no other cluster writes to the same tables, resume them with `"+settings.ResumeExports+"`.")
 }
 
+// keptForTables reports the expired records that wait for a table. It omits tables that keep up, for which some records
+// may wait until the next export.
+func (j *judge) keptForTables() {
+	stuck := map[string]bool{}
+	for i := range j.Reports {
+		for _, t := range j.Reports[i].Tables {
+			stuck[t.Topic] = stuck[t.Topic] || t.failing() || t.behind() || t.Waiting
+		}
+	}
+	s := j.topicsWith(func(r *Report) (troubles []Trouble) {
+		for _, kept := range r.KeptForTables {
+			exporting, found := j.Image.Partition(kafka.TopicPartition{Topic: kept.Name})
+			if stuck[kept.Name] || found && exporting.Leader == kafka.NoBroker {
+				troubles = append(troubles, kept)
+			}
+		}
+		return troubles
+	})
+	s.count = len(s.topics.all)
+	j.find("tables_delay_retention", view.Warning, s,
+		"Retention keeps "+human.Bytes(s.amount)+" of expired records until the {table|tables} of "+s.topics.text("topic")+
+			" {has|have} them.",
+		"Repair the export: `firn topic describe "+s.topics.first("TOPIC")+"` shows its state. To give the records up "+
+			"instead, set `"+settings.UndoMs+"=0` on the topic, or remove `"+settings.ExportTable+"`.")
+}
+
 func (j *judge) tables() {
 	j.pausedTables()
 	describe := func(s *subject) string { return "`firn topic describe " + s.topics.first("TOPIC") + "`" }
@@ -88,14 +115,15 @@ func (j *judge) tables() {
 			"` the table continues without them.")
 	s, the = j.tablesWith(Table.behind)
 	j.find("tables_behind", view.Warning, s, the+" {is|are up to} "+span(s.longest)+" behind.",
-		"Retention does not wait for a table: raise `retention.ms` until it has caught up. "+describe(s)+" shows its state.")
+		describe(s)+" shows its state.")
+	j.keptForTables()
 	s, the = j.tablesWith(func(t Table) bool { return t.Misfits > 0 })
 	j.find("tables_misfits", view.Warning, s,
-		the+" {lacks|lack} values or changes in {its|their} columns, so queries can give wrong results.",
-		describe(s)+" shows the fields and what to do. The topic setting `firn.export.max.misfits` accepts a number of them.")
+		the+" {lacks|lack} records, values or changes, so queries can give wrong results.",
+		describe(s)+" shows which, and what to do. The topic setting `firn.export.max.misfits` accepts a number of them.")
 	s, the = j.tablesWith(func(t Table) bool { return t.Lacks > 0 })
 	j.find("tables_incomplete", view.Notice, s,
-		the+" {lacks|lack} up to "+human.Count(s.amount, "record")+" that could not be converted, or were deleted first.",
+		the+" {lacks|lack} up to "+human.Count(s.amount, "record")+" that could not be converted.",
 		describe(s)+" shows the counts and the table's location, which has the dead letters under `_firn/`.")
 	s, the = j.tablesWith(func(t Table) bool { return t.InFormerWarehouse })
 	j.find("tables_former_warehouse", view.Warning, s,

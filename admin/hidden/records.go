@@ -63,7 +63,12 @@ func List(img *image.Image, elapsedMs int64) (ranges []Range) {
 }
 
 // Of returns the hidden ranges of one topic that can still be brought back.
-func Of(topic *image.Topic, elapsedMs int64) (ranges []Range) {
+func Of(topic *image.Topic, elapsedMs int64) []Range { return rangesOf(topic, elapsedMs, false) }
+
+// Droppable is like Of, but also returns the ranges that are past their undo period and stay for the topic's table.
+func Droppable(topic *image.Topic, elapsedMs int64) []Range { return rangesOf(topic, elapsedMs, true) }
+
+func rangesOf(topic *image.Topic, elapsedMs int64, forTable bool) (ranges []Range) {
 	held := settings.IsHeld(topic.Configs)
 	for i, partition := range topic.Partitions {
 		if partition.Tier == nil {
@@ -71,7 +76,8 @@ func Of(topic *image.Topic, elapsedMs int64) (ranges []Range) {
 		}
 		from := partition.Tier.Start
 		for _, hidden := range partition.Tier.Undo.Ranges() {
-			if left := max(hidden.DueMs-elapsedMs, 0); left > 0 || held {
+			left := max(hidden.DueMs-elapsedMs, 0)
+			if left > 0 || held || forTable && hidden.End > partition.Tier.TableStart() {
 				ranges = append(ranges, Range{
 					Topic: topic.Name, TopicID: topic.ID, Partition: int32(i), From: from, To: hidden.End, LeftMs: left, Held: held,
 				})
@@ -181,7 +187,7 @@ func (r *Records) Drop(ctx context.Context, topic *image.Topic) ([]Range, error)
 	if err != nil {
 		return nil, err
 	}
-	ranges := joined(Of(topic, r.Metadata.ElapsedMs()))
+	ranges := joined(Droppable(topic, r.Metadata.ElapsedMs()))
 	if len(ranges) == 0 {
 		return nil, fmt.Errorf("topic %s: %w", topic.Name, ErrNothingHidden)
 	}

@@ -92,6 +92,8 @@ type pinSpec struct {
 	ranges []command.PartitionRange
 	lease  time.Duration
 	reads  formats
+	// forTable includes the hidden records that are kept for the topic's managed table.
+	forTable bool
 }
 
 // pinRequest decodes, authorizes and validates a request for a pin.

@@ -42,7 +42,7 @@ func (p *Pins) PinForTable(ctx context.Context, topicID kafka.TopicID, from map[
 	if !found || !isTiered(topic) {
 		return nil, nil
 	}
-	spec := pinSpec{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}}
+	spec := pinSpec{topic: topic, lease: tableLease, reads: formats{view.FormatPacked, view.FormatHidden}, forTable: true}
 	for i, partition := range topic.Partitions {
 		if first, wanted := from[int32(i)]; wanted && partition.Tier != nil && first < partition.Tier.End {
 			spec.ranges = append(spec.ranges, command.PartitionRange{Partition: int32(i), From: first, To: math.MaxInt64})

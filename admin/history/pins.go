@@ -47,7 +47,7 @@ func (p *Pins) create(ctx context.Context, id kafka.UUID, spec pinSpec) (view.Pi
 	}
 	pin := command.Pin{ID: id, TopicID: topic.ID, DeadlineMs: meta.ElapsedMs() + lease.Milliseconds()}
 	for _, wanted := range ranges {
-		known, err := p.partition(topic, wanted, spec.reads)
+		known, err := p.partition(topic, wanted, spec)
 		if err != nil {
 			return view.Pin{}, err
 		}
@@ -59,7 +59,7 @@ func (p *Pins) create(ctx context.Context, id kafka.UUID, spec pinSpec) (view.Pi
 	_, err := meta.Propose(ctx, command.PinSnapshot{Pin: pin, ElapsedMs: meta.ElapsedMs()})
 	for i := 0; i < len(pin.Ranges) && err == nil; i++ {
 		var partition view.PinPartition
-		partition, err = p.partition(topic, pin.Ranges[i], spec.reads)
+		partition, err = p.partition(topic, pin.Ranges[i], spec)
 		shown.Partitions = append(shown.Partitions, partition)
 	}
 	if err == nil {
@@ -100,8 +100,8 @@ func wholeTopic(topic *image.Topic) []command.PartitionRange {
 }
 
 // partition returns a partition's log offsets and the manifest items that overlap the wanted range. It fails if the
-// items need a format that is not in reads. A partition that is not tiered yet has no items.
-func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, reads formats) (view.PinPartition, error) {
+// items need a format that is not in spec.reads. A partition that is not tiered yet has no items.
+func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, spec pinSpec) (view.PinPartition, error) {
 	tier, items, err := p.Metadata.Items(kafka.TopicIDPartition{ID: topic.ID, Partition: wanted.Partition})
 	if err != nil {
 		return view.PinPartition{}, err
@@ -113,10 +113,13 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, read
 		Partition: wanted.Partition, Start: max(wanted.From, tier.VisibleStart()),
 		LogStart: tier.VisibleStart(), HighWatermark: -1, LastStableOffset: -1,
 	}
+	if spec.forTable {
+		shown.Start = max(wanted.From, tier.TableStart())
+	}
 	shown.End = max(shown.Start, min(wanted.To, tier.End))
 	log, err := p.Leaders.Local(kafka.TopicPartition{Topic: topic.Name, Partition: wanted.Partition})
-	spec := topic.Partitions[wanted.Partition]
-	follows := spec.Leader != p.Leaders.NodeID && len(spec.Replicas) > 1
+	assigned := topic.Partitions[wanted.Partition]
+	follows := assigned.Leader != p.Leaders.NodeID && len(assigned.Replicas) > 1
 	if err == nil && !follows { // an offline log or a lagging follower has no reliable offsets
 		shown.LogStart, shown.HighWatermark = log.VisibleStartOffset(), log.HighWatermark()
 		shown.LastStableOffset = log.VisibleStableOffset()
@@ -127,7 +130,7 @@ func (p *Pins) partition(topic *image.Topic, wanted command.PartitionRange, read
 			within = append(within, item)
 		}
 	}
-	if err := reads.check(tier, within); err != nil {
+	if err := spec.reads.check(tier, within); err != nil {
 		return view.PinPartition{}, err
 	}
 	shown.Items = command.AppendItems(nil, within)

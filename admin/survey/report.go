@@ -76,7 +76,7 @@ func (w *Watch) Report(ctx context.Context, request HealthRequest) (health.Repor
 	report.MetadataAge, report.Followers, report.FetchFailures = w.MetadataAge(), w.followers(), w.fetchFailures()
 	w.reportStalls(&report)
 	report.Search, report.Registry, report.Tables = w.search(), w.Registry(), w.tables()
-	report.Corrupt, report.Outrun = w.corrupt(ctx), w.outrun()
+	report.Corrupt, report.Outrun, report.KeptForTables = w.corrupt(ctx), w.outrun(), w.keptForTables()
 	report.Objects, report.OversizedGroups = w.damagedObjects(), w.oversizedGroups()
 	report.Verified, report.Bucket = w.verified(), w.askBucket(ctx, request.SkipPing)
 	return report, nil

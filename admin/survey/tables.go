@@ -16,7 +16,7 @@ func (w *Watch) tables() (troubled []health.Table) {
 		table := health.Table{
 			Topic: s.Topic, Lag: s.Lag, Interval: settings.ExportOf(topic.Configs).Interval, RetentionMs: -1,
 			Failures: s.Streak, Waiting: s.State == tables.Waiting, Reason: s.Reason[:min(len(s.Reason), maxReason)],
-			Lacks: s.DeadLetters + s.Missed, InheritsSSEC: s.InheritsSSEC, InFormerWarehouse: s.InFormerWarehouse,
+			Lacks: s.DeadLetters, InheritsSSEC: s.InheritsSSEC, InFormerWarehouse: s.InFormerWarehouse,
 		}
 		if len(s.Misfits.Advice) > 0 {
 			table.Misfits = s.Misfits.Count
@@ -34,4 +34,12 @@ func (w *Watch) tables() (troubled []health.Table) {
 	}
 	troubled = append(troubled, encrypted...)
 	return troubled[:min(len(troubled), maxTroubles)]
+}
+
+func (w *Watch) keptForTables() []health.Trouble {
+	kept := troubles{}
+	for tp, bytes := range w.KeptForTables() {
+		kept.add(health.Trouble{Name: tp.Topic, Amount: bytes})
+	}
+	return kept.list()
 }

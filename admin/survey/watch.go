@@ -72,6 +72,8 @@ type Watch struct {
 	Guard       *owner.Guard
 	Proof       *marker.Proof
 	Tables      func() []tables.Status
+	// KeptForTables returns the bytes that retention would remove if the topics' tables had them.
+	KeptForTables func() map[kafka.TopicPartition]int64
 
 	// Only Run accesses the fields from here up to mu.
 

@@ -117,7 +117,7 @@ func changeSettings(ctx context.Context, c *call.Caller, topic string, settings 
 
 func (a *API) dropRecords(ctx context.Context, c *call.Caller, topic *image.Topic) ([]view.HiddenRecords, error) {
 	// Describe the ranges first, because their sizes cannot be read after the drop.
-	shown := a.describeRanges(ctx, hidden.Of(topic, a.Metadata.ElapsedMs()))
+	shown := a.describeRanges(ctx, hidden.Droppable(topic, a.Metadata.ElapsedMs()))
 	if _, err := a.Records.Drop(ctx, topic); err != nil {
 		return nil, withStatus(err)
 	}

@@ -150,7 +150,7 @@ func (a *API) drop(r *http.Request, c *call.Caller) (view.Dropped, error) {
 		return dropped, err
 	}
 	topics := deletedNamed(img, name)
-	if topic, found := img.Topic(name); found && len(hidden.Of(topic, a.Metadata.ElapsedMs())) > 0 {
+	if topic, found := img.Topic(name); found && len(hidden.Droppable(topic, a.Metadata.ElapsedMs())) > 0 {
 		topics = append(topics, topic)
 	}
 	topic, err := choose(name, asked.TopicID, topics)

@@ -17,8 +17,8 @@ type TopicTable struct {
 	Rows        int64 `json:"rows"`         // number of rows written
 	DeadLetters int64 `json:"dead_letters"` // records that could not be converted to rows
 	Missed      int64 `json:"missed"`       // offsets that were deleted before they were exported
-	// Number of values and changes that did not fit the table's columns. The count is stored in the table, and persists
-	// until the table is repaired.
+	// Number of values and changes that did not fit the table's columns, and of offsets in its gaps. The count is stored
+	// in the table, and persists until the table is repaired.
 	Misfits int64 `json:"misfits"`
 	// Which fields have misfits, and what to do about them. Omitted unless the caller has Read on the topic.
 	Advice []string `json:"advice,omitempty"`

@@ -282,7 +282,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (int64, err
 		return unknownOffset, fmt.Errorf("delete records of %s below %d with high watermark %d: %w",
 			p.topicPartition, offset, highWatermark, kafka.OffsetOutOfRange)
 	}
-	if offset > log.VisibleStartOffset() {
+	if offset > log.VisibleStartOffset() || state.tier != nil && state.tier.Undo.ForTable {
 		err = p.MoveLogStart(ctx, offset)
 	}
 	start := max(offset, log.VisibleStartOffset())

@@ -31,6 +31,7 @@ func (m *Manager) serve(conn *duplex.Conn) {
 	PinCall.Serve(conn, m.pin)
 	ErasedCall.Serve(conn, m.erased)
 	LocateCall.Serve(conn, m.locate)
+	KeptCall.Serve(conn, m.kept)
 	serveSchemas(conn, m.options.Schemas)
 	conn.Serve(KafkaCall, func(ctx context.Context, request []byte) ([]byte, error) {
 		if len(request) < 4 {

@@ -108,7 +108,7 @@ func (m *Manager) assign(img *image.Image) {
 		}
 		if t.table != table {
 			m.withdraw(t, nil)
-			t.table = table
+			t.table, t.status.Next = table, nil // a relocated table starts again
 		}
 		t.erasure = erasureOf(img, table.Erasure)
 		m.tasks = append(m.tasks, t)

@@ -19,7 +19,7 @@ func NewCollector(manager *Manager) *Collector {
 		rows:     byTopic("firn_export_rows_total", "Rows written to the topic's table."),
 		dead:     byTopic("firn_export_dead_letters_total", "Records that could not be converted to rows."),
 		missed:   byTopic("firn_export_missed_offsets_total", "Offsets that were deleted before they were exported."),
-		misfits:  byTopic("firn_export_misfits", "Values and changes that the columns of the topic's table lack."),
+		misfits:  byTopic("firn_export_misfits", "Records, values and changes that the topic's table lacks."),
 		failures: byTopic("firn_export_failures_total", "Failed exports to the topic's table."),
 		restarts: prometheus.NewDesc("firn_export_process_failures_total",
 			"Times that the export process has died or could not be started.", nil, nil),

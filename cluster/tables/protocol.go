@@ -15,7 +15,7 @@ import (
 const KeepCall duplex.Method[Job, struct{}] = 0
 
 // The calls from the export process to its node. A call that names a job fails once the node has cancelled that job.
-// The call numbers 6 to 12 and 14 are defined in schemas.go, erase.go and locations.go.
+// The call numbers 6 to 12, 14 and 15 are defined in schemas.go, erase.go, locations.go and positions.go.
 const (
 	// PermitCall fails unless the job may write to its table now. The export process calls it before each export run and
 	// each table commit.
@@ -96,11 +96,12 @@ type Report struct {
 	Err      string
 	Location string
 	Start    map[int32]int64 // see Status.Start
+	Next     map[int32]int64 // see Status.Next
 	Misfits  *Misfits        // nil if unknown, for example because the run failed to load the table
 }
 
-// Misfits counts, over all export runs, the values that fit no column of a table and the change events that were not
-// applied to it.
+// Misfits counts, over all export runs, the values that fit no column of a table, the change events that were not
+// applied to it, and the offsets in its gaps.
 type Misfits struct {
 	Count int64
 	// Advice describes the misfits and what to do about them. It is empty if the table's options tolerate them.

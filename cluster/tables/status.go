@@ -46,7 +46,9 @@ type Status struct {
 	Streak int
 	// Start maps each partition to the offset at which its export began, omitting offset 0. It is nil if the offsets are
 	// unknown.
-	Start   map[int32]int64
+	Start map[int32]int64
+	// Next maps each partition to the offset at which the table continues. It is nil until a run has loaded the table.
+	Next    map[int32]int64
 	Misfits Misfits
 	// InheritsSSEC is true if the node's settings make tables inherit the SSE-C key of the cluster's object store.
 	InheritsSSEC bool
@@ -74,6 +76,9 @@ func (t *task) apply(r Report, now time.Time) {
 	if s.Location = cmp.Or(r.Location, s.Location); r.Start != nil {
 		s.Start = r.Start
 	}
+	if r.Next != nil {
+		s.Next = r.Next
+	}
 	if r.Misfits != nil {
 		s.Misfits = *r.Misfits
 	}
@@ -87,7 +92,7 @@ func (t *task) apply(r Report, now time.Time) {
 		s.State, s.Reason, s.Streak = Waiting, r.Waiting, 0
 	case len(s.Misfits.Advice) > 0:
 		s.State, s.Streak = Incomplete, 0
-		s.Reason = "the table's columns lack some of the topic's values or changes, so queries can give wrong results"
+		s.Reason = "the table lacks some of the topic's records, values or changes, so queries can give wrong results"
 	default:
 		s.State, s.Reason, s.Streak = Current, "", 0
 	}

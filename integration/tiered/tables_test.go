@@ -99,7 +99,8 @@ func TestTablesWaitAtHiddenRecordsAndUndoListsWhatTheySkipped(t *testing.T) {
 		deleteUnexported(400)
 		c.Sleep(testbed.HiddenFor)
 		c.AwaitRows("web.t", 360)
-		c.ExpectResponse(4, "GET /api/v1/health", 200, "lacks up to 40 records")
+		c.ExpectResponse(4, "GET /api/v1/health", 200, "tables_misfits")
+		c.ExpectResponse(4, "GET /api/v1/topics/t/table", 200, `"state":"incomplete"`, "removed 40 offsets")
 	})
 }
 

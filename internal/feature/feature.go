@@ -118,4 +118,6 @@ const (
 const (
 	// Defaults that the nodes must agree on apply once all brokers support this level, whether or not it is raised.
 	SafeDefaults = 12
+	// The tier state records which hidden records stay until the topic's managed table has them.
+	HiddenForTables = 12
 )

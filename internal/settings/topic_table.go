@@ -121,7 +121,8 @@ func topicLeveledRows() []leveledRow {
 	return []leveledRow{
 		{feature.Undo, row{UndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
 			"Maximum milliseconds for which a deleted tiered topic, or its removed records, can be brought back; 0 disables " +
-				"undo, which is the default for topics named *-repartition. Requires feature level 3."}},
+				"undo, which is the default for topics named *-repartition. With 0, retention also does not wait for the topic's " +
+				"table. Requires feature level 3."}},
 		{feature.LegalHold, row{Hold, Boolean, "false", ClusterWide, nil, Acts,
 			"Whether the topic is under a legal hold, which stops everything that would remove its records. Requires " +
 				"feature level 3."}},

@@ -166,7 +166,7 @@ const (
 func (t Type) newestVersion() uint8 {
 	switch t {
 	case TypeCreateTopics, TypeReserveUploads, TypeAdvanceStart, TypeCollected, TypeCommitSegment, TypeReplaceRange,
-		TypeUndoDeletion:
+		TypeUndoDeletion, TypeHideRecords:
 		return version2
 	case TypeDeleteTopic, TypeRestoreTopics:
 		return version4
@@ -275,7 +275,7 @@ func readBody(kind Type, version uint8, c *Cursor) Command {
 		if cmd := readClusterBody(kind, version, c); cmd != nil {
 			return cmd
 		}
-		if cmd := readHiddenBody(kind, c); cmd != nil {
+		if cmd := readHiddenBody(kind, version, c); cmd != nil {
 			return cmd
 		}
 		return readTierBody(kind, version, c)

@@ -3,7 +3,9 @@ package command
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -11,7 +13,12 @@ import (
 type Undo struct {
 	Hidden       [8]struct{ End, DueMs int64 }
 	CleanAfterMs int64
+	ForTable     bool
+	TableFrom    int64
 }
+
+// forTableFlag is added to the number of hidden ranges if TableFrom follows that number.
+const forTableFlag = 16
 
 // AppendUndo appends the list of hidden ranges and CleanAfterMs.
 func AppendUndo(dst []byte, undo Undo) []byte {
@@ -19,7 +26,11 @@ func AppendUndo(dst []byte, undo Undo) []byte {
 	for n < len(undo.Hidden) && undo.Hidden[n].End > 0 {
 		n++
 	}
-	dst = binary.AppendUvarint(dst, uint64(n))
+	if undo.ForTable {
+		dst = binary.AppendVarint(binary.AppendUvarint(dst, uint64(n|forTableFlag)), undo.TableFrom)
+	} else {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
 	for _, hidden := range undo.Hidden[:n] {
 		dst = binary.AppendVarint(binary.AppendVarint(dst, hidden.End), hidden.DueMs)
 	}
@@ -29,6 +40,9 @@ func AppendUndo(dst []byte, undo Undo) []byte {
 // Undo reads what AppendUndo has written.
 func (c *Cursor) Undo() (undo Undo) {
 	n := c.Uvarint()
+	if undo.ForTable = n&forTableFlag != 0; undo.ForTable {
+		n, undo.TableFrom = n&^forTableFlag, c.Int64()
+	}
 	if n > uint64(len(undo.Hidden)) {
 		c.Fail(fmt.Sprintf("%d hidden ranges", n))
 		return undo
@@ -45,6 +59,19 @@ func (c *Cursor) Undo() (undo Undo) {
 	return undo
 }
 
+// withoutTableRecords returns a copy of c that keeps no hidden records for managed tables.
+func (c RestoreTopics) withoutTableRecords() RestoreTopics {
+	c.Topics = slices.Clone(c.Topics)
+	for i := range c.Topics {
+		partitions := slices.Clone(c.Topics[i].Partitions)
+		for j := range partitions {
+			partitions[j].Undo.ForTable, partitions[j].Undo.TableFrom = false, 0
+		}
+		c.Topics[i].Partitions = partitions
+	}
+	return c
+}
+
 // HideRecords advances the client-visible log start offset to To. The records below it are kept for WaitMs. From is the
 // visible start offset that the proposer saw: if records below From have since been brought back, the command is stale
 // and is rejected with ErrTierMoved. The result is the image.TierState.
@@ -53,6 +80,23 @@ type HideRecords struct {
 	LeaderEpoch       kafka.LeaderEpoch
 	From, To          int64
 	ElapsedMs, WaitMs int64
+	// ForTable keeps the records for the topic's managed table (see image.Undo). If it is false, no record below To stays
+	// for the table, even if it was hidden earlier.
+	ForTable bool
+}
+
+func (c HideRecords) bodyVersion() uint8 {
+	if c.ForTable {
+		return version2 // the same body
+	}
+	return version1
+}
+
+func (c HideRecords) neededLevel() int16 {
+	if c.ForTable {
+		return feature.HiddenForTables
+	}
+	return feature.Undo
 }
 
 // Type is TypeHideRecords.
@@ -130,12 +174,12 @@ func (c DelayCleaner) appendBody(dst []byte) []byte {
 }
 
 // readHiddenBody reads the commands about hidden records, and returns nil for others.
-func readHiddenBody(kind Type, c *Cursor) Command {
+func readHiddenBody(kind Type, version uint8, c *Cursor) Command {
 	switch kind {
 	case TypeHideRecords:
 		return HideRecords{
 			Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), From: c.Int64(), To: c.Int64(),
-			ElapsedMs: c.Int64(), WaitMs: c.Int64(),
+			ElapsedMs: c.Int64(), WaitMs: c.Int64(), ForTable: version == version2,
 		}
 	case TypeExpireHidden:
 		return ExpireHidden(readAdvanceStart(c, version2).(AdvanceStart))

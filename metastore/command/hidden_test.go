@@ -55,3 +55,23 @@ func TestARestoreBelowLevel3IsWrittenWithoutHiddenRanges(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsAreKeptForTablesOnlyFromLevel12(t *testing.T) {
+	hide, restore := hiddenSamples()[0].(HideRecords), sampleRestoreWithUndo()
+	undo := &restore.Topics[0].Partitions[0].Undo
+	hide.ForTable, undo.ForTable, undo.TableFrom = true, true, 3
+	commands := []Command{hide, restore}
+	for i, stored := range checkGolden(t, "fortable.golden", []string{"hide_records", "restore_topics"},
+		[][]byte{Encode(hide), Encode(restore)}) {
+		got, err := Decode(stored)
+		if diff := cmp.Diff(commands[i], got); err != nil || diff != "" {
+			t.Errorf("%s reads back differently (-want +got): %v\n%s", commands[i].Type(), err, diff)
+		}
+	}
+	if CheckLevel(hide, Level11) == nil || CheckLevel(hide, Level12) != nil {
+		t.Error("hiding records for a table does not need level 12")
+	}
+	if diff := cmp.Diff(Command(sampleRestoreWithUndo()), AtLevel(restore, Level11)); diff != "" || !undo.ForTable {
+		t.Errorf("a restore at level 11 differs (-want +got):\n%s", diff)
+	}
+}

@@ -78,6 +78,9 @@ type leveled interface{ neededLevel() int16 }
 // AtLevel returns cmd with the optional fields cleared that the given feature level cannot store. It does not replace
 // CheckLevel.
 func AtLevel(cmd Command, level int16) Command {
+	if restore, ok := cmd.(RestoreTopics); ok && level < feature.HiddenForTables {
+		cmd = restore.withoutTableRecords()
+	}
 	if restore, ok := cmd.(RestoreTopics); ok && level < feature.OffsetCeilings {
 		cmd = restore.withoutCeilings(level)
 	}

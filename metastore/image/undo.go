@@ -20,6 +20,10 @@ type Undo struct {
 	// CleanAfterMs is the cluster's elapsed time before which the log cleaner must not compact the partition. 0 means no
 	// wait, and NotCompacted an indefinite one.
 	CleanAfterMs int64
+	// ForTable is true if retention has hidden the records from TableFrom on before the topic's managed table had them.
+	// They stay beyond their due time until it does. Both fields are zero otherwise, and below feature level 12.
+	ForTable  bool
+	TableFrom int64
 }
 
 // Ranges returns the hidden ranges, oldest first. The caller must not change them.
@@ -92,12 +96,29 @@ func (u Undo) WithHidden(added HiddenRange) Undo {
 // Within returns a copy of u with its hidden ranges clipped to the offsets [start, end).
 func (u Undo) Within(start, end int64) Undo {
 	var kept []HiddenRange
+	u = u.WithoutTableBelow(start)
 	for _, hidden := range u.Ranges() {
 		if hidden.End = min(hidden.End, end); hidden.End > start {
 			kept, start = append(kept, hidden), hidden.End
 		}
 	}
-	return u.with(kept)
+	return u.with(kept).WithoutTableBelow(0)
+}
+
+// WithoutTableBelow returns a copy of u that keeps no record below offset for the topic's table.
+func (u Undo) WithoutTableBelow(offset int64) Undo {
+	if u.TableFrom = max(u.TableFrom, offset); !u.ForTable || u.TableFrom >= u.VisibleStart(0) {
+		u.ForTable, u.TableFrom = false, 0
+	}
+	return u
+}
+
+// TableStart returns the first offset that the topic's managed table may read.
+func (t *TierState) TableStart() int64 {
+	if t.Undo.ForTable {
+		return t.Undo.TableFrom
+	}
+	return t.VisibleStart()
 }
 
 // DueBy returns a copy in which no range is due for removal later than elapsedMs.

@@ -40,6 +40,7 @@ func (p *Partitions) RetainedFrom(ctx context.Context, tp kafka.TopicPartition, 
 		return 0, err
 	}
 	state.VisibleStart, state.Follower, state.KeepsAll, state.Limits.Ms, state.Limits.Bytes = 0, false, false, ms, bytes
+	state.Waits = false
 	if retention.RollDue(state, nowMs) {
 		state.Local[len(state.Local)-1].Active = false
 	}

@@ -2,6 +2,8 @@ package upkeep
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/firnlog/firn/broker/replica"
 	"github.com/firnlog/firn/broker/storage"
@@ -33,11 +35,20 @@ type Partitions struct {
 	// Wake makes retention run on a partition soon.
 	Wake func(kafka.TopicPartition)
 	// Expire permanently removes the hidden records whose undo period has ended, in a partition that this broker leads.
-	Expire func(context.Context, kafka.TopicIDPartition) error
+	// It keeps those that the topic's table needs.
+	Expire func(ctx context.Context, id kafka.TopicIDPartition, needed int64) error
+	// HideForTable hides the records below offset, and keeps them for the topic's table. seen is the end of the hidden
+	// records on which the caller based its decision.
+	HideForTable func(ctx context.Context, id kafka.TopicIDPartition, seen, offset int64) error
+	// TableNeeds returns the first offset that a topic's managed table may still need, or math.MaxInt64 if retention does
+	// not wait for it. It is called only for topics with a table.
+	TableNeeds func(context.Context, kafka.TopicIDPartition) int64
+	Now        func() time.Time
 	// MayCompact returns the offset, at most end, up to which the continuous backup allows a local log to be compacted.
 	MayCompact func(id kafka.TopicIDPartition, end int64) int64
 
 	outlines outlines
+	kept     sync.Map // maps a kafka.TopicIDPartition to the bytes that the last retention run kept for its table
 }
 
 // WithRemote returns this broker's partitions that are tiered or still have remote segments, except attached ones.

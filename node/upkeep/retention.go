@@ -34,13 +34,28 @@ type retainedLog struct {
 	all       *Partitions
 	seen      int64 // the end of the hidden records at the last call of State, or 0 if there were none
 	followed  bool  // true if the replica was a follower at the last call of State
+	needed    int64 // the result of tableNeeds at the last call of State
 }
 
 var _ retention.Log = (*retainedLog)(nil)
 
-// State implements retention.Log. It returns retention.ErrUnknown for a tiered partition without a tier state, because
-// nothing may be deleted until the remote range is known.
+// State implements retention.Log.
 func (r *retainedLog) State(ctx context.Context) (retention.PartitionState, error) {
+	follows := r.follows()
+	r.needed = r.tableNeeds(ctx) // it may wait for another broker, during which the state would go stale
+	state, err := r.describe(ctx)
+	if err == nil && follows && !state.Follower { // it was elected meanwhile, and has not asked the table
+		return state, retention.ErrUnknown
+	}
+	if err == nil {
+		r.waitForTable(&state)
+	}
+	return state, err
+}
+
+// describe returns the state of the log, regardless of the topic's table. It returns retention.ErrUnknown for a tiered
+// partition without a tier state, because nothing may be deleted until the remote range is known.
+func (r *retainedLog) describe(ctx context.Context) (retention.PartitionState, error) {
 	log, err := r.partition.Log()
 	if err != nil {
 		return retention.PartitionState{}, err
@@ -159,7 +174,7 @@ func (r *retainedLog) Expire(ctx context.Context) error {
 	if r.partition.HiddenEnd() == 0 || r.follows() {
 		return nil
 	}
-	return r.all.Expire(ctx, r.partition.ID())
+	return r.all.Expire(ctx, r.partition.ID(), r.tableNeeds(ctx))
 }
 
 // Roll implements retention.Log.
@@ -172,6 +187,9 @@ func (r *retainedLog) Roll() error {
 func (r *retainedLog) MoveLogStart(ctx context.Context, offset int64) error {
 	if r.follows() && r.followed {
 		return r.withLog(func(log *storage.Log) error { return log.MoveLogStart(offset) })
+	}
+	if offset > r.needed {
+		return r.all.HideForTable(ctx, r.partition.ID(), r.seen, offset)
 	}
 	return r.partition.MoveLogStartFrom(ctx, r.seen, offset)
 }

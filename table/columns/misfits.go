@@ -29,6 +29,7 @@ const (
 	Unapplied   MisfitKind = "unapplied"   // a change event from the source database was not applied
 	Split       MisfitKind = "split"       // a type change has split a field into several columns; Values is 1
 	Rekeyed     MisfitKind = "rekeyed"     // upserted keys have a new field instead of an earlier one
+	Gap         MisfitKind = "gap"         // an offset was deleted before a managed table had it
 )
 
 // Misfit counts the values of a field that did not fit a table's columns, or the source changes that were not

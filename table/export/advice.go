@@ -89,6 +89,8 @@ func describeMisfit(m columns.Misfit) string {
 		return field + human.Count(m.Values, "row") + " got Debezium's placeholder instead of an unchanged value"
 	case m.Kind == columns.Unapplied:
 		return field + human.Count(m.Values, "change") + " could not be applied"
+	case m.Kind == columns.Gap:
+		return "deletions or compaction removed " + human.Count(m.Values, "offset") + " before the export"
 	case m.Kind == columns.Rekeyed:
 		return "keys have changed their fields " + human.Count(m.Values, "time") + ", so a key may have several rows"
 	case m.Kind == columns.Split:

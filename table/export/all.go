@@ -183,9 +183,28 @@ func (e *Export) checkRead(ctx context.Context, plan *Plan, read Totals, failure
 	if failure != nil || plan.Table == nil {
 		return failure
 	}
+	if err := e.checkKept(ctx, read.Gaps); err != nil {
+		return err
+	}
 	hidden, err := e.hiddenIn(ctx, read.Gaps)
 	if len(hidden) > 0 {
 		return fmt.Errorf("%w: %s were deleted meanwhile", errStale, hidden[0])
+	}
+	return err
+}
+
+// checkKept fails with errStale if a gap overlaps records that are kept for the table. The next plan pins them.
+func (e *Export) checkKept(ctx context.Context, gaps []Range) error {
+	if e.Kept == nil || len(gaps) == 0 {
+		return nil
+	}
+	kept, err := e.Kept(ctx)
+	for _, r := range kept {
+		for _, gap := range gaps {
+			if gap.Partition == r.Partition && gap.From < r.To && r.From < gap.To {
+				return fmt.Errorf("%w: %s have expired, and could not be read from the bucket", errStale, r)
+			}
+		}
 	}
 	return err
 }

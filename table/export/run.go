@@ -26,6 +26,9 @@ type Export struct {
 	// Lineage is used to detect that a log has lost exported records. If it is nil, such a loss goes unnoticed once the
 	// log has grown past the export position again.
 	Lineage Lineage
+	// Kept returns the hidden records that stay until the table has them. A run never commits a gap in them. It is nil
+	// unless the cluster manages the table.
+	Kept func(context.Context) ([]Range, error)
 	// Compaction reads the topic's current compaction settings. Only upserts require it.
 	Compaction func(context.Context) (Compaction, error)
 	// Schemas opens the schema registry. It is required only if Layout.Schema is SchemaRegistry, or for Layout.Where.

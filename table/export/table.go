@@ -36,6 +36,8 @@ type Table struct {
 	Part *SplitRange
 	// ASCIINames means that new columns must have ASCII names.
 	ASCIINames bool
+	// CountsGaps makes the table count its gaps as misfits, for an export whose runs report to nobody.
+	CountsGaps bool
 
 	loaded  *iceberg.Table // nil until loaded, or if the table does not exist
 	guessed bool           // true if the export position came from the table properties, not from a snapshot
@@ -76,6 +78,16 @@ func IsOwn(table *iceberg.Table) bool { return table.Properties[keyVersion] != "
 func HasTopic(table *iceberg.Table, topic kafka.TopicID) bool {
 	p, _, _ := positionOf(table) // the export reports a damaged position
 	return cmp.Or(p.topicID, table.Properties[keyTopicID]) == topic.Hex()
+}
+
+// NextOf returns the offset at which a table's export of a topic continues in each partition. It is empty if the table
+// has no valid position in that topic.
+func NextOf(table *iceberg.Table, topic kafka.TopicID) map[int32]int64 {
+	p, _, err := positionOf(table)
+	if err != nil || p.topicID != topic.Hex() {
+		return map[int32]int64{}
+	}
+	return p.next.offsets()
 }
 
 // Loaded returns the table as it was last seen, or nil if it has not been loaded or does not exist.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -73,7 +74,7 @@ func (t *Table) commit(ctx context.Context, plan *Plan, files filesFunc) (Totals
 		if err := plan.describeRecreation(change, table); err != nil {
 			return nil, err
 		}
-		addMisfits(change, table, counted.Misfits)
+		addMisfits(change, table, slices.Concat(counted.Misfits, t.gapMisfits(counted.Gaps)))
 		moveStart(change, table, counted.Gaps)
 		if len(plan.Table.Diverged) > 0 {
 			change.Properties[keyLostEnd] = lostEnds(table, plan.Table.Diverged).String()

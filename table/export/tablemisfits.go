@@ -41,7 +41,22 @@ func ReportedMisfits(table *iceberg.Table) []columns.Misfit {
 func isSplit(m columns.Misfit) bool { return m.Kind == columns.Split }
 
 // isMark reports whether a misfit may count headers in the table's rows.
-func isMark(m columns.Misfit) bool { return m.Kind != "" && m.Kind != columns.Rekeyed }
+func isMark(m columns.Misfit) bool {
+	return m.Kind != "" && m.Kind != columns.Rekeyed && m.Kind != columns.Gap
+}
+
+// gapMisfits returns the misfit that counts the offsets in gaps, or nil if there are none or the table does not count
+// them.
+func (t *Table) gapMisfits(gaps []Range) []columns.Misfit {
+	if !t.CountsGaps || len(gaps) == 0 {
+		return nil
+	}
+	m := columns.Misfit{Kind: columns.Gap, Advice: "to fill a gap, produce its records again"}
+	for _, gap := range gaps {
+		m.Values += gap.To - gap.From
+	}
+	return []columns.Misfit{m}
+}
 
 func misfitsText(table *iceberg.Table) string {
 	if table == nil || table.Properties[keyMisfits] == "" {

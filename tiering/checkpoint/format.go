@@ -62,7 +62,8 @@ import (
 //
 // Version 5, from feature level 3, adds the undo state. Version 6, from feature level 9, adds static settings, ceilings
 // and kind 10. No two roots share a shard of kind 10. Version 7, from feature level 10, adds the addresses.
-// Version 8, from feature level 11, adds kind 11.
+// Version 8, from feature level 11, adds kind 11. Version 9, from feature level 12, adds the hidden records that are
+// kept for a table to the undo state.
 //
 // An empty shard of kind 1, 2, 5 to 9 or 11 is omitted. The object keys are:
 //
@@ -102,6 +103,7 @@ const (
 	versionOfLevel9  = 6
 	versionOfLevel10 = 7
 	versionOfLevel11 = 8
+	versionOfLevel12 = 9
 	digestSize       = 16
 )
 
@@ -147,6 +149,8 @@ func versionAt(level int16) int {
 	switch {
 	case level == 0:
 		return versionOfLevel0
+	case level >= command.Level12:
+		return versionOfLevel12
 	case level >= command.Level11:
 		return versionOfLevel11
 	case level >= command.Level10:
@@ -200,9 +204,9 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 			trailer.Kind, trailer.ObjectBytes(), kind, len(object))
 	}
 	version = int(trailer.Version)
-	if version < oldestVersion || version > versionOfLevel11 {
+	if version < oldestVersion || version > versionOfLevel12 {
 		return nil, 0, fmt.Errorf("format version %d is not supported by release %s, which reads versions %d to %d: %w",
-			version, buildinfo.Release, oldestVersion, versionOfLevel11, ErrNewerFormat)
+			version, buildinfo.Release, oldestVersion, versionOfLevel12, ErrNewerFormat)
 	}
 	contents = object[:trailer.TailBytes]
 	if got := crc32.Checksum(contents, castagnoli); got != trailer.TailChecksum {

@@ -84,6 +84,9 @@ func TestTheFormatIsForEver(t *testing.T) {
 			p.Undo.Hidden[0].End, p.Undo.Hidden[0].DueMs, p.Undo.CleanAfterMs = p.Start+1, 900, -1
 		}
 	}
+	keeping := sampleShards()[:1]
+	kept := &keeping[0].partitions[1].partition
+	kept.Undo.Hidden[0].End, kept.Undo.ForTable, kept.Undo.TableFrom = kept.Start+2, true, kept.Start+1
 	static, marked := sampleRoot(9), sampleShards()[:1]
 	static.StaticConfigs = map[string]string{"log.retention.ms": "-1"}
 	marked[0].partitions[1].partition.Ceiling = 1_000_030
@@ -98,7 +101,7 @@ func TestTheFormatIsForEver(t *testing.T) {
 	}}}
 	for root, shards := range map[*Root][]*shard{
 		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
-		static: marked, addressed: marked, sampleRoot(11): inheriting,
+		static: marked, addressed: marked, sampleRoot(11): inheriting, sampleRoot(12): keeping,
 	} {
 		version := root.version()
 		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}

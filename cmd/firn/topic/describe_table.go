@@ -61,7 +61,7 @@ func writeTable(w io.Writer, t *view.TopicTable) {
 		fmt.Fprintf(w, "  notice: %s\n", cli.Printable(t.Notice))
 	}
 	if t.Misfits > 0 {
-		fmt.Fprintf(w, "  values or changes that are not in its columns: %d\n", t.Misfits)
+		fmt.Fprintf(w, "  records, values or changes that it lacks: %d\n", t.Misfits)
 	}
 	for _, line := range t.Advice {
 		fmt.Fprintf(w, "    %s\n", cli.Printable(line))

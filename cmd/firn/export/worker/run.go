@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,7 +45,6 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 	if err != nil {
 		return err
 	}
-	from, offsets := map[int32]int64{}, int64(0)
 	request.Wanted = nil
 	for partition := range int32(request.Partitions) {
 		b, err := listed.Of(ctx, request.Topic, partition)
@@ -52,12 +52,17 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 			return err
 		}
 		end := max(b.End, b.LogStart)
-		wanted := export.Wanted{
+		request.Wanted = append(request.Wanted, export.Wanted{
 			Range: export.Range{Partition: partition, From: b.LogStart, To: end}, LogStart: b.LogStart, LogEnd: end,
-		}
-		request.Wanted = append(request.Wanted, wanted)
-		if start := request.Start(last, wanted); start < end {
-			from[partition], offsets = start, offsets+end-start
+		})
+	}
+	if err := r.includeKept(ctx, last, request); err != nil {
+		return err
+	}
+	from, offsets := map[int32]int64{}, int64(0)
+	for _, wanted := range request.Wanted {
+		if start := request.Start(last, wanted); start < wanted.To {
+			from[wanted.Partition], offsets = start, offsets+wanted.To-start
 		}
 	}
 	// Pin the objects that this run will read. That also releases any pin left by a killed process.
@@ -66,6 +71,23 @@ func (r *run) Complete(ctx context.Context, last *export.Plan, request *export.R
 		return r.admitBackfill(offsets)
 	}
 	return nil
+}
+
+// includeKept extends the wanted ranges by the hidden records that are kept for the table.
+func (r *run) includeKept(ctx context.Context, last *export.Plan, request *export.Request) error {
+	if !slices.ContainsFunc(request.Wanted, func(w export.Wanted) bool {
+		w.From = 0 // a partition without a position may need any record
+		return request.Start(last, w) < w.LogStart
+	}) {
+		return nil
+	}
+	kept, err := tables.KeptCall.Call(ctx, r.node, r.job.ID)
+	for i, w := range request.Wanted {
+		if hidden, found := kept[w.Partition]; found && hidden.From < w.LogStart {
+			request.Wanted[i].From, request.Wanted[i].LogStart = hidden.From, hidden.From
+		}
+	}
+	return err
 }
 
 // Resume implements export.Topic.

@@ -55,6 +55,7 @@ func (t *table) open(ctx context.Context) (err error) {
 	}
 	t.destination = &export.Table{
 		Catalog: permitted{t.handle, t}, SelfMaintained: t.handle.SelfMaintained, ASCIINames: t.handle.ASCIINames,
+		CountsGaps: true,
 	}
 	return nil
 }
@@ -69,6 +70,15 @@ func (t *table) close() {
 func (t *table) permit(ctx context.Context) error {
 	_, err := tables.PermitCall.Call(ctx, t.node, t.job.ID)
 	return err
+}
+
+// kept implements export.Export.Kept.
+func (t *table) kept(ctx context.Context) (ranges []export.Range, _ error) {
+	kept, err := tables.KeptCall.Call(ctx, t.node, t.job.ID)
+	for partition, r := range kept {
+		ranges = append(ranges, export.Range{Partition: partition, From: r.From, To: r.To})
+	}
+	return ranges, err
 }
 
 func (t *table) note(ctx context.Context, warning bool, format string, args ...any) {
@@ -109,7 +119,7 @@ func (t *table) run(ctx context.Context) (result export.Result, err error) {
 		Source: &r.source, Table: t.destination, Lineage: brokers, Compaction: brokers.Compaction, Schemas: t.schemas,
 		Runner: t.Runner, IsDead: t.IsDead, FS: scratchFS{t.FS, config.Scratch, config.LeaveBytes}, Scratch: config.Scratch,
 		Note: func(format string, args ...any) { t.note(ctx, false, format, args...) }, Overlap: overlap,
-		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) },
+		Warn: func(format string, args ...any) { t.note(ctx, true, format, args...) }, Kept: t.kept,
 	}
 	request := export.Request{
 		To: t.to, Topic: spec.Topic, TopicID: spec.TopicID, Partitions: len(found[spec.Topic].Partitions), Jobs: config.Jobs,
