@@ -46,8 +46,8 @@ func TestWhatAReleaseHasStoredGrowsIntoACluster(t *testing.T) {
 	}
 }
 
-// testClusterUpgrade starts the nodes of a cluster at other addresses. Each answers for all that it has stored.
-func testClusterUpgrade(t *testing.T, dir string) {
+// startArchivedCluster starts the nodes of an unpacked archive at other addresses.
+func startArchivedCluster(t *testing.T, dir string) []*node {
 	dirs := []string{filepath.Join(dir, "1", "data"), filepath.Join(dir, "2", "data"), filepath.Join(dir, "3", "data")}
 	settings := clusterSettings(t, len(dirs), filepath.Join(dir, "bucket"))
 	for i, data := range dirs { // some archives have two log directories for each node
@@ -57,7 +57,12 @@ func testClusterUpgrade(t *testing.T, dir string) {
 		}
 		settings[i] = append(settings[i], "log.dirs="+strings.Join(logDirs, ","))
 	}
-	nodes := startAll(t, dirs, settings)
+	return startAll(t, dirs, settings)
+}
+
+// testClusterUpgrade checks that each node of a cluster answers for all that it has stored.
+func testClusterUpgrade(t *testing.T, dir string) {
+	nodes := startArchivedCluster(t, dir)
 	topics := []string{plainTopic, historyTopic, latestTopic, ledgerTopic}
 	for _, topic := range topics {
 		nodes[0].expect(topic, recordsOf(topic))

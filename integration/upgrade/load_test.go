@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -33,6 +34,8 @@ type place struct {
 // record is its offset, if none is lost or stored twice.
 type load struct {
 	*user
+	group       string
+	topics      []string
 	stop        context.CancelFunc
 	writing     sync.WaitGroup
 	closeMember func()
@@ -42,23 +45,31 @@ type load struct {
 	consumed map[place]int64
 }
 
-// startLoad creates the topics. brokers are where nodes will be.
+// startLoad creates the usual topics. brokers are where nodes will be.
 func startLoad(t *testing.T, replicas int16, brokers ...string) *load {
-	l := &load{user: connect(t, brokers[0]), consumed: map[place]int64{}}
+	return startLoadOn(t, loadGroup, map[string]map[string]*string{
+		localTopic:  nil,
+		tieredTopic: {"remote.storage.enable": new("true"), "segment.ms": new("1000"), "local.retention.ms": new("1000")},
+	}, replicas, brokers)
+}
+
+// startLoadOn creates topics with their settings, and starts a producer and a member of a group.
+func startLoadOn(t *testing.T, group string, topics map[string]map[string]*string, replicas int16, brokers []string,
+) *load {
+	l := &load{
+		user: connect(t, brokers[0]), group: group, topics: slices.Sorted(maps.Keys(topics)), consumed: map[place]int64{},
+	}
 	t.Cleanup(l.client.Close)
 	if err := l.client.UpdateSeedBrokers(brokers...); err != nil {
 		t.Fatal(err)
 	}
-	for topic, settings := range map[string]map[string]*string{
-		localTopic:  nil,
-		tieredTopic: {"remote.storage.enable": new("true"), "segment.ms": new("1000"), "local.retention.ms": new("1000")},
-	} {
+	for topic, settings := range topics {
 		if _, err := l.admin.CreateTopic(t.Context(), loadPartitions, replicas, settings, topic); err != nil {
 			t.Fatal(err)
 		}
 	}
 	producer := l.clientOf(brokers, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
-	member := l.clientOf(brokers, kgo.ConsumerGroup(loadGroup), kgo.ConsumeTopics(localTopic, tieredTopic),
+	member := l.clientOf(brokers, kgo.ConsumerGroup(group), kgo.ConsumeTopics(l.topics...),
 		kgo.AutoCommitInterval(200*time.Millisecond))
 	l.closeMember = sync.OnceFunc(member.Close)
 	var writing context.Context
@@ -85,9 +96,11 @@ func (l *load) clientOf(brokers []string, options ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-func places() (all []place) {
+func (l *load) places() (all []place) {
 	for partition := range int32(loadPartitions) {
-		all = append(all, place{localTopic, partition}, place{tieredTopic, partition})
+		for _, topic := range l.topics {
+			all = append(all, place{topic, partition})
+		}
 	}
 	return all
 }
@@ -97,7 +110,7 @@ func (l *load) write(ctx context.Context, producer *kgo.Client) {
 	defer pace.Stop()
 	for round := int64(0); ctx.Err() == nil; round++ {
 		var records []*kgo.Record
-		for _, at := range places() {
+		for _, at := range l.places() {
 			records = append(records, &kgo.Record{Topic: at.topic, Partition: at.partition, Value: strconv.AppendInt(nil, round, 10)})
 		}
 		if err := producer.ProduceSync(l.t.Context(), records...).FirstErr(); err != nil {
@@ -146,8 +159,8 @@ func (l *load) progress() (rounds int64, consumed map[place]int64) {
 	return l.rounds, maps.Clone(l.consumed)
 }
 
-func reached(seen map[place]int64, offset int64) bool {
-	for _, at := range places() {
+func (l *load) reached(seen map[place]int64, offset int64) bool {
+	for _, at := range l.places() {
 		if seen[at] < offset {
 			return false
 		}
@@ -162,9 +175,12 @@ func (l *load) goesOn() {
 	before, _ := l.progress()
 	l.await("the load goes on", func(context.Context) bool {
 		rounds, consumed := l.progress()
-		return rounds >= before+more && reached(consumed, before+more)
+		return rounds >= before+more && l.reached(consumed, before+more)
 	})
 	l.awaitCommits(before + 1)
+	if !slices.Contains(l.topics, tieredTopic) {
+		return
+	}
 	l.await("local segments make way for the bucket's", func(ctx context.Context) bool {
 		starts, _ := l.admin.ListLocalLogStartOffsets(ctx, tieredTopic)
 		first, _ := starts.Lookup(tieredTopic, 0)
@@ -176,10 +192,10 @@ func (l *load) goesOn() {
 func (l *load) awaitCommits(offset int64) {
 	l.t.Helper()
 	l.await("the group commits", func(ctx context.Context) bool {
-		offsets, _ := l.admin.FetchOffsets(ctx, loadGroup)
+		offsets, _ := l.admin.FetchOffsets(ctx, l.group)
 		committed := map[place]int64{}
 		offsets.Each(func(o kadm.OffsetResponse) { committed[place{o.Topic, o.Partition}] = o.At })
-		return reached(committed, offset)
+		return l.reached(committed, offset)
 	})
 }
 
@@ -189,12 +205,12 @@ func (l *load) end() {
 	l.stop()
 	l.writing.Wait()
 	rounds, _ := l.progress()
-	reader := l.clientOf([]string{l.broker}, kgo.ConsumeTopics(localTopic, tieredTopic))
+	reader := l.clientOf([]string{l.broker}, kgo.ConsumeTopics(l.topics...))
 	defer reader.Close()
 	seen := map[place]int64{}
 	l.await("all that was acknowledged is there", func(ctx context.Context) bool {
 		l.check(reader.PollFetches(ctx), seen)
-		return reached(seen, rounds)
+		return l.reached(seen, rounds)
 	})
 	l.t.Logf("%d records in each partition", rounds)
 }

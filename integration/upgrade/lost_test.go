@@ -39,7 +39,7 @@ func testUpgradeAndRestore(_ *testing.T, r *rolling) {
 // With the backup, the restore also brings back the records that are in no remote segment, and their commits.
 func TestUnderLoadTheLatestReleaseIsUpgradedDowngradedAndRestoredFromTheBackup(t *testing.T) {
 	t.Run("0.5", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *level9Binary, command.Level9)) })
-	t.Run("latest", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *latestBinary, command.Level10)) })
+	t.Run("latest", func(t *testing.T) { testUpgradeAndBackup(t, startRolling(t, *latestBinary, command.Level11)) })
 }
 
 func testUpgradeAndBackup(t *testing.T, r *rolling) {
@@ -76,7 +76,7 @@ func testUpgradeAndBackup(t *testing.T, r *rolling) {
 func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing.T) {
 	for name, on := range map[string]bool{"on": true, "off": false} {
 		t.Run(name, func(t *testing.T) {
-			r := startRolling(t, *latestBinary, command.Level10)
+			r := startRolling(t, *level10Binary, command.Level10)
 			if on {
 				r.alter("firn.backup.interval.ms", "1000")
 			}

@@ -22,16 +22,18 @@ import (
 )
 
 var (
-	level8Binary = flag.String("level8-release", "", "the firn of release 0.4")
-	level9Binary = flag.String("level9-release", "", "the firn of release 0.5")
-	latestBinary = flag.String("latest-release", "", "the firn of the latest release")
+	level8Binary  = flag.String("level8-release", "", "the firn of release 0.4")
+	level9Binary  = flag.String("level9-release", "", "the firn of release 0.5")
+	level10Binary = flag.String("level10-release", "", "the firn of release 0.6")
+	latestBinary  = flag.String("latest-release", "", "the firn of the latest release")
 )
 
 // eachRolling runs a test on a new cluster of each release.
 func eachRolling(t *testing.T, test func(*testing.T, *rolling)) {
 	t.Run("0.4", func(t *testing.T) { test(t, startRolling(t, *level8Binary, command.Level8)) })
 	t.Run("0.5", func(t *testing.T) { test(t, startRolling(t, *level9Binary, command.Level9)) })
-	t.Run("latest", func(t *testing.T) { test(t, startRolling(t, *latestBinary, command.Level10)) })
+	t.Run("0.6", func(t *testing.T) { test(t, startRolling(t, *level10Binary, command.Level10)) })
+	t.Run("latest", func(t *testing.T) { test(t, startRolling(t, *latestBinary, command.Level11)) })
 }
 
 // rolling is a cluster under load whose nodes change between a release and this tree.
@@ -46,7 +48,7 @@ type rolling struct {
 
 // The check that the bucket is the cluster's own must pass on what controllers of either release have written.
 //
-// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.4 to 0.6, also after
+// Upgrade and ownership of the bucket: uploads and checkpoints continue under controllers of 0.4 to 0.7, also after
 // a downgrade.
 func TestUnderLoadARollingUpgradeStopsNoOwnerOfTheBucket(t *testing.T) {
 	eachRolling(t, testOwnerDuringUpgrade)

@@ -9,12 +9,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // fillRecovered stores the content of the archive called recovered.
 func (s *site) fillRecovered() {
 	s.start(s.ids())
 	s.awaitVoters(s.size)
+	backupByDefault := s.releaseLevel() >= feature.BackupByDefault
+	if backupByDefault {
+		s.alter("firn.backup.interval.ms", "0") // it would prevent the loss
+	}
 	s.writeTopic(crossedTopic)
 	s.writeTopic(waitingTopic)
 	s.fillCorrupt()
@@ -23,6 +29,9 @@ func (s *site) fillRecovered() {
 	s.send(crossedTopic, afterGap)
 	s.firnFails(exitLoss, exportCrossed)
 
+	if backupByDefault { // the restore points then have the offsets at which the undo caps the groups
+		s.alter("firn.backup.interval.ms", "1000")
+	}
 	s.fillTables()
 	s.writeTopic(undoneTopic)
 	s.writeTopic(trimmedTopic, "remote.storage.enable=false")

@@ -25,8 +25,9 @@ var clusterBinary = flag.String("cluster-release", "", "the firn of a release th
 // fleet is three places for nodes, each a process of some release. Ids are 1 to 3.
 type fleet struct {
 	t        *testing.T
-	today    string // the firn of this tree
-	root     string // has the bucket, and a folder for each node
+	today    string   // the firn of this tree
+	root     string   // has the bucket, and a folder for each node
+	common   []string // the settings of all nodes
 	settings [][]string
 	nodes    []*launch.Broker
 }
@@ -35,6 +36,8 @@ func newFleet(t *testing.T) *fleet {
 	const count = 3
 	f := &fleet{t: t, today: os.Getenv("FIRN_BIN"), root: t.TempDir(), nodes: make([]*launch.Broker, count)}
 	f.settings = clusterSettings(t, count, filepath.Join(f.root, "bucket"))
+	f.common = append(slices.Clone(smallNode), "remote.log.manager.task.interval.ms=200",
+		"group.initial.rebalance.delay.ms=0")
 	t.Cleanup(func() {
 		for i, node := range f.nodes {
 			if node == nil {
@@ -74,10 +77,7 @@ func (f *fleet) tryStart(id int, binary string) error {
 	}
 	node, err := launch.Firn{
 		Binary: binary, Dir: dir, CPU: launch.AnyCPU,
-		Settings: slices.Concat(smallNode, f.settings[id-1], []string{
-			"remote.log.manager.task.interval.ms=200", "group.initial.rebalance.delay.ms=0",
-			"log.dirs=" + strings.Join(f.logDirs(id), ","),
-		}),
+		Settings: slices.Concat(f.common, f.settings[id-1], []string{"log.dirs=" + strings.Join(f.logDirs(id), ",")}),
 	}.Start(f.t.Context())
 	if err == nil {
 		f.nodes[id-1] = node

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,7 +39,6 @@ const (
 	shareGroup   = "workers"
 	streamsGroup = "app"
 	guestRate    = 123456
-	pollWait     = 200 * time.Millisecond
 	orderSchema  = `{"type":"record","name":"Order","fields":[{"name":"item","type":"string"}%s]}`
 )
 
@@ -74,6 +72,9 @@ func importedRows() (rows []string) {
 // addContentOf adds what only the archives of some feature levels have.
 func (s *site) addContentOf(level int16) {
 	s.backup = level >= feature.Backup
+	if level >= feature.Index {
+		s.topics[indexedTopic], s.topics[markedTopic] = indexedValues(), importedRows()
+	}
 	if level == feature.ImportMarkerTimes-1 {
 		s.topics[importedTopic], s.topics[importedLocalTopic] = importedRows(), importedRows()
 	}

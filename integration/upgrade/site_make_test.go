@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // TestMakeTheArchivesOfEveryFeature does so once, for each release from 1f846b96 on.
@@ -67,12 +67,7 @@ func (s *site) fill() {
 	s.guests = true
 	s.start(s.ids())
 	s.awaitVoters(s.size)
-	releases := siteReleases()
-	at := slices.IndexFunc(releases, func(r siteRelease) bool { return r.commit == *releaseCommit })
-	if at < 0 {
-		s.t.Fatalf("add %s to siteReleases first", *releaseCommit)
-	}
-	s.addContentOf(releases[at].level)
+	s.addContentOf(s.releaseLevel())
 	s.fillAccess()
 	s.stop(s.ids()...)
 	s.guests = false
@@ -84,6 +79,7 @@ func (s *site) fill() {
 	}
 	s.writeTopic(compactedTopic, "cleanup.policy=compact")
 	s.fillImported()
+	s.fillLevel11()
 	s.create(ledgerTopic)
 	must(s.t, s.begin("a", "b").EndTransaction(s.t.Context(), kgo.TryCommit))
 	must(s.t, s.begin("c", "d").EndTransaction(s.t.Context(), kgo.TryAbort))
@@ -107,7 +103,7 @@ func (s *site) fill() {
 	s.stop(s.ids()...)
 	s.start(s.ids(), "firn.tier.gc.grace.ms=900000") // which holds up the next erasure
 	s.awaitReplicas()
-	if s.backup {
+	if s.backup && s.releaseLevel() < feature.BackupByDefault {
 		s.alter("firn.backup.interval.ms", "1000")
 	}
 	s.firn(erasedKey+"\n", "erase "+erasingTopic+" --keys -")
@@ -125,65 +121,66 @@ func (s *site) fill() {
 	}
 }
 
+// releaseLevel returns the highest feature level of the release whose archives are being made.
+func (s *site) releaseLevel() int16 {
+	releases := siteReleases()
+	at := slices.IndexFunc(releases, func(r siteRelease) bool { return r.commit == *releaseCommit })
+	if at < 0 {
+		s.t.Fatalf("add %s to siteReleases first", *releaseCommit)
+	}
+	return releases[at].level
+}
+
+// writeImportedRows writes each row to a file of its own, and returns their directory. An import stores the paths.
+func (s *site) writeImportedRows() string {
+	dir := filepath.Join(siteDir, "rows")
+	must(s.t, os.MkdirAll(dir, 0o755))
+	for n, row := range importedRows() {
+		must(s.t, os.WriteFile(filepath.Join(dir, fmt.Sprint(n, ".jsonl")), []byte(row+"\n"), 0o644))
+	}
+	return dir
+}
+
+// fillLevel11 stores an index, markers with old timestamps, and a table without a field.
+func (s *site) fillLevel11() {
+	if s.topics[indexedTopic] == nil {
+		return
+	}
+	s.create(indexedTopic, "firn.index=key,header:n", "local.retention.ms=1000", "max.message.bytes=8388608")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(s.broker), kgo.DefaultProduceTopic(indexedTopic), kgo.ManualFlushing(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(8<<20), kgo.UnknownTopicRetries(-1))
+	must(s.t, err)
+	defer producer.Close()
+	var first kgo.FirstErrPromise
+	for n, value := range indexedValues() { // one batch, so that they share a segment
+		producer.Produce(s.t.Context(), &kgo.Record{
+			Key: []byte(oldKey(n)), Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, n)}},
+		}, first.Promise())
+	}
+	must(s.t, errors.Join(producer.Flush(s.t.Context()), first.Err()))
+
+	s.create(markedTopic, "local.retention.ms=1000")
+	s.firn("", "import "+markedTopic+" "+s.writeImportedRows()+" --time time")
+
+	s.create(customersTopic)
+	s.sendCustomer()
+	s.firn("", "topic alter "+customersTopic+" -c firn.export.table=old."+customersTopic+" -c firn.export.schema=infer "+
+		"-c firn.export.interval.ms=1000 -c firn.export.exclude=email -c firn.export.schema.context=.eu")
+}
+
 // fillImported imports each row in a transaction of its own. With the long segment.ms, the first row shares a segment
 // with its marker.
 func (s *site) fillImported() {
 	if s.topics[importedTopic] == nil {
 		return
 	}
-	dir := s.t.TempDir()
-	for n, row := range importedRows() {
-		must(s.t, os.WriteFile(filepath.Join(dir, fmt.Sprint(n, ".jsonl")), []byte(row+"\n"), 0o644))
-	}
+	dir := s.writeImportedRows()
 	s.create(importedTopic, "local.retention.ms=1000")
 	s.create(importedLocalTopic, "remote.storage.enable=false")
 	for _, topic := range []string{importedTopic, importedLocalTopic} {
 		s.firn("", "topic alter "+topic+" -c segment.ms=100y")
 		s.firn("", "import "+topic+" "+dir+" --time time")
 		s.firn("", "topic alter "+topic+" -c retention.ms=50y")
-	}
-}
-
-func (u *user) create(topic string, settings ...string) {
-	u.t.Helper()
-	values := map[string]*string{"retention.ms": new("-1"), "remote.storage.enable": new("true")}
-	for _, setting := range settings {
-		name, value, _ := strings.Cut(setting, "=")
-		values[name] = &value
-	}
-	_, err := u.admin.CreateTopic(u.t.Context(), 1, -1, values, topic)
-	must(u.t, err)
-}
-
-// writeTopic writes oldValues without compression. Their old timestamps give an undo the longest time limit.
-func (u *user) writeTopic(topic string, settings ...string) {
-	u.t.Helper()
-	u.create(topic, append(settings, "segment.ms=1000")...)
-	u.writeOldValues(topic)
-}
-
-func (u *user) writeOldValues(topic string) {
-	u.t.Helper()
-	var records []*kgo.Record
-	for offset, value := range oldValues(topic) {
-		at := historyBegins.Add(time.Duration(offset/oldSegmentRecords) * segmentStep)
-		records = append(records, &kgo.Record{Key: []byte(oldKey(offset)), Value: []byte(value), Timestamp: at})
-	}
-	u.writeBatches(topic, slices.Collect(slices.Chunk(records, oldSegmentRecords))...)
-}
-
-func (u *user) writeBatches(topic string, batches ...[]*kgo.Record) {
-	u.t.Helper()
-	producer, err := kgo.NewClient(kgo.SeedBrokers(u.broker), kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(pollWait), kgo.ManualFlushing())
-	must(u.t, err)
-	defer producer.Close()
-	for _, batch := range batches {
-		var first kgo.FirstErrPromise
-		for _, record := range batch {
-			producer.Produce(u.t.Context(), record, first.Promise())
-		}
-		must(u.t, errors.Join(producer.Flush(u.t.Context()), first.Err()))
 	}
 }
 

@@ -33,7 +33,10 @@ type siteRelease struct {
 }
 
 func siteReleases() []siteRelease {
-	return []siteRelease{{"1f846b96", command.Level8}, {"15841790", command.Level9}, {"32b577a4", command.Level10}}
+	return []siteRelease{
+		{"1f846b96", command.Level8}, {"15841790", command.Level9}, {"32b577a4", command.Level10},
+		{"3c97c202", command.Level11},
+	}
 }
 
 // unpackSite unpacks an archive for the binary of this tree, and starts no node.
@@ -122,6 +125,7 @@ func (s *site) expectStored() {
 		})
 	}
 	s.expectTable(peopleTopic, s.topics[peopleTopic])
+	s.expectLevel11()
 	s.expectAccess()
 	s.expectCommitted(groupID, linkedTopic)
 	s.expectCommitted(streamsGroup, packedTopic)
@@ -228,6 +232,7 @@ func (s *site) advance() {
 	s.jobs = nil
 	s.joinStreams()
 	s.advanceRegistry()
+	s.advanceCustomers()
 	s.advanceExport()
 	s.advanceCompaction()
 	awaitShown(s, 1, view.PathErasures, "the second erasure is done", func(all view.Erasures) bool {

@@ -4,12 +4,15 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
@@ -21,6 +24,9 @@ const newestLevel = registration.NewestLevel
 
 // Each old topic has one partition with oldSegments segments, too few for a merge. The last one stays local.
 const oldSegments, oldSegmentRecords = 6, 10
+
+// pollWait is how long a client waits before it asks again.
+const pollWait = 200 * time.Millisecond
 
 const oldRecords = oldSegments * oldSegmentRecords
 
@@ -48,6 +54,56 @@ func (u *user) expectValues(topic string, want []string) {
 	if got := u.read(topic, len(want)); !slices.Equal(got, want) {
 		u.t.Fatalf("%s has\n%.30q, not\n%.30q", topic, got, want)
 	}
+}
+
+func (u *user) create(topic string, settings ...string) {
+	u.t.Helper()
+	values := map[string]*string{"retention.ms": new("-1"), "remote.storage.enable": new("true")}
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(setting, "=")
+		values[name] = &value
+	}
+	_, err := u.admin.CreateTopic(u.t.Context(), 1, -1, values, topic)
+	must(u.t, err)
+}
+
+// writeTopic writes oldValues without compression. Their old timestamps give an undo the longest time limit.
+func (u *user) writeTopic(topic string, settings ...string) {
+	u.t.Helper()
+	u.create(topic, append(settings, "segment.ms=1000")...)
+	u.writeOldValues(topic)
+}
+
+func (u *user) writeOldValues(topic string) {
+	u.t.Helper()
+	var records []*kgo.Record
+	for offset, value := range oldValues(topic) {
+		at := historyBegins.Add(time.Duration(offset/oldSegmentRecords) * segmentStep)
+		records = append(records, &kgo.Record{Key: []byte(oldKey(offset)), Value: []byte(value), Timestamp: at})
+	}
+	u.writeBatches(topic, slices.Collect(slices.Chunk(records, oldSegmentRecords))...)
+}
+
+func (u *user) writeBatches(topic string, batches ...[]*kgo.Record) {
+	u.t.Helper()
+	producer, err := kgo.NewClient(kgo.SeedBrokers(u.broker), kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(pollWait), kgo.ManualFlushing())
+	must(u.t, err)
+	defer producer.Close()
+	for _, batch := range batches {
+		var first kgo.FirstErrPromise
+		for _, record := range batch {
+			producer.Produce(u.t.Context(), record, first.Promise())
+		}
+		must(u.t, errors.Join(producer.Flush(u.t.Context()), first.Err()))
+	}
+}
+
+func (u *user) alterTopic(topic, name, value string) {
+	u.t.Helper()
+	responses, err := u.admin.AlterTopicConfigs(u.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	must(u.t, err)
+	must(u.t, responses[0].Err)
 }
 
 // awaitOffsets waits until the only partition of a topic starts at an offset, and has reached an end offset.
