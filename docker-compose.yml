@@ -62,7 +62,6 @@ x-broker: &broker
     FIRN_HTTP_WRITE: "true"
     # The prefix firn is used by the single node, which is a different cluster.
     FIRN_OBJECT_STORE: s3://history/cluster?endpoint=http://store:9000&region=us-east-1&path_style=true
-    FIRN_TIER_REFUSE_OCCUPIED_PREFIX: "true"
     AWS_ACCESS_KEY_ID: firn
     AWS_SECRET_ACCESS_KEY: firn-store-key
     AWS_EC2_METADATA_DISABLED: "true"
@@ -99,8 +98,6 @@ services:
       # With an object store, new topics are tiered by default (firn.remote.storage.default). firn creates the bucket.
       # A new cluster also enables the continuous backup (firn.backup.interval.ms).
       FIRN_OBJECT_STORE: s3://history/firn?endpoint=http://store:9000&region=us-east-1&path_style=true
-      # If its volume is lost, the node asks for `firn restore` instead of starting an empty cluster.
-      FIRN_TIER_REFUSE_OCCUPIED_PREFIX: "true"
       AWS_ACCESS_KEY_ID: firn
       AWS_SECRET_ACCESS_KEY: firn-store-key
       AWS_EC2_METADATA_DISABLED: "true"

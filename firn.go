@@ -28,7 +28,8 @@ type (
 )
 
 // Start starts a node and returns once it serves clients. ctx limits only the startup; call Node.Stop to stop the node.
-// If startup fails, Start stops everything that it has started.
+// If startup fails, Start stops everything that it has started. A node without data does not start if its object store
+// has the records of another cluster; see Restore.
 func Start(ctx context.Context, cfg Config, deps Dependencies) (*Node, error) {
 	return node.Start(ctx, cfg, deps)
 }

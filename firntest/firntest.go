@@ -23,6 +23,8 @@ var settings = []string{
 	"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 	"group.streams.initial.rebalance.delay.ms=0",
 	"firn.backup.interval.ms=0", // uploads would wait for the next restore point
+	// Tests may share a store, and each leaves its records there.
+	"firn.tier.refuse.occupied.prefix=false",
 }
 
 // Start starts a broker, and stops it and deletes its data when the test ends. Each setting is NAME=VALUE with Kafka's

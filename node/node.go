@@ -52,6 +52,9 @@ type Dependencies struct {
 	Boot kafka.UUID
 	// Bucket, if not nil, is used instead of the object store in Config.ObjectStore.
 	Bucket objectstore.Bucket
+	// WaitForStore makes a single node without data wait for an unreachable object store until Start's context ends.
+	// Otherwise Start fails after 30 seconds.
+	WaitForStore bool
 	// Sources, if not nil, returns the bucket to use for an attached cluster's URL, instead of opening that object store.
 	Sources func(url string) objectstore.Bucket
 	// Console replaces the embedded console files. It may be nil.

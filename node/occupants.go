@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -31,6 +32,8 @@ const (
 	occupantInterval = 5 * time.Minute
 	// foundingRetryMax is the longest backoff of a node that waits for its object store before creating a cluster.
 	foundingRetryMax = 10 * time.Second
+	// foundingTimeout limits that wait for an embedded node, whose caller expects Start to return.
+	foundingTimeout = 30 * time.Second
 )
 
 // mayFound returns a check that keeps a node from creating a cluster in a bucket with another cluster's records, or nil
@@ -43,6 +46,14 @@ func mayFound(cfg config.Config, deps Dependencies) func(context.Context) error 
 	// Use a throwaway registry: the node later registers the same metrics for its own bucket.
 	deps.Registry = prometheus.NewRegistry()
 	return func(ctx context.Context) (err error) {
+		if isMissingDirectory(&cfg, deps) {
+			return nil
+		}
+		if !waitsForStore(&cfg, deps) {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, foundingTimeout)
+			defer cancel()
+		}
 		parts := lifecycle.New(deps.Logger)
 		defer func() { err = errors.Join(err, parts.Stop(context.WithoutCancel(ctx))) }()
 		bucket, err := OpenBucket(ctx, parts, cfg, deps)
@@ -56,15 +67,34 @@ func mayFound(cfg config.Config, deps Dependencies) func(context.Context) error 
 				return occupiedError(found)
 			}
 			if errors.Is(err, objectstore.ErrUnavailable) {
-				deps.Logger.Warn("waiting for the object store before creating a cluster, because "+settings.RefuseOccupied+
-					" is set", "err", err)
+				deps.Logger.Warn("waiting for the object store before creating a cluster, because it may have the records "+
+					"of a cluster that has lost its disks", "err", err)
 				if retry.Sleep(ctx, backoff.Next()) == nil {
 					continue
 				}
 			}
-			return fmt.Errorf("look for other clusters in firn.object.store (%s): %w", settings.RefuseOccupied, err)
+			return fmt.Errorf("this node has no data, and cannot check whether firn.object.store has another cluster's "+
+				"records (%s=false skips the check): %w", settings.RefuseOccupied, err)
 		}
 	}
+}
+
+// isMissingDirectory reports whether the object store is a directory that does not exist, and so has no records.
+// Opening it would create it, and with it the data directory, before the node has checked its other directories.
+func isMissingDirectory(cfg *config.Config, deps Dependencies) bool {
+	store, err := storeurl.Parse(cfg.ObjectStore)
+	if deps.Bucket != nil || err != nil || store.Scheme != storeurl.File {
+		return false
+	}
+	_, err = deps.FS.Stat(store.Path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// waitsForStore reports whether mayFound waits for the store without a limit. A node with peers does, as it waits for
+// them, and so does one whose configuration asks for the check.
+func waitsForStore(cfg *config.Config, deps Dependencies) bool {
+	_, explicit := cfg.Settings.Lookup(settings.RefuseOccupied)
+	return deps.WaitForStore || explicit || !cfg.Alone()
 }
 
 func occupiedError(occupants []kafka.UUID) error {

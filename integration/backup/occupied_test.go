@@ -14,7 +14,7 @@ import (
 )
 
 func TestBackupAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
-	inCluster(t, 1, []string{"firn.tier.refuse.occupied.prefix=true"}, func(c *testbed.Cluster) {
+	inCluster(t, 1, nil, func(c *testbed.Cluster) {
 		create(c, "t", 1)
 		c.Stop(1)
 		c.Wipe(1)
@@ -38,7 +38,7 @@ func TestBackupAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 }
 
 func TestCheckpointAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
-	inCluster(t, 1, []string{"firn.tier.refuse.occupied.prefix=true", intervalSetting + "=0"}, func(c *testbed.Cluster) {
+	inCluster(t, 1, []string{intervalSetting + "=0"}, func(c *testbed.Cluster) {
 		create(c, "t", 1)
 		for range 2 { // the second cluster has inherited the topic, without segments
 			client := c.Client()
@@ -61,7 +61,7 @@ func TestCheckpointAloneKeepsAnEmptyNodeFromCreatingACluster(t *testing.T) {
 }
 
 func TestFirstTieredRecordOccupiesThePrefixWithinSeconds(t *testing.T) {
-	onOneAndThree(t, []string{"firn.tier.refuse.occupied.prefix=true", intervalSetting + "=0"}, func(c *testbed.Cluster) {
+	onOneAndThree(t, []string{intervalSetting + "=0"}, func(c *testbed.Cluster) {
 		create(c, "t", 1)
 		c.Sleep(10 * time.Second)
 		write(c, c.Client(), "t", 0, "a")

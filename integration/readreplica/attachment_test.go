@@ -30,6 +30,7 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 		eager := []string{
 			"firn.object.store=" + sourceURL, "log.retention.ms=1000", "log.cleanup.policy=compact,delete",
 			"log.cleaner.backoff.ms=1000", "firn.tier.merge.bytes=1048576", "firn.tier.undo.ms=0", "firn.tier.gc.grace.ms=0",
+			"firn.tier.other.clusters=" + source,
 		}
 		r := w.newHost("replica", w.bucket, eager...).start()
 		_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
@@ -65,7 +66,7 @@ func TestNothingAtAReplicaChangesTheSourcesObjects(t *testing.T) {
 
 func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 	run(t, func(w *world) {
-		w.MayEndWith("attachment_failing", "bucket_occupied")
+		w.MayEndWith("attachment_failing")
 		for _, name := range []string{"_schemas", "reorders"} {
 			w.source.create(name, 1, "remote.storage.enable=true")
 		}
@@ -98,7 +99,7 @@ func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 		w.Rejected(err, kafka.InvalidRequest, "cannot attach itself")
 		_, err = w.replica("firn.initial.version=5").attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 		w.Rejected(err, kafka.UnsupportedVersion, "--raise 6")
-		w.newSource("second", w.bucket).start()
+		w.newNeighbour("second").start()
 		settle()
 		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 		w.Rejected(err, kafka.InvalidRequest, "--cluster")

@@ -63,6 +63,13 @@ func (w *world) newSource(name string, bucket objectstore.Bucket) *host {
 	return h
 }
 
+// newNeighbour returns a node of another cluster in the source's object store.
+func (w *world) newNeighbour(name string) *host {
+	h := w.newSource(name, w.bucket)
+	h.Settings = append(h.Settings, "firn.tier.other.clusters="+w.source.Image().ClusterID.Hex())
+	return h
+}
+
 func (w *world) newHost(name string, own objectstore.Bucket, settings ...string) *host {
 	h := &host{w.NewHost(name, own, settings...), w}
 	h.Equip = func(d *firn.Dependencies) { d.Sources = func(string) objectstore.Bucket { return w.seen } }

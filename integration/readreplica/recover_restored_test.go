@@ -17,7 +17,7 @@ import (
 func (w *world) attachOrders(prefix string) (voter, survivor *host) {
 	w.orders("a")
 	member := func(id string) *host {
-		h := w.newSource("r"+id, w.bucket)
+		h := w.newNeighbour("r" + id)
 		h.Settings = append(h.Settings, "node.id="+id, "controller.quorum.voters=1@r1:9093", "process.roles=broker",
 			"controller.listener.names=CONTROLLER",
 			"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT")

@@ -65,7 +65,7 @@ func TestAReplicaMustDetachItsSourceToRestoreIt(t *testing.T) {
 	run(t, func(w *world) {
 		w.source.create("other", 1)
 		w.orders("a")
-		r, old := w.newSource("replica", w.bucket).start(), w.source.Image().ClusterID
+		r, old := w.newNeighbour("replica").start(), w.source.Image().ClusterID
 		for _, topics := range []string{"", "other"} {
 			_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL, Topics: topics})
 			w.Must(err)

@@ -176,7 +176,7 @@ func TestRestoreResumesAfterKillAtAnyStep(t *testing.T) {
 func TestRestoreTopicResumesAfterKillAtAnyStep(t *testing.T) {
 	testbed.InScenario(t, 97, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		lost := loseCluster(s)
-		s.Start()
+		startBeside(s, lost.id)
 		s.CreateTopic("mine", 1, nil)
 		mine := s.ProduceTimed("mine", 0, 10)
 		s.Stop()

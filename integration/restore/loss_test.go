@@ -118,7 +118,7 @@ func TestRestoreKeepsStaticRetentionOfLostCluster(t *testing.T) {
 			oldRecords(t, nil, func(s *testbed.Scenario, lost kafka.UUID, end int64) {
 				options := firn.RestoreOptions{Cluster: lost}
 				if s.Settings = testbed.SmallInternalTopics; existing {
-					s.Start()
+					startBeside(s, lost)
 					s.Stop()
 					options.Topics = []string{"events"}
 				}

@@ -18,7 +18,20 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
-const refuseOccupied = "firn.tier.refuse.occupied.prefix=true"
+// onlyWarning are the settings of a node that creates a cluster in an occupied prefix.
+func onlyWarning() []string {
+	return append([]string{"firn.tier.refuse.occupied.prefix=false"}, testbed.SmallInternalTopics...)
+}
+
+// beside returns the setting with which a new cluster starts beside the records of a lost one.
+func beside(lost kafka.UUID) string { return "firn.tier.other.clusters=" + lost.Hex() }
+
+// startBeside starts a new cluster beside the records of a lost one.
+func startBeside(s *testbed.Scenario, lost kafka.UUID) {
+	s.Helper()
+	s.Settings = append(slices.Clone(s.Settings), beside(lost))
+	s.Start()
+}
 
 // occupyAndLoseDisks leaves a cluster with records in the bucket, and returns its id.
 func occupyAndLoseDisks(s *testbed.Scenario) kafka.UUID {
@@ -44,7 +57,7 @@ func expectOccupied(s *testbed.Scenario, when string, by kafka.UUID, want bool) 
 }
 
 func TestOccupiedPrefixWarnsUntilAcknowledged(t *testing.T) {
-	testbed.InScenario(t, 96, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 96, onlyWarning(), func(s *testbed.Scenario) {
 		lost := occupyAndLoseDisks(s)
 		var requests atomic.Int64
 		s.OnBucket = func(call objectstoretest.Call) {
@@ -72,7 +85,7 @@ func TestOccupiedPrefixWarnsUntilAcknowledged(t *testing.T) {
 }
 
 func TestOccupiedPrefixWarningEndsWithRestore(t *testing.T) {
-	testbed.InScenario(t, 97, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
+	testbed.InScenario(t, 97, onlyWarning(), func(s *testbed.Scenario) {
 		lost := occupyAndLoseDisks(s)
 		s.Start()
 		expectOccupied(s, "on an empty disk", lost, true)
@@ -90,7 +103,7 @@ func TestOccupiedPrefixDoesNotWarnEarlierCluster(t *testing.T) {
 		s.LoseDisks()
 		s.Start()
 		later := occupyAndLoseDisks(s)
-		s.Disks, s.Settings = first, append(slices.Clone(s.Settings), refuseOccupied)
+		s.Disks = first
 		s.Start()
 		expectOccupied(s, "beside a later cluster", later, false)
 	})
@@ -99,7 +112,7 @@ func TestOccupiedPrefixDoesNotWarnEarlierCluster(t *testing.T) {
 // Restore and a node restarts on an empty disk: health warns of the old cluster's records, or the node refuses to start
 // and its directories can be restored into.
 func TestOccupiedPrefixPreventsNewSingleNodeCluster(t *testing.T) {
-	testbed.InScenario(t, 99, append([]string{refuseOccupied}, testbed.SmallInternalTopics...), func(s *testbed.Scenario) {
+	testbed.InScenario(t, 99, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		rejects := func(occupant kafka.UUID) {
 			t.Helper()
 			for range 2 {
@@ -122,7 +135,7 @@ func TestOccupiedPrefixPreventsNewSingleNodeCluster(t *testing.T) {
 }
 
 func TestOccupiedPrefixPreventsNewQuorumButAllowsJoining(t *testing.T) {
-	testbed.InCluster(t, 1, 3, []string{refuseOccupied, "firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 3, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(nil))
 		c.Produce(c.Client(), testbed.Keyed("k=1"))

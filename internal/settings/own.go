@@ -72,9 +72,9 @@ func ownTierRows() []row {
 		{"firn.tier.merge.bytes", Long, "67108864", ClusterWide, between(0, 256<<20), Acts,
 			"Target size in bytes for merging small adjacent remote segments, at most 256 MiB. Segments of at least a quarter " +
 				"of it are not merged. 0 disables merging."},
-		{RefuseOccupied, Boolean, "false", ReadOnly, nil, Acts,
+		{RefuseOccupied, Boolean, "true", ReadOnly, nil, Acts,
 			"Whether a node with empty directories refuses to create a cluster if firn.object.store has records of another " +
-				"cluster that nobody has restored. It then also waits for an unreachable store."},
+				"cluster that nobody has restored. It waits for an unreachable store. With false, it starts and health warns."},
 		{OtherClusters, List, "", ClusterWide, nil, Acts,
 			"Ids of clusters whose records are in firn.object.store on purpose. A new cluster neither warns of them nor " +
 				"refuses to start."},

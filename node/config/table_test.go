@@ -109,7 +109,7 @@ func changed() map[string]string {
 		settings.ExportPaused: "true", settings.ExportWarehouse: "s3://lake", settings.ExportCatalog: "http://catalog",
 		"firn.attach.allowed.endpoints": "none",
 		settings.Attach:                 "s3://source", settings.AttachPollMs: "500", settings.LinkConfigDir: "links", settings.LinkPollMs: "500",
-		settings.RefuseOccupied: "true", settings.OtherClusters: "5", settings.BackupIntervalMs: "5000",
+		settings.RefuseOccupied: "false", settings.OtherClusters: "5", settings.BackupIntervalMs: "5000",
 		"transaction.state.log.segment.bytes": "5", "transactional.id.expiration.ms": "5",
 		"unclean.leader.election.enable": "true", "controlled.shutdown.enable": "false",
 		"replica.selector.class": rackSelector, "authorizer.class.name": settings.StandardAuthorizer,

@@ -91,8 +91,8 @@ func configForDemo(dir, store string, settings ...string) (firn.Config, error) {
 			"log.retention.check.interval.ms=" + strconv.FormatInt(demo.RetentionCheckInterval.Milliseconds(), 10),
 		}
 	}
-	if store != "" {
-		settings = append(settings, "firn.object.store="+store)
+	if store != "" { // which keeps the records of earlier runs
+		settings = append(settings, "firn.object.store="+store, "firn.tier.refuse.occupied.prefix=false")
 	}
 	cfg, err := firn.LoadConfig(firn.Sources{
 		DataDir: dir, Set: settings, MemoryBytes: findMemory().bytes(), Processors: runtime.GOMAXPROCS(0),

@@ -69,7 +69,7 @@ func ServeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		deps := firn.Dependencies{LogLevel: new(slog.LevelVar)}
+		deps := firn.Dependencies{LogLevel: new(slog.LevelVar), WaitForStore: true}
 		deps.LogLevel.Set(level)
 		deps.Logger = newLogger(cmd.ErrOrStderr(), *format, deps.LogLevel)
 		if *consoleDir != "" {

@@ -66,9 +66,6 @@ env:
   - name: FIRN_OBJECT_STORE
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: FIRN_OBJECT_STORE}}
   {{- end }}
-  # Pods that have lost their volumes ask for `firn restore` instead of forming an empty cluster.
-  - name: FIRN_TIER_REFUSE_OCCUPIED_PREFIX
-    value: "true"
   - name: FIRN_DATA_DIR
     value: /var/lib/firn
   # All pods have the same settings. A pod that is not in this list joins as a broker only.
