@@ -101,7 +101,7 @@ func clusterToolCommands() []toolCommand {
 			`Dynamic configs for broker 4 are:\nDefault configs for brokers in the cluster are:\n$`},
 		{tool: features, command: "describe", wants: `^Feature: firn\.version .* FinalizedVersionLevel: 12 .*\n`},
 		{tool: features, command: "upgrade --feature firn.version=12", wants: `^firn\.version was upgraded to 12\.\n$`},
-		{tool: features, command: "upgrade --feature firn.version=12", wants: `release \S+ supports levels 0 to 12`,
+		{tool: features, command: "upgrade --feature firn.version=13", wants: `release \S+ supports levels 0 to 12`,
 			lacks: "(no release has that level)"},
 		{tool: features, command: "downgrade --feature firn.version=0", more: "--unsafe",
 			wants: `data stored since level 12 would become unreadable`, lacks: "(a level never goes down)"},

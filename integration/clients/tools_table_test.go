@@ -247,7 +247,7 @@ func clusterCommands() []toolCommand {
 			wants: `^ID +HOST .*\n1 +127\.0\.0\.1 +\d+ +null +unfenced +broker +\n$`},
 		{tool: cluster, command: "unregister --id 1", more: broker, wants: `InvalidRequestException: broker 1 is running`,
 			lacks: "(the only broker cannot be unregistered)"},
-		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 11\s+` +
+		{tool: features, command: "describe", wants: `^Feature: firn\.version\s+SupportedMinVersion: 0\s+SupportedMaxVersion: 12\s+` +
 			`FinalizedVersionLevel: 12\s+Epoch: \d+\nFeature: group\.version .* FinalizedVersionLevel: 1 .*\n` +
 			`Feature: metadata\.version\s+SupportedMinVersion: 4\.4-IV2\s+SupportedMaxVersion: 4\.4-IV2\s+` +
 			`FinalizedVersionLevel: 4\.4-IV2\s+Epoch: \d+\n` +
