@@ -107,12 +107,14 @@ func (r backupReplicas) Replica(id kafka.TopicIDPartition) (backup.Replica, erro
 // backupSetup returns a function that tells the health check whether the backup is enabled, disabled or not configured.
 func backupSetup(b *base.Base) func(*image.Image) health.BackupSetup {
 	_, hasStore := b.Config.Settings.Lookup("firn.object.store")
+	uploads := hasStore && mindsOccupants(&b.Config)
 	return func(img *image.Image) health.BackupSetup {
 		interval, isSet := backupInterval(b, img)
 		return health.BackupSetup{
-			HasStore: hasStore, Wanted: interval > 0,
-			Undecided: hasStore && !isSet && interval == 0 && mindsOccupants(&b.Config),
+			HasStore: hasStore, Uploads: uploads, Wanted: interval > 0,
+			Undecided: uploads && !isSet && interval == 0,
 			Locked:    img.BrokerConfig(image.DefaultsName)[lockedBucketKey] != "",
+			Waiting:   withoutStore(img, b.Config.NodeID),
 			Dollars:   backup.DollarsPerMonth(len(img.Brokers), defaultBackupInterval),
 		}
 	}

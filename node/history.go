@@ -53,6 +53,7 @@ type history struct {
 	indexer     *indexer.Indexer
 	postponed   *pack.Postponed // remote segments that were uploaded unpacked, and are still to be packed
 	proof       *marker.Proof   // checks that all nodes use the same bucket
+	defaults    *storeDefaults  // enables the backup and tiers the existing topics
 	serving     atomic.Bool     // the node has opened its listeners, and is not the temporary node of a restore
 }
 
@@ -66,7 +67,7 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 	if err != nil {
 		return nil, err
 	}
-	startBackupDefault(ctx, parts, b, unguarded)
+	h.defaults = &storeDefaults{base: b, proof: h.proof, unguarded: unguarded}
 	bucket, cluster, tier := h.bucket, b.Meta.Image().ClusterID, &b.Config.Tier
 	h.checkpoints = checkpoint.NewWriter(checkpoint.Options{
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,

@@ -56,7 +56,7 @@ func newMembership(b *base.Base) *membership {
 		},
 		BalanceInterval: balanceInterval(&b.Config),
 		Minimum: func(img *image.Image, topic image.TopicInfo) int32 {
-			if minimum, err := settings.ResolveMinInsyncReplicas(topic.Configs, b.Layers(img).Lookup); err == nil {
+			if minimum, err := settings.ResolveMinInsyncReplicas(topic.Configs, b.Layers(img)); err == nil {
 				return minimum
 			}
 			return topicConfig(b, img, topic).MinInsyncReplicas

@@ -182,6 +182,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if err := n.history.proof.Verify(ctx); err != nil {
 		return err
 	}
+	n.history.defaults.start(ctx, n.parts)
 	if err := n.front.open(ctx, n.parts); err != nil {
 		return err
 	}

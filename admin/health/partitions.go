@@ -1,12 +1,15 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -22,7 +25,7 @@ type survey struct {
 	topics, partitions int // counts only the topics that the caller may describe
 	leaders, replicas  map[kafka.BrokerID]int64
 
-	offline, belowMinimum, underReplicated, oneRack, single, moving, blocked, throttled subject
+	offline, belowMinimum, underReplicated, oneRack, single, double, moving, blocked, throttled subject
 
 	sees  func(string) bool
 	racks map[kafka.BrokerID]string // rack of each broker that has one; nil unless there are several racks
@@ -89,6 +92,8 @@ func (s *survey) lookAt(topic string, attached bool, p *image.Partition) {
 		s.note(&s.single, topic, nil)
 	case len(p.Replicas) > 1 && s.inOneRack(p.Replicas):
 		s.note(&s.oneRack, topic, nil)
+	case len(p.Replicas) == 2 && len(s.alive) > 2 && !attached:
+		s.note(&s.double, topic, nil)
 	}
 }
 
@@ -173,8 +178,18 @@ func (j *judge) placement() {
 	s = &j.survey.single
 	j.find("single_replicas", view.Notice, s,
 		s.of("partition")+" {has|have} only one replica, and {goes|go} offline with {its broker|their brokers}.",
-		fmt.Sprintf("`firn reassign execute %s --replicas %d` adds replicas.", s.topics.first("TOPIC"),
-			min(3, len(j.Image.Brokers))))
+		j.addReplicas(s))
+	s = &j.survey.double
+	j.find("two_replicas", view.Notice, s,
+		s.of("partition")+" {has|have} only two replicas: while one broker is down, writes either stop or have no "+
+			"second copy.", j.addReplicas(s))
+}
+
+// addReplicas returns the command that gives the listed topics of a subject the default number of replicas.
+func (j *judge) addReplicas(s *subject) string {
+	topics := slices.DeleteFunc(slices.Clone(s.topics.shown), func(name string) bool { return !isPlain(name) })
+	return fmt.Sprintf("`firn reassign execute %s --replicas %d` adds replicas.",
+		cmp.Or(strings.Join(topics, " "), "TOPIC"), min(settings.ClusterReplicas, len(j.Image.Brokers)))
 }
 
 // load reports uneven load. It is skipped during reassignments and under-replication, when imbalance is expected.

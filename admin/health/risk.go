@@ -8,6 +8,7 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/human"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/verdict"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,12 +39,13 @@ type Risk struct {
 // BackupSetup summarizes a node's settings for the continuous backup.
 type BackupSetup struct {
 	HasStore bool // firn.object.store is set
+	Uploads  bool // it is set, tiered storage is enabled, and the store is not that of an attached cluster
 	Wanted   bool // firn.backup.interval.ms is above 0
-	// Undecided is true if the health check should suggest enabling the backup: firn.backup.interval.ms is not set,
-	// although tiered storage is enabled and the cluster has an object store of its own.
+	// Undecided is true if the backup is off despite Uploads, and firn.backup.interval.ms is not set.
 	Undecided bool
-	Locked    bool    // the backup is off by default because the bucket locks new objects
-	Dollars   float64 // the monthly price of the backup's requests at the recommended interval
+	Locked    bool             // the backup is off by default because the bucket locks new objects
+	Waiting   []kafka.BrokerID // the other brokers that have not verified the object store
+	Dollars   float64          // the monthly price of the backup's requests at the recommended interval
 }
 
 // Rounds is the state of the controller's periodic backup rounds. It is sent with Gob, so do not rename its fields.
@@ -129,6 +131,7 @@ func (j *judge) backup() {
 	case level >= feature.Backup && r.Interval == 0 && r.Setup.Undecided:
 		j.backupOff(r.Setup)
 	}
+	j.untieredTopics(r.Setup)
 	if j.hasReason(verdict.BackupNotTaken) {
 		j.find("backup_not_taken", view.Warning, one,
 			"The continuous backup is on for some nodes, but not for the controller, so nobody takes restore points.",
@@ -157,14 +160,46 @@ func (j *judge) backup() {
 func (j *judge) backupOff(setup BackupSetup) {
 	text := "The continuous backup is off, so a restore would lack all records that are not in remote segments yet: by " +
 		"default, up to an hour."
-	if setup.Locked {
+	switch {
+	case setup.Locked:
 		text += " It was not enabled by default, because the bucket locks new objects (Object Lock): a second copy of " +
 			"all records would be billed until its retention ends."
+	case !j.Image.Supports(feature.BackupByDefault):
+		text += fmt.Sprintf(" It is enabled by default from feature level %d.", feature.BackupByDefault)
+	case len(setup.Waiting) > 0:
+		text += " It is enabled by default " + setup.waitsFor() + "."
 	}
 	j.find("backup_off", view.Notice, &subject{count: 1}, text,
 		fmt.Sprintf("To lose at most about 10 seconds, run `firn broker config -c %s=5s`. With constant writes, its "+
 			"requests cost about $%.0f a month at Amazon S3's prices, plus $1.50 for each MB/s. Set it to 0 to dismiss "+
 			"this notice.", settings.BackupIntervalMs, setup.Dollars))
+}
+
+func (s BackupSetup) waitsFor() string {
+	return "once all brokers run this release and have verified the same `firn.object.store` (waiting for " +
+		ids("broker", s.Waiting) + ")"
+}
+
+// untieredTopics names the topics whose records are not in the cluster's object store.
+func (j *judge) untieredTopics(setup BackupSetup) {
+	if !setup.Uploads {
+		return
+	}
+	s := &subject{}
+	for topic := range j.Image.Topics() {
+		if !topic.Internal && !topic.Attached() && !settings.IsTiered(topic.Configs) {
+			s.count++
+			s.topics.add(topic.Name, j.sight.Topic)
+		}
+	}
+	advice := "`firn topic alter " + s.topics.first("TOPIC") + " -c " + settings.RemoteStorageEnable +
+		"=true` enables it{| for one of them}."
+	if len(setup.Waiting) > 0 {
+		advice += " Unless a setting says otherwise, it is enabled " + setup.waitsFor() + "."
+	}
+	j.find("topics_untiered", view.Notice, s,
+		"Tiered storage is off for "+s.topics.text("topic")+", so the backup leaves {it|them} out, and a restore would "+
+			"bring {it|them} back empty.", advice)
 }
 
 // unlessHidden returns text, or "" if text names a partition of a topic that the caller may not see.

@@ -22,7 +22,7 @@ func (a *API) settings(r *http.Request, c *call.Caller) (shown view.TopicSetting
 	if err != nil {
 		return shown, err
 	}
-	layers, inherited := a.Layers(img), map[string]string{}
+	layers, inherited := topic.Inherited(a.Layers(img)), map[string]string{}
 	for _, entry := range settings.DescribeTopic(nil, layers) {
 		inherited[entry.Name] = textOf(entry.Value)
 	}

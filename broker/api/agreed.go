@@ -13,7 +13,28 @@ func agreed[T bool | int16 | int32](h *Handlers, name string, own T) T {
 }
 
 func (h *Handlers) remoteStorageDefault() bool {
-	return agreed(h, "firn.remote.storage.default", h.options.RemoteStorageDefault)
+	return agreed(h, settings.RemoteStorageDefault, h.options.RemoteStorageDefault)
+}
+
+// defaultReplicas returns the cluster's default.replication.factor.
+func (h *Handlers) defaultReplicas(img *image.Image) int16 {
+	layers, own := h.options.Layers(img), h.options.DefaultReplicationFactor
+	// A program that embeds firn may have changed the field instead of the setting.
+	if own == 1 && layers.Defaults[settings.DefaultReplicationFactor] != "" {
+		return settings.ClusterReplicas
+	}
+	return settings.AgreedOr(layers, settings.DefaultReplicationFactor, own)
+}
+
+// usableBrokers counts the brokers that accept new replicas. It returns at least 1, so that the placement explains why
+// there are none.
+func usableBrokers(img *image.Image) (usable int16) {
+	for _, broker := range img.Brokers {
+		if !img.AllCordoned(broker) {
+			usable++
+		}
+	}
+	return max(usable, 1)
 }
 
 // internalTopic returns the cluster-wide settings for creating the named topic, __consumer_offsets or

@@ -99,11 +99,16 @@ func (h *Handlers) createAll(ctx context.Context, c caller, who audit.Who, reque
 // withNewTopic returns img with a planned topic added, so that the placement of the request's next topic takes it into
 // account. Otherwise one broker would get all the request's topics.
 func withNewTopic(img *image.Image, topic *command.NewTopic) *image.Image {
+	return img.WithTopic(planned(topic))
+}
+
+// planned returns a topic's settings and placement as the metadata will have them.
+func planned(topic *command.NewTopic) *image.Topic {
 	placed := &image.Topic{ID: topic.ID, Name: topic.Name, Configs: topic.Configs}
-	for i := range topic.Partitions {
-		placed.Partitions = append(placed.Partitions, &image.Partition{Directories: topic.Partitions[i].Directories})
+	for _, p := range topic.Partitions {
+		placed.Partitions = append(placed.Partitions, &image.Partition{Replicas: p.Replicas, Directories: p.Directories})
 	}
-	return img.WithTopic(placed)
+	return placed
 }
 
 // commitTopics proposes the create command, and sets the error in resp for each topic that fails, for example because
@@ -176,8 +181,8 @@ func (h *Handlers) newTopic(c caller, img *image.Image, asked *kmsg.CreateTopics
 }
 
 // placeTopic assigns the replicas of a new topic. An explicit replication factor that cannot be met is an error. If
-// default.replication.factor exceeds the number of brokers, and the node is not standalone, the topic gets one replica
-// per broker, and topic.ReplicationFactor records the factor to reach when more brokers join.
+// default.replication.factor exceeds the number of usable brokers, and the node is not standalone, the topic gets one
+// replica per broker, and topic.ReplicationFactor records the factor to reach when more brokers join.
 func (h *Handlers) placeTopic(
 	img *image.Image, asked *kmsg.CreateTopicsRequestTopic, topic *command.NewTopic,
 ) (err error) {
@@ -190,8 +195,8 @@ func (h *Handlers) placeTopic(
 		partitions = agreed(h, "num.partitions", h.options.DefaultPartitions)
 	}
 	if replicas == -1 {
-		replicas = agreed(h, "default.replication.factor", h.options.DefaultReplicationFactor)
-		if possible := int16(len(img.Brokers)); replicas > possible && remembersReplicas(img) {
+		replicas = h.defaultReplicas(img)
+		if possible := usableBrokers(img); replicas > possible && remembersReplicas(img) {
 			topic.ReplicationFactor, replicas = replicas, possible
 		}
 	}
@@ -243,7 +248,7 @@ func (h *Handlers) created(c caller, img *image.Image, topic *command.NewTopic) 
 	}
 	result.NumPartitions = int32(len(topic.Partitions))
 	result.ReplicationFactor = int16(len(topic.Partitions[0].Replicas))
-	for _, setting := range h.topicSettings(img, topic.Configs) {
+	for _, setting := range h.topicSettings(img, planned(topic)) {
 		result.Configs = append(result.Configs, kmsg.CreateTopicsResponseTopicConfig{
 			Name: setting.Name, Value: setting.Value, ReadOnly: setting.ReadOnly,
 			Source: int8(setting.Source), IsSensitive: setting.Sensitive,

@@ -63,7 +63,7 @@ func (h *Handlers) entries(img *image.Image, kind command.ResourceType, name str
 	case command.ResourceTopic:
 		topic, ok := img.Topic(name)
 		if ok {
-			return h.topicSettings(img, topic.Configs), nil
+			return h.topicSettings(img, topic), nil
 		}
 		return nil, unknownTopicError(name)
 	case command.ResourceBroker:

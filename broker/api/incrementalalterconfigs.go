@@ -132,7 +132,7 @@ func (h *Handlers) alterTopic(asked *kmsg.IncrementalAlterConfigsRequestResource
 // topicValue returns a lookup of the topic's effective settings, the base for APPEND and SUBTRACT.
 func (h *Handlers) topicValue(img *image.Image, topic *image.Topic) func(name string) string {
 	return func(name string) string {
-		return valueOf(h.topicSettings(img, topic.Configs), name)
+		return valueOf(h.topicSettings(img, topic), name)
 	}
 }
 
@@ -180,7 +180,7 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 	if asked.ResourceName == "" {
 		altered = &layers.DynamicDefault
 	}
-	*altered = withOps(*altered, ops)
+	*altered, layers.Agreed = withOps(*altered, ops), nil // the agreed values would hide the change
 	for _, op := range ops {
 		if err := settings.CheckBrokerEffect(op.Name, op.Value != nil, lookup, layers.Lookup); err != nil {
 			return nil, err

@@ -26,16 +26,10 @@ func (l LinkedTopics) New(img *image.Image, name string, configs map[string]stri
 		return topic, img, err
 	}
 	h.tierNewTopic(img, topic.Configs)
-	possible := 0
-	for _, broker := range img.Brokers {
-		if !img.AllCordoned(broker) {
-			possible++
-		}
-	}
-	wanted := max(agreed(h, "default.replication.factor", h.options.DefaultReplicationFactor),
-		int16(min(replicas, possible)))
-	if int(wanted) > possible {
-		topic.ReplicationFactor, wanted = wanted, int16(possible)
+	possible := usableBrokers(img)
+	wanted := max(h.defaultReplicas(img), int16(min(replicas, int(possible))))
+	if wanted > possible {
+		topic.ReplicationFactor, wanted = wanted, possible
 	}
 	if topic.Partitions, err = h.options.Placement.Place(img, 0, partitions, wanted); err != nil {
 		return topic, img, err

@@ -72,6 +72,7 @@ func (h *Handlers) weakensTopic(img *image.Image, topic *image.Topic, after map[
 
 func (h *Handlers) weakensBroker(img *image.Image, change command.AlterConfigs) string {
 	before := h.options.Layers(img)
+	before.Agreed = nil // it would hide the change
 	after := before
 	if change.Name == "" {
 		before.Dynamic = nil // ignore this broker's override: the default also affects other brokers

@@ -8,16 +8,11 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-const (
-	remoteStorage = "remote.storage.enable"
-	// tieredByDefault is the value of remote.storage.enable for a topic that is tiered because of
-	// firn.remote.storage.default. It is stored so that changing that default does not affect existing topics. It parses
-	// as true, but is distinguishable from a client's explicit "true", which is stored in lower case.
-	tieredByDefault = "TRUE"
-)
+const remoteStorage, tieredByDefault = settings.RemoteStorageEnable, settings.TieredByDefault
 
 // tierNewTopic enables remote storage for a new topic if that is the default, unless the topic sets it explicitly or
-// has incompatible settings. A topic creation that works on Kafka must not fail because of the default.
+// cannot be tiered, as with remote.log.copy.disable=true and a local retention. A topic creation that works on Kafka
+// must not fail because of the default.
 func (h *Handlers) tierNewTopic(img *image.Image, configs map[string]string) {
 	if value, said := configs[remoteStorage]; said {
 		configs[remoteStorage] = settings.Canonical(settings.Boolean, value)
@@ -80,9 +75,9 @@ func (h *Handlers) isTieredByDefault(configs map[string]string) bool {
 
 // topicSettings lists a topic's settings. It reports tieredByDefault as a default, not an override, because
 // declarative tools would otherwise keep trying to delete it.
-func (h *Handlers) topicSettings(img *image.Image, configs map[string]string) []settings.Entry {
-	entries := settings.DescribeTopic(configs, h.options.Layers(img))
-	if !h.isTieredByDefault(configs) {
+func (h *Handlers) topicSettings(img *image.Image, topic *image.Topic) []settings.Entry {
+	entries := settings.DescribeTopic(topic.Configs, topic.Inherited(h.options.Layers(img)))
+	if !h.isTieredByDefault(topic.Configs) {
 		return entries
 	}
 	for i := range entries {

@@ -59,11 +59,7 @@ func (s *Service) missingSettings(img *image.Image, current map[string]string) m
 	} else if settings.IsTiered(current) {
 		return missing
 	}
-	tiered := map[string]string{ // the local copy stays, so that a restart does not need the bucket
-		"remote.storage.enable": "true", "remote.copy.lag.ms": "0", "remote.copy.lag.bytes": "0",
-		"retention.ms": "-1", "retention.bytes": "-1", "local.retention.ms": "-1", "local.retention.bytes": "-1",
-	}
-	broker := s.options.Layers(img).Lookup
+	tiered, broker := settings.RegistryTiering(), s.options.Layers(img).Lookup
 	if settings.CheckTopicChange(nil, tiered, broker) == nil &&
 		settings.CheckSharedStore(current, tiered, broker, max(len(img.Brokers), len(img.Voters))) == nil {
 		maps.Copy(missing, tiered)

@@ -45,17 +45,15 @@ func expectBackup(c *testbed.Cluster, want bool) {
 	testbed.ExpectEqual(c.T, "a restore point is written", metric(c, "firn_backup_points_total") > before, want)
 }
 
-func TestBackupOfAnUpgradedClusterIsOffUntilItIsEnabledAndThenOutlastsARestore(t *testing.T) {
+func TestBackupOfAnUpgradedClusterComesOnAndOutlastsARestore(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			withDefault(t, nodes, func(c *testbed.Cluster) {
 				c.BeginAt(command.Level10, c.Voters...)
-				c.RaiseLevel(feature.BackupByDefault)
-				c.Restart(1)
 				expectBackup(c, false)
-				expectNotice(c, "`firn broker config -c firn.backup.interval.ms=5s`",
+				expectNotice(c, "from feature level 11", "`firn broker config -c firn.backup.interval.ms=5s`",
 					map[int]string{1: "$5 a month", 3: "$10 a month"}[nodes])
-				c.SetForAll(intervalSetting, "5000")
+				c.RaiseLevel(feature.BackupByDefault)
 				expectBackup(c, true)
 				loseAllDisks(c)
 				report := restore(c, firn.RestoreOptions{})
@@ -110,16 +108,6 @@ func TestBackupIsOnIfTheControllersStartLongBeforeTheBrokers(t *testing.T) {
 	})
 }
 
-// besideAnotherCluster leaves a lost cluster's records in the bucket. The node that creates the next cluster then
-// remembers that for as long as they are there.
-func besideAnotherCluster(c *testbed.Cluster) {
-	c.Begin(1)
-	create(c, "lost", 1, "firn.remote.roll.ms=1000")
-	write(c, c.Client(), "lost", 0, "a")
-	c.Sleep(2 * aPoint)
-	loseAllDisks(c)
-}
-
 func TestBackupStaysOffInOtherClusters(t *testing.T) {
 	for name, begin := range map[string]func(c *testbed.Cluster){
 		"without a store": func(c *testbed.Cluster) {
@@ -130,19 +118,6 @@ func TestBackupStaysOffInOtherClusters(t *testing.T) {
 		"set to 0": func(c *testbed.Cluster) {
 			c.Settings = append(c.Settings, intervalSetting+"=0")
 			c.Begin(1)
-		},
-		"upgraded": func(c *testbed.Cluster) {
-			besideAnotherCluster(c)
-			c.BeginAt(command.Level9, 1)
-			c.RaiseLevel(feature.BackupByDefault)
-			c.Restart(1)
-		},
-		"upgraded and restored": func(c *testbed.Cluster) {
-			c.BeginAt(command.Level9, 1)
-			c.RaiseLevel(feature.BackupByDefault)
-			expectBackup(c, false)
-			loseAllDisks(c)
-			restore(c, firn.RestoreOptions{})
 		},
 		"set to 0 later": func(c *testbed.Cluster) {
 			c.Begin(1)
@@ -163,12 +138,6 @@ func TestBackupStaysOffInOtherClusters(t *testing.T) {
 				loseAllDisks(c)
 				restore(c, firn.RestoreOptions{})
 			}
-		},
-		"given a store later": func(c *testbed.Cluster) {
-			c.SetStore("", 1)
-			c.Begin(1)
-			c.SetStore(testbed.SharedStore, 1)
-			c.Restart(1)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -197,6 +166,13 @@ func TestBackupIsOnInANewCluster(t *testing.T) {
 			c.Begin(1)
 			c.SetForAll(intervalSetting, "0")
 			c.Must(testbed.Try(c.Admin().AlterBrokerConfigsState(c.Ctx(), nil)).OrFail(c.T)[0].Err)
+		},
+		"that is upgraded and restored": func(c *testbed.Cluster) {
+			c.BeginAt(command.Level9, 1)
+			c.RaiseLevel(feature.BackupByDefault)
+			expectBackup(c, true)
+			loseAllDisks(c)
+			restore(c, firn.RestoreOptions{})
 		},
 		"after a 0 is removed from its file": func(c *testbed.Cluster) {
 			c.Member(1).Settings = []string{intervalSetting + "=0"}

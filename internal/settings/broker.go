@@ -236,9 +236,11 @@ func CheckBrokerChange(name string, value *string, everywhere bool) error {
 // CheckBrokerDefaults checks that a broker's topic defaults are consistent. As in Kafka, the error carries
 // INVALID_REQUEST.
 func CheckBrokerDefaults(broker BrokerLookup) error {
-	next, err := ResolveTopic(nil, broker)
-	if err == nil {
-		err = checkLocalRetention(next)
+	next, err := resolveUncapped(nil, broker)
+	for _, limit := range retentionLimits(next) {
+		if err == nil {
+			err = limit.checkLocal()
+		}
 	}
 	if err != nil {
 		return rejected("topic defaults: %v", err)

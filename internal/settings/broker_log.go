@@ -106,7 +106,8 @@ func brokerLogRows() []row {
 		{"metadata.log.dir", String, null, ReadOnly, nil, Acts,
 			"The directory for the metadata log and this node's state."},
 		{"min.insync.replicas", Int, "1", ClusterWide, atLeast(1), Acts,
-			"Default of the topic setting min.insync.replicas."},
+			"Default of the topic setting min.insync.replicas. Unless a node sets it, partitions with three or more replicas " +
+				"get 2."},
 		{"num.recovery.threads.per.data.dir", Int, "2", ClusterWide, atLeast(1), NoEffect,
 			"Logs are recovered as fast as the machine allows."},
 		{"producer.id.expiration.check.interval.ms", Int, "600000", ReadOnly, atLeast(1), NoEffect,

@@ -10,7 +10,8 @@ func brokerTopicRows() []row {
 		{"create.topic.policy.class.name", Class, null, ReadOnly, nil, NoEffect,
 			"firn does not load Java classes. Every valid topic is accepted."},
 		{"default.replication.factor", Int, "1", ReadOnly, nil, Acts,
-			"Default replication factor of new topics. With too few brokers, replicas are added as brokers join."},
+			"Default replication factor of new topics. In a cluster, it is 3 unless a node sets it. With too few brokers, " +
+				"replicas are added as brokers join."},
 		{"delete.topic.enable", Boolean, "true", ReadOnly, nil, Acts,
 			"Whether topics may be deleted."},
 		{"errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", ClusterWide, nil, Acts,

@@ -12,6 +12,7 @@ type Cluster struct {
 	Nodes          []Node // sorted by id
 	DynamicDefault map[string]string
 	Defaults       map[string]string // see BrokerLayers.Defaults
+	OlderBrokers   bool              // some registered broker does not support feature.SafeDefaults
 }
 
 // Node holds one node's values for the settings that should be the same across the cluster.
@@ -27,6 +28,9 @@ type Node struct {
 const (
 	// roleKey is the key of the node's role: "broker", or "controller" on a dedicated controller.
 	roleKey = "role"
+	// upgradedKey is published by the nodes that support feature.SafeDefaults. Dedicated controllers have no registration
+	// that could show it.
+	upgradedKey = "safe.defaults"
 	// derivedPrefix plus a setting's name is the key of a default value that the node derived from its other settings.
 	derivedPrefix = "default:"
 )
@@ -89,7 +93,7 @@ func clusterWide() []Setting {
 // Publish returns the map that a node shares with the other nodes as Node.Static: its role, and its startup values of
 // the settings that should be the same across the cluster. broker is true if the node has the broker role.
 func Publish(static BrokerLookup, broker bool) map[string]string {
-	published := map[string]string{roleKey: "controller"}
+	published := map[string]string{roleKey: "controller", upgradedKey: "true"}
 	if broker {
 		published[roleKey] = "broker"
 	}
@@ -104,6 +108,13 @@ func Publish(static BrokerLookup, broker bool) map[string]string {
 }
 
 func (n Node) isBroker() bool { return n.Static[roleKey] == "broker" }
+
+// upgraded reports whether all nodes support feature.SafeDefaults. A node that has just joined, and has not published
+// its settings yet, does not suspend those defaults.
+func (c Cluster) upgraded() bool {
+	return !c.OlderBrokers &&
+		!slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Static != nil && n.Static[upgradedKey] == "" })
+}
 
 // static looks up a setting in the node's published startup configuration. It is a BrokerLookup.
 func (n Node) static(name string) (value string, explicit bool) {
@@ -162,8 +173,8 @@ func safest(values []string, safer func(a, b string) bool) string {
 }
 
 // Apply returns own, a node's configuration layers, with the Agreed layer filled in: where the cluster needs one value
-// but the nodes' values differ, the safest is used. Until all nodes have published their settings, no value becomes
-// less safe than the node's own.
+// but the nodes' values differ, the safest is used, or that of KeepingMost. Until all nodes have published their
+// settings, no value becomes less safe than the node's own.
 //
 // broker is false on a dedicated controller. Such a node validates and describes topics that only brokers serve, so for
 // the remaining cluster-wide settings that take effect on brokers it uses the startup values of the first broker.
@@ -190,6 +201,9 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 			return own.Static(name)
 		}
 	}
+	local := own
+	local.Static = layers.Static
+	c.agreeOnRemoval(layers.Agreed, local.Lookup, incomplete || !c.upgraded())
 	return layers
 }
 
@@ -197,7 +211,8 @@ func (c Cluster) Apply(own BrokerLayers, broker bool) BrokerLayers {
 type Disagreement struct {
 	Setting Setting
 	Values  []NodeValue
-	// Agreed is the value that all nodes use despite the disagreement. It is empty if each node uses its own value.
+	// Agreed is the value that all nodes use despite the disagreement. It is empty if each node uses its own value. A
+	// default that removes records has the form NAME=VALUE, because a synonym may decide it, and the value may be empty.
 	Agreed string
 }
 
@@ -230,6 +245,8 @@ func (c Cluster) Disagreements() []Disagreement {
 		}
 		if values := c.candidates(setting.Name); safer != nil && len(values) > 0 {
 			d.Agreed = safest(values, safer)
+		} else if c.upgraded() {
+			d.Agreed = c.removalInEffect(setting.Name)
 		}
 		found = append(found, d)
 	}

@@ -47,7 +47,8 @@ type BrokerLayers struct {
 	// Static looks up the startup configuration, and may be nil. If it returns a non-empty value with explicit set to
 	// false, that value is a default derived from other settings, and replaces the built-in default.
 	Static BrokerLookup
-	// Defaults holds the defaults that the cluster recorded when it was created. They replace the built-in ones.
+	// Defaults holds the defaults that the cluster has recorded, and those of Cluster.Replicated. They replace the built-in
+	// ones.
 	Defaults map[string]string
 	// Hidden reports whether a setting must be redacted, because its startup value came from a config provider or contains
 	// credentials, for example in a URL. It may be nil.
@@ -105,6 +106,9 @@ func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 			continue
 		}
 		value := topicValue(setting.Name, overrides, layers.Lookup)
+		if setting.Name == MinInsyncReplicas && !overridden {
+			value, _ = layers.Lookup(MinInsyncReplicas) // its default depends on the cluster
+		}
 		entry := Entry{Setting: setting, Value: setting.shown(value), Source: BuiltIn}
 		if overridden {
 			entry.Synonyms = append(entry.Synonyms, Synonym{setting.Name, setting.shown(override), DynamicTopic})

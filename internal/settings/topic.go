@@ -110,9 +110,32 @@ func NoBroker(string) (string, bool) { return "", false }
 
 // ResolveTopic computes a topic's settings from its overrides and the broker's settings. It fails only for a value that
 // cannot be parsed, so that an accepted topic always loads. CheckTopicChange does the validation.
+//
+// Local retention is capped at the total retention, and the lag of uploads at the local retention. Otherwise a broker's
+// default for one of them would not fit a topic with a shorter retention.
 func ResolveTopic(overrides map[string]string, broker func(name string) (value string, explicit bool)) (
 	TopicConfig, error,
 ) {
+	t, err := resolveUncapped(overrides, broker)
+	if exceeds(t.LocalRetentionMs, t.RetentionMs) {
+		t.LocalRetentionMs = asTotal
+	}
+	if exceeds(t.LocalRetentionBytes, t.RetentionBytes) {
+		t.LocalRetentionBytes = asTotal
+	}
+	if local := t.EffectiveLocalRetentionMs(); local != noLimit {
+		t.RemoteCopyLagMs = min(t.RemoteCopyLagMs, local)
+	}
+	if local := t.EffectiveLocalRetentionBytes(); local != noLimit {
+		t.RemoteCopyLagBytes = min(t.RemoteCopyLagBytes, local)
+	}
+	return t, err
+}
+
+// exceeds reports whether a local retention is longer than the total one.
+func exceeds(local, total int64) bool { return total != noLimit && (local == noLimit || local > total) }
+
+func resolveUncapped(overrides map[string]string, broker BrokerLookup) (TopicConfig, error) {
 	r := topicReader{overrides: overrides, broker: broker}
 	policy := r.list("cleanup.policy")
 	t := TopicConfig{
@@ -187,14 +210,6 @@ func ResolveReadable(overrides map[string]string, broker BrokerLookup) (TopicCon
 	t, _ = ResolveTopic(readable, broker)
 	t.RetentionMs, t.RetentionBytes, t.LocalRetentionMs, t.LocalRetentionBytes = noLimit, noLimit, noLimit, noLimit
 	return t, err
-}
-
-// ResolveMinInsyncReplicas resolves only a topic's min.insync.replicas. It is cheaper than ResolveTopic, which matters
-// because a new controller needs the value for every topic.
-func ResolveMinInsyncReplicas(overrides map[string]string, broker BrokerLookup) (int32, error) {
-	r := topicReader{overrides: overrides, broker: broker}
-	minimum := r.int("min.insync.replicas")
-	return minimum, r.err
 }
 
 // unlimited maps every negative retention value to -1 (no limit), as Kafka does.

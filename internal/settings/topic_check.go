@@ -25,7 +25,7 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 			return invalid("%w", err)
 		}
 	}
-	next, err := ResolveTopic(after, broker)
+	next, err := resolveUncapped(after, broker)
 	if err != nil {
 		return invalid("%w", err)
 	}
@@ -34,7 +34,10 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 			next.MinCompactionLagMs, next.MaxCompactionLagMs)
 	}
 	if next.RemoteStorageEnable {
-		return checkRemote(next, broker)
+		return checkRemote(next, broker, func(name string) bool {
+			value, set := after[name]
+			return set && (after[RemoteStorageEnable] != TieredByDefault || IsTiered(before) && before[name] != value)
+		})
 	}
 	if isTrue(before["remote.storage.enable"]) && !next.RemoteLogDeleteOnDisable {
 		return invalid("remote.storage.enable cannot be disabled without deleting the remote segments: also set " +
@@ -44,20 +47,24 @@ func CheckTopicChange(before, after map[string]string, broker BrokerLookup) erro
 	return nil
 }
 
-// checkRemote applies Kafka's rules for a tiered topic, except that the topic may be compacted.
-func checkRemote(next TopicConfig, broker BrokerLookup) error {
+// checkRemote applies Kafka's rules for a tiered topic, except that the topic may be compacted. It rejects too long a
+// local retention or lag only if the client has chosen that value for a tiered topic. ResolveTopic caps the others.
+func checkRemote(next TopicConfig, broker BrokerLookup, chosen func(name string) bool) error {
 	if value, explicit := broker("remote.log.storage.system.enable"); explicit && !isTrue(value) {
 		return invalid("remote.storage.enable requires remote.log.storage.system.enable, which is false on this broker")
 	}
-	if err := checkLocalRetention(next); err != nil {
-		return err
-	}
 	for _, limit := range retentionLimits(next) {
+		if err := limit.checkLocal(); err != nil {
+			if chosen("local.retention." + limit.unit) {
+				return err
+			}
+			limit.effective = limit.total
+		}
 		if next.RemoteCopyDisable && limit.effective != limit.total {
 			return invalid("with remote.log.copy.disable=true, local.retention.%s (%d) and retention.%s (%d) must be equal, "+
 				"because nothing more is uploaded", limit.unit, limit.local, limit.unit, limit.total)
 		}
-		if limit.lag > 0 && limit.effective != noLimit && limit.lag > limit.effective {
+		if limit.effective != noLimit && limit.lag > limit.effective && chosen("remote.copy.lag."+limit.unit) {
 			return invalid("remote.copy.lag.%s (%d) must not exceed local.retention.%s (%d)",
 				limit.unit, limit.lag, limit.unit, limit.effective)
 		}
@@ -80,19 +87,15 @@ func retentionLimits(next TopicConfig) []retentionLimit {
 	}
 }
 
-// checkLocalRetention checks that local retention does not exceed total retention.
-func checkLocalRetention(next TopicConfig) error {
-	for _, limit := range retentionLimits(next) {
-		if limit.total != noLimit && limit.local == noLimit {
-			return invalid("local.retention.%s must not be -1 (no limit) while retention.%s is %d",
-				limit.unit, limit.unit, limit.total)
-		}
-		if limit.total != noLimit && limit.local > limit.total {
-			return invalid("local.retention.%s (%d) must not exceed retention.%s (%d)",
-				limit.unit, limit.local, limit.unit, limit.total)
-		}
+// checkLocal checks that local retention does not exceed total retention.
+func (l retentionLimit) checkLocal() error {
+	switch {
+	case !exceeds(l.local, l.total):
+		return nil
+	case l.local == noLimit:
+		return invalid("local.retention.%s must not be -1 (no limit) while retention.%s is %d", l.unit, l.unit, l.total)
 	}
-	return nil
+	return invalid("local.retention.%s (%d) must not exceed retention.%s (%d)", l.unit, l.local, l.unit, l.total)
 }
 
 func isTrue(value string) bool {

@@ -196,7 +196,8 @@ func topicMessageRows() []row {
 func topicOtherRows() []row {
 	return []row{
 		{"min.insync.replicas", Int, "1", ClusterWide, atLeast(1), Acts,
-			"Minimum in-sync replicas for a produce request with acks=all, capped at the number of replicas."},
+			"Minimum in-sync replicas for a produce request with acks=all, capped at the number of replicas. The default is " +
+				"2 with three or more replicas."},
 		{"unclean.leader.election.enable", Boolean, "false", ClusterWide, nil, Acts,
 			"Whether a replica that lacks acknowledged records may become the leader."},
 		{"leader.replication.throttled.replicas", List, "", ClusterWide, throttledReplicas, Acts,

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/firnlog/firn/internal/feature"
@@ -26,7 +27,8 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 
 // Minimums returns changes that set each partition's MinISR to its topic's min.insync.replicas, which resolve returns.
 // The value is capped at the number of replicas not being added, so that a replica that is catching up cannot block
-// writes. Lowering it clears the eligible replicas, because the leader can then commit records that they lack.
+// writes. Lowering it clears the eligible replicas, because the leader can then commit records that they lack. If
+// resolve returns 0, the partition's DefaultMinimum applies.
 func Minimums(
 	img *image.Image, resolve func(image.TopicInfo) int32, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
@@ -39,7 +41,7 @@ func Minimums(
 		if len(p.Replicas) == 1 && p.MinISR <= 1 {
 			continue // fast path for unreplicated partitions, without a settings lookup
 		}
-		minimum := min(max(1, resolve(topic)), int32(len(p.Replicas)-len(p.Adding)))
+		minimum := min(cmp.Or(resolve(topic), p.DefaultMinimum()), int32(len(p.Replicas)-len(p.Adding)))
 		if minimum == p.MinISR {
 			continue
 		}

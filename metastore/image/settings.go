@@ -17,9 +17,31 @@ import (
 // preserve these settings but never read them.
 func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
 
-// DefaultsName is the name of the broker config resource with the defaults that a cluster recorded when it was created
-// (settings.BrokerLayers.Defaults). No request can name it, and checkpoints preserve it.
+// DefaultsName is the name of the broker config resource with the defaults that a cluster recorded when it got its
+// object store (settings.BrokerLayers.Defaults). No request can name it, and checkpoints preserve it.
 const DefaultsName = "+1"
+
+// VerifiedStoreKey is the setting, under StaticConfigName, by which a node shows that it has verified the cluster's
+// object store, and would upload to it.
+const VerifiedStoreKey = "store.verified"
+
+// DefaultMinimum returns the partition's minimum ISR size in a cluster where nobody sets min.insync.replicas. It is not
+// raised while the ISR has one member, because that would stop producers.
+func (p *Partition) DefaultMinimum() int32 {
+	if len(p.Replicas)-len(p.Adding) < settings.ClusterReplicas || max(p.Minimum(), len(p.ISR)) < settings.ClusterMinimum {
+		return 1
+	}
+	return settings.ClusterMinimum
+}
+
+// Inherited returns the layers of broker settings as they apply to the topic.
+func (t *Topic) Inherited(layers settings.BrokerLayers) settings.BrokerLayers {
+	minimum := int32(settings.ClusterMinimum)
+	for _, p := range t.Partitions {
+		minimum = min(minimum, p.DefaultMinimum())
+	}
+	return layers.WithDefaultMinimum(minimum)
+}
 
 // CordonedDirectoriesKey is the setting, under StaticConfigName, that lists the ids of a broker's log directories that
 // get no new replicas.
@@ -75,7 +97,10 @@ func (i *Image) SameSettings(other *Image) bool {
 
 // Settings returns the cluster-wide settings of all brokers and voters.
 func (i *Image) Settings() settings.Cluster {
-	cluster := settings.Cluster{DynamicDefault: i.BrokerConfig(""), Defaults: i.BrokerConfig(DefaultsName)}
+	cluster := settings.Cluster{
+		DynamicDefault: i.BrokerConfig(""), Defaults: i.BrokerConfig(DefaultsName),
+		OlderBrokers: !i.AllBrokersSupport(feature.SafeDefaults),
+	}
 	add := func(id kafka.BrokerID) {
 		node := settings.Node{ID: int32(id), Dynamic: i.BrokerConfig(strconv.Itoa(int(id)))}
 		if i.PublishesSettings(id) {

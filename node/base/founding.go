@@ -16,10 +16,6 @@ import (
 // foundedKey is set in the state database of the node that has created the cluster. Older releases did not set it.
 const foundedKey = "founded"
 
-// newClusterKey is set in the state database of the node that has created the cluster, until it has recorded the
-// cluster's defaults. foundedKey cannot serve for that, because it stays while the bucket has other clusters.
-const newClusterKey = "new cluster"
-
 // checkFoundingAlone calls MayFound if this is a single node with new directories, before anything is written to them.
 // A node with peers is checked later, once it has learned from them that no cluster exists yet.
 func (o Options) checkFoundingAlone(ctx context.Context) error {
@@ -48,28 +44,10 @@ func (m *Metadata) foundableCluster(ctx context.Context) (*metastore.Cluster, er
 }
 
 func (m *Metadata) noteFounding() error {
-	notes := m.State.Space(state.SpaceVerify)
-	err := notes.Set([]byte(foundedKey), []byte{1})
-	if _, hasStore := m.Config.Settings.Lookup("firn.object.store"); err == nil && hasStore {
-		err = notes.Set([]byte(newClusterKey), []byte{1})
-	}
-	if err != nil {
+	if err := m.State.Space(state.SpaceVerify).Set([]byte(foundedKey), []byte{1}); err != nil {
 		return err
 	}
 	return m.State.Flush()
-}
-
-// IfNewCluster calls recordDefaults if this node has created the cluster with firn.object.store set, and no earlier
-// call has succeeded.
-func (m *Metadata) IfNewCluster(recordDefaults func() error) error {
-	notes := m.State.Space(state.SpaceVerify)
-	if note, err := notes.Get([]byte(newClusterKey)); err != nil || len(note) == 0 {
-		return err
-	}
-	if err := recordDefaults(); err != nil {
-		return err
-	}
-	return errors.Join(notes.Delete([]byte(newClusterKey)), m.State.Flush())
 }
 
 // Founded reports whether this node has created the cluster, and ForgetFounding has not been called since.

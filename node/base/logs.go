@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/feature"
@@ -37,6 +38,9 @@ type Base struct {
 	// controller.Truncated or controller.Torn instead if loading found a truncated or torn log. See
 	// controller.Registration.LeftIn.
 	leftIn int64
+
+	storeVerified atomic.Bool   // see PublishVerifiedStore
+	republish     chan struct{} // capacity 1; the published settings may be outdated
 }
 
 // Open opens the metadata, and then the logs of the partitions that it assigns to this broker.
@@ -45,7 +49,7 @@ func Open(ctx context.Context, parts *lifecycle.Parts, options Options) (*Base, 
 	if err != nil {
 		return nil, err
 	}
-	b := &Base{Metadata: metadata, Heavy: options.newHeavy(parts)}
+	b := &Base{Metadata: metadata, Heavy: options.newHeavy(parts), republish: make(chan struct{}, 1)}
 	b.Memory = memory.NewBudget(metadata.Config.Server.MaxInFlightBytes)
 	if options.Opening != nil {
 		options.Opening(b)

@@ -32,7 +32,7 @@ const (
 func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	m := b.Metadata
 	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
-	changed := make(chan struct{}, 1)
+	changed := b.republish
 	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
 		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 ||
 			slices.Contains(delta.ConfigsChanged, image.ConfigResource{Name: strconv.Itoa(int(m.Config.NodeID))}) {
@@ -41,7 +41,7 @@ func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	})
 	first, cancel := context.WithTimeout(ctx, firstPublishTimeout)
 	defer cancel()
-	done := m.publish(first, b.withCordoned(own))
+	done := m.publish(first, b.withState(own))
 	parts.Run("published settings", func(ctx context.Context) error {
 		for {
 			var retry <-chan time.Time
@@ -54,14 +54,24 @@ func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 			case <-ctx.Done():
 				return nil
 			}
-			done = m.publish(ctx, b.withCordoned(own))
+			done = m.publish(ctx, b.withState(own))
 		}
 	})
 }
 
-// withCordoned returns the settings in own plus the ids of the cordoned log directories, without modifying own. The
-// controller identifies directories by id, not by path.
-func (b *Base) withCordoned(own map[string]string) map[string]string {
+// PublishVerifiedStore adds to the published settings that this node has verified the cluster's object store.
+func (b *Base) PublishVerifiedStore() {
+	b.storeVerified.Store(true)
+	retry.Wake(b.republish)
+}
+
+// withState returns the settings in own plus the state of the object store and the ids of the cordoned log directories,
+// without modifying own. The controller identifies directories by id, not by path.
+func (b *Base) withState(own map[string]string) map[string]string {
+	own = maps.Clone(own)
+	if b.storeVerified.Load() {
+		own[image.VerifiedStoreKey] = "true"
+	}
 	live, _ := b.At(b.Meta.Image())
 	if len(live.CordonedLogDirs) == 0 {
 		return own
@@ -73,7 +83,6 @@ func (b *Base) withCordoned(own map[string]string) map[string]string {
 		}
 	}
 	if len(ids) > 0 {
-		own = maps.Clone(own)
 		own[image.CordonedDirectoriesKey] = strings.Join(ids, ",")
 	}
 	return own

@@ -19,7 +19,7 @@ type imageLayers struct {
 // Layers returns the sources of the broker's settings as of img. For cluster-wide settings, the values agreed among the
 // nodes take precedence. Otherwise, dynamic settings override static ones.
 func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
-	if len(img.Voters) == 0 {
+	if len(img.Voters) == 0 && (img.Alone() || m.Config.Alone()) {
 		return m.ownLayers(img)
 	}
 	last := m.layers.Load()
@@ -30,7 +30,11 @@ func (m *Metadata) Layers(img *image.Image) settings.BrokerLayers {
 	if last != nil && last.image.SameSettings(img) {
 		next.layers = last.layers
 	} else {
-		next.layers = img.Settings().Apply(m.ownLayers(img), m.isBroker())
+		cluster := img.Settings()
+		next.layers = cluster.Apply(m.ownLayers(img), m.isBroker())
+		if len(cluster.Nodes) > 1 || !m.Config.Alone() {
+			next.layers = cluster.Replicated(next.layers)
+		}
 	}
 	m.layers.Store(next)
 	return next.layers

@@ -53,7 +53,10 @@ func takeBrokerSettings(t *target) error {
 	}
 	// The configuration files may be lost too, so their choice about the backup becomes the new cluster's default.
 	if value, set := t.from.Checkpoint.StaticConfigs[settings.BackupIntervalMs]; set && !t.replaces {
-		wanted[image.DefaultsName] = map[string]string{settings.BackupIntervalMs: value}
+		defaults := map[string]string{}
+		maps.Copy(defaults, wanted[image.DefaultsName])
+		defaults[settings.BackupIntervalMs] = value
+		wanted[image.DefaultsName] = defaults
 	}
 	var commands []command.Command
 	for _, name := range namesOf(wanted, outdated.BrokerConfigNames()) {

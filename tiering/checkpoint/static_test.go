@@ -44,7 +44,7 @@ func TestTheStaticValueThatKeepsMostWins(t *testing.T) {
 		}
 		want[test.canonical] = test.want
 		for _, brokers := range [][]settings.BrokerLookup{{a, b}, {b, a}} {
-			if got := keepingMost(brokers); !maps.Equal(got, want) {
+			if got := settings.KeepingMost(brokers); !maps.Equal(got, want) {
 				t.Errorf("%+v: %v", test, got)
 			}
 		}

@@ -91,6 +91,16 @@ func (p *Proof) Verify(ctx context.Context) error {
 	}
 }
 
+// Settle makes one attempt to verify p.URL, and reports whether it is verified. Unlike Verify, it does not accept a
+// controller without an object store.
+func (p *Proof) Settle(ctx context.Context) (bool, error) {
+	if err := p.giveOnce(ctx); err != nil {
+		return false, err
+	}
+	proved, err := p.proved()
+	return bytes.Equal(proved, digestOf(p.URL)), err
+}
+
 func (p *Proof) giveOnce(ctx context.Context) error {
 	proved, err := p.proved()
 	if err != nil || bytes.Equal(proved, digestOf(p.URL)) {
@@ -148,7 +158,7 @@ func (p *Proof) first(img *image.Image) bool {
 const advice = "set firn.object.store to the URL that the other nodes use"
 
 // compare checks the controller's marker id against this node's bucket. If only this node has an object store, a
-// rolling change is in progress: the result is not settled, and the next start checks again.
+// rolling change is in progress: the result is not settled, and Settle checks again.
 func (p *Proof) compare(ctx context.Context, wanted string) (settled bool, err error) {
 	switch {
 	case wanted == "":

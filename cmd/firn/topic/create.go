@@ -58,9 +58,10 @@ func createCommand() *cobra.Command {
 		Long: "Create topics. Records are deleted, also from tiered storage, when their timestamps are older than\n" +
 			"retention.ms. As in Kafka, that is seven days unless the cluster has another default. Use -c\n" +
 			"retention.ms=-1 to keep records forever.\n\n" +
-			"With -r 3 -c min.insync.replicas=2, a topic stays available when one broker fails.\n\n" + cli.UnitsHelp,
+			"On three or more brokers, a topic gets three replicas by default, and stays available when one\n" +
+			"broker fails.\n\n" + cli.UnitsHelp,
 		Example: "  firn topic create flights -p 4 -c remote.storage.enable=true -c retention.ms=-1\n" +
-			"  firn topic create orders -r 3 -c min.insync.replicas=2\n" +
+			"  firn topic create orders -p 6\n" +
 			"  firn topic create payments --replica-assignment 1:2,2:3,3:1",
 		Args: cli.Takes(cobra.MinimumNArgs(1)),
 	}
