@@ -31,6 +31,7 @@ type auditedNode struct {
 // Write takes one line of the log.
 func (n *auditedNode) Write(text []byte) (int, error) {
 	var line struct {
+		Msg   string
 		Audit struct{ Principal, API, Operation, Resource, Path, Pin, Topic string }
 	}
 	err := json.Unmarshal(text, &line)
@@ -40,6 +41,8 @@ func (n *auditedNode) Write(text []byte) (int, error) {
 			event = "denied " + strings.ToUpper(a.Operation+" "+a.Resource)
 		} else if a.Pin != "" {
 			event = "pinned " + a.Topic
+		} else if line.Msg == "read" {
+			event = "read " + a.Topic
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -179,7 +182,9 @@ func TestStatusPermissionAndAuditLinesOfEachOperatorRoute(t *testing.T) {
 				if !allowed {
 					want, lines = http.StatusForbidden, append(lines, prefix+"denied "+route.denial)
 				} else if request == "POST "+view.PathPins {
-					lines = append(lines, prefix+"pinned cold")
+					lines = append(lines, prefix+"pinned cold", prefix+"read cold")
+				} else if route.pattern == "POST /api/v1/pins/{id}" && user != "reader" { // the reader has just made the pin
+					lines = append(lines, prefix+"read cold")
 				}
 				n.audited()
 				status, body := n.call(user, request)

@@ -17,8 +17,8 @@ const maxAuditedValue = 1024
 func (h *Handlers) changedSettings(change command.AlterConfigs) []any {
 	img := h.options.Metadata.Image()
 	before := overridesOf(img, change.Resource, change.Name)
-	oldValue := h.auditedValues(img, change.Resource, before)
-	newValue := h.auditedValues(img, change.Resource, withOps(before, change.Ops))
+	oldValue := h.auditedValues(img, change, before)
+	newValue := h.auditedValues(img, change, withOps(before, change.Ops))
 	var names []string
 	var from, to []slog.Attr
 	for _, op := range change.Ops {
@@ -30,12 +30,17 @@ func (h *Handlers) changedSettings(change command.AlterConfigs) []any {
 
 // auditedValues returns a function that formats a resource's settings for the audit log. For a topic or a group, it
 // shows the value in effect. A broker's fallback differs between nodes, and is shown as [default].
-func (h *Handlers) auditedValues(img *image.Image, resource command.ResourceType, overrides map[string]string,
+func (h *Handlers) auditedValues(img *image.Image, change command.AlterConfigs, overrides map[string]string,
 ) func(name string) string {
 	lookup, described := settings.LookupBroker, []settings.Entry(nil)
-	switch resource {
+	switch change.Resource {
 	case command.ResourceTopic:
-		lookup, described = settings.LookupTopic, h.topicSettings(img, overrides)
+		lookup = settings.LookupTopic
+		if topic, found := img.Topic(change.Name); found {
+			changed := *topic
+			changed.Configs = overrides
+			described = h.topicSettings(img, &changed)
+		}
 	case command.ResourceGroup:
 		lookup, described = settings.LookupGroup, settings.DescribeGroup(overrides, h.options.Layers(img))
 	}

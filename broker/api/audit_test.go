@@ -73,7 +73,7 @@ func TestChangedSettingsAreAuditedWithTheirValues(t *testing.T) {
 		"sasl.oauthbearer.jwks.endpoint.url": "https://u:hush@localhost",
 	}
 	for name := range secrets {
-		if got := n.handlers.auditedValues(n.meta.Image(), command.ResourceBroker, secrets)(name); got != "[hidden]" {
+		if got := n.handlers.auditedValues(n.meta.Image(), command.AlterConfigs{Resource: command.ResourceBroker}, secrets)(name); got != "[hidden]" {
 			t.Errorf("%s is shown as %s", name, got)
 		}
 	}

@@ -58,7 +58,7 @@ func serveSecured(t *testing.T) *secured {
 	s.Node = process.Serve(t, process.Options{Set: append(groupSettings(),
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,MUTUAL://%s,LOGIN://%s,BRIEF://%s", s.mutual, s.login, s.brief),
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,MUTUAL:SSL,LOGIN:SASL_SSL,BRIEF:SASL_SSL",
-		withAuthorizer, "super.users=User:ANONYMOUS",
+		withAuthorizer, "super.users=User:ANONYMOUS", "firn.http.metrics.auth=false", // for the series of quotas
 		"ssl.keystore.type=PEM", "ssl.keystore.location="+certtest.Write(dir, "node.pem", ca.Issue("node", "127.0.0.1").PEM()),
 		"ssl.truststore.type=PEM", "ssl.truststore.location="+s.ca,
 		"listener.name.mutual.ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/",
