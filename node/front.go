@@ -39,6 +39,7 @@ import (
 	"github.com/firnlog/firn/node/coordination"
 	"github.com/firnlog/firn/node/lifecycle"
 	"github.com/firnlog/firn/tiering/attach"
+	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
@@ -77,6 +78,7 @@ func newFront(b *base.Base, h *history, p *partitions, deps Dependencies, node c
 	options.HTTP, options.Routes, options.LogLevel = f.httpListener, p.monitor.Routes, deps.LogLevel
 	options.RegistryListener, options.ReloadTLS = f.advertisedRegistry, b.Channels.Reload
 	options.ExportsTables, options.WritesTable = deps.Exporter != nil, p.writesTable
+	options.FindProbe = marker.ProbeFinder(h.bucket, b.Meta.Image().ClusterID)
 	handlers := api.New(options)
 	f.handlers, f.links = handlers, newLinks(b, p, handlers, deps)
 	f.linkCheck = newLinkChecker(b, p, f.links, deps)

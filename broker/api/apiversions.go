@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
@@ -38,6 +39,12 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	}
 	h.tellFeatures(resp, req.Version)
 	resp.ApiKeys = advertised(h.level())
+	if probe, asked := brokerinfo.ProbeAsked(request); asked && request.ClusterID != nil && h.options.FindProbe != nil {
+		return later(req, func(ctx context.Context) kmsg.Response {
+			brokerinfo.TellSighting(resp, h.options.FindProbe(ctx, probe))
+			return resp
+		})
+	}
 	return now(req, resp)
 }
 

@@ -29,7 +29,7 @@ func drill(c *testbed.Cluster, patience time.Duration, rule objectstoretest.Rule
 	go func() {
 		ctx, cancel := context.WithTimeout(c.T.Context(), patience)
 		defer cancel()
-		_, err := firn.Restore(ctx, cfg, deps, firn.RestoreOptions{Force: true})
+		_, err := firn.Restore(ctx, cfg, deps, firn.RestoreOptions{Force: true, Drill: new(false)})
 		ended <- err
 	}()
 	return ended

@@ -87,7 +87,7 @@ func TestLateUploadThatIsDeletedBeforeTheClaimIsNotAdopted(t *testing.T) {
 			When: objectstoretest.On(objectstore.OpPutIfAbsent),
 			Then: objectstoretest.Delay(3 * time.Second),
 		})
-		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
+		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true, Drill: new(false)})).OrFail(c.T)
 		c.Stop(c.Running()...)
 		c.Sleep(30 * time.Second) // the next late PUT returns
 		spare.Start()
@@ -270,6 +270,6 @@ func TestLateUploadCheckOfAForcedRestoreNeedsNoCheckpointOfAPredecessor(t *testi
 		archived := loseTwoGenerations(c)
 		cfg, deps := c.NewHost("spare", c.Bucket).Setup()
 		deps.Bucket = archived
-		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true})).OrFail(c.T)
+		testbed.Try(firn.Restore(c.Ctx(), cfg, deps, firn.RestoreOptions{Force: true, Drill: new(false)})).OrFail(c.T)
 	})
 }

@@ -54,7 +54,7 @@ func TestEvictionStopsWhenTheBucketIsTakenOver(t *testing.T) {
 	withObjects(t, func(c objectCluster, _ []*kgo.Record) {
 		c.Sleep(5 * time.Second)
 		c.Voters = []int{5}
-		c.Restore(5, firn.RestoreOptions{Force: true})
+		c.Restore(5, firn.RestoreOptions{Force: true, Drill: new(false)})
 		c.Voters = []int{4}
 		c.Sleep(time.Minute)
 		c.expectNoEviction(1, 2)

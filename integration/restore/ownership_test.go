@@ -242,7 +242,7 @@ func TestOwnershipRejectsQuorumRecoveryWithWrongStore(t *testing.T) {
 func takeOverNode4(c *testbed.Cluster) {
 	c.Helper()
 	c.Voters = []int{5}
-	c.Restore(5, firn.RestoreOptions{Force: true})
+	c.Restore(5, firn.RestoreOptions{Force: true, Drill: new(false)})
 	c.Begin(5)
 }
 

@@ -313,6 +313,28 @@ func TestRestoreRefusesWhileTheClusterResponds(t *testing.T) {
 	})
 }
 
+func TestDrillRefusesTheStoreOfAClusterThatResponds(t *testing.T) {
+	inDrill(t, nil, func(d *drill) {
+		before := d.keys()
+		for _, options := range []firn.RestoreOptions{{Drill: new(true)}, {Force: true}, {Drill: new(true), Force: true}} {
+			_, _, err := d.restore(d.scratch, options)
+			d.fails(err, "and uses this store")
+		}
+		d.Equal("keys", d.keys(), before)
+
+		copied := d.NewHost("copied", d.bucket.Clone())
+		d.production.Bucket.SetRules(objectstoretest.Rule{
+			When: objectstoretest.KeyContains("/probe-"), Then: objectstoretest.Refuse(),
+		})
+		_, _, err := d.restore(copied, firn.RestoreOptions{Drill: new(true), Force: true})
+		d.fails(err, "cannot reach its store")
+		d.production.Bucket.SetRules()
+		_, _, err = d.restore(copied, firn.RestoreOptions{Drill: new(true)})
+		d.Must(err)
+		d.upload("b", 2)
+	})
+}
+
 func TestRestoreIgnoresAnotherClusterAtTheSameAddress(t *testing.T) {
 	for _, level := range []string{"6", "10"} { // the lower one does not compare the cluster id
 		inDrill(t, nil, func(d *drill) {
@@ -338,7 +360,7 @@ func TestRestoreBelowLevel10WarnsAndIsFinal(t *testing.T) {
 func TestRestoreThatNeverStartedCanBeTakenBack(t *testing.T) {
 	inDrill(t, nil, func(d *drill) {
 		before := d.keys()
-		successor, _, err := d.restore(d.scratch, firn.RestoreOptions{Force: true})
+		successor, _, err := d.restore(d.scratch, firn.RestoreOptions{Force: true, Drill: new(false)})
 		d.Must(err)
 		time.Sleep(10 * time.Second)
 		d.upload("b", 1)
@@ -381,7 +403,7 @@ func TestRestoreRecordsStartBeforeServing(t *testing.T) {
 // undoneRestore restores onto the scratch machine, and takes that back without emptying its directories.
 func (d *drill) undoneRestore() {
 	d.Helper()
-	successor, _, err := d.restore(d.scratch, firn.RestoreOptions{Force: true})
+	successor, _, err := d.restore(d.scratch, firn.RestoreOptions{Force: true, Drill: new(false)})
 	d.Must(err)
 	d.Must(d.takeBack(successor, true))
 }

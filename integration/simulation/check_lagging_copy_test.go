@@ -133,7 +133,7 @@ func (c *laggingCopy) restoreAndJudge(a *actor) {
 // restore consents to the age after a refusal, and to damage after another. It reports false for a copy without a
 // usable checkpoint.
 func (c *laggingCopy) restore(a *actor, config firn.Config, dependencies firn.Dependencies) bool {
-	c.options = firn.RestoreOptions{Cluster: c.cluster, Force: true}
+	c.options = firn.RestoreOptions{Cluster: c.cluster, Force: true, Drill: new(false)}
 	before := c.bucket.String()
 	for {
 		var err error

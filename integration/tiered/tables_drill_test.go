@@ -43,8 +43,8 @@ func TestTablesOfADrillStayPausedUntilTheyAreResumed(t *testing.T) {
 			c.Bucket, c.Voters, c.Brokers = original, []int{1}, []string{testbed.Address(1)}
 		}
 		onCopy(func() {
-			c.RejectsRestore(5, firn.RestoreOptions{Drill: new(true)}, "is still running")
-			report := c.Restore(5, firn.RestoreOptions{Force: true})
+			c.RejectsRestore(5, firn.RestoreOptions{}, "is still running")
+			report := c.Restore(5, firn.RestoreOptions{Drill: new(true)})
 			testbed.ExpectEqual(t, "paused", fmt.Sprintf("%+v", report.Paused),
 				"&{Exports:true Tables:[web.t] OlderReleasesExport:true Links:[]}")
 			c.Begin(5, 6)

@@ -1,15 +1,21 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
 
+	"github.com/firnlog/firn/internal/brokerinfo"
 	"github.com/firnlog/firn/internal/feature"
+	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/checkpoint"
+	"github.com/firnlog/firn/tiering/marker"
 )
 
 // RestorePaused lists what the restored cluster does not continue until the operator resumes it.
@@ -47,6 +53,44 @@ func (r *restoration) decideDrill(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// checkCopy rejects a drill unless the brokers of root that respond use another store. It writes a probe into the
+// store, and asks them whether they see it.
+func (r *restoration) checkCopy(ctx context.Context, root *checkpoint.Root) error {
+	var mu sync.Mutex
+	var best responder // the response that proves most
+	keep := func(found responder) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if found.sighting >= best.sighting {
+			best = found
+		}
+		return nil
+	}
+	err := marker.WithProbe(ctx, r.bucket, root.ClusterID, func(probe kafka.UUID) error {
+		asking, cancel := context.WithTimeout(ctx, askTimeout+marker.ProbeTimeout)
+		defer cancel()
+		return askBrokers(asking, &r.files, probe, []*checkpoint.Root{root}, keep)
+	})
+	return cmp.Or(err, ctx.Err(), judgeCopy(best, r.options.Force))
+}
+
+// judgeCopy returns an error unless a drill may take over the store, given what the old cluster has responded.
+func judgeCopy(found responder, force bool) error {
+	switch {
+	case found.running == nil || found.sighting == brokerinfo.ProbeAbsent:
+		return nil
+	case found.sighting == brokerinfo.ProbePresent:
+		return fmt.Errorf("%w, and uses this store, so a drill would stop its uploads: set firn.object.store to a copy; "+
+			"to replace that cluster instead, use --force --drill=false", found.running)
+	case found.sighting == brokerinfo.ProbeFailed:
+		return fmt.Errorf("%w, but cannot reach its store to tell whether this is a copy: retry later", found.running)
+	case force:
+		return nil
+	}
+	return fmt.Errorf("%w, but its release cannot tell whether this store is a copy: upgrade it, or make sure that "+
+		"firn.object.store is not its store and add --force", found.running)
 }
 
 // pauseExports pauses the managed tables of a drill. They are all that a cluster writes outside its object store: links

@@ -55,10 +55,11 @@ type RestoreOptions struct {
 	// for a gap that scales with the partition's write rate and is at least a million. Offsets are reused if the lost
 	// cluster wrote more records than the gap after it last recorded its progress in the bucket.
 	OffsetGap int64
-	// Force restores even if the old cluster's brokers are still running.
+	// Force restores even if the old cluster's brokers are still running. It cannot make a drill take their store.
 	Force bool
 	// Drill, if true, keeps the restored cluster from writing outside its object store: managed tables and their erasures
-	// are paused until the setting firn.export.paused is deleted. The store is still taken over, so it must be a copy.
+	// are paused until the setting firn.export.paused is deleted. The store is still taken over, so it must be a copy: a
+	// drill is rejected if a broker of the old cluster responds and uses that store.
 	// If Drill is nil, a restore with Force is a drill if the old cluster responds or has recorded no addresses to ask.
 	Drill *bool
 }
@@ -101,10 +102,10 @@ func Restore(ctx context.Context, cfg config.Config, deps node.Dependencies, opt
 	if err := r.checkSuccession(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.checkStopped(ctx); err != nil {
+	if err := r.decideDrill(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.decideDrill(ctx); err != nil {
+	if err := r.checkStopped(ctx); err != nil {
 		return nil, err
 	}
 	if options.DryRun {

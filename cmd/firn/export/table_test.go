@@ -128,7 +128,7 @@ func TestExportsFollowARestoredCluster(t *testing.T) {
 		}
 		return nil, nil
 	})
-	_, err = firn.Restore(t.Context(), cfg, deps, firn.RestoreOptions{Force: true})
+	_, err = firn.Restore(t.Context(), cfg, deps, firn.RestoreOptions{Force: true, Drill: new(false)})
 	must(t, err)
 	first := c.node
 	c.node, err = firn.Start(t.Context(), cfg, deps)

@@ -36,7 +36,7 @@ func TestAnImportWarnsOfRowsWhosePositionARestoreMayHaveLost(t *testing.T) {
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")})
 	s.must(err)
 	deps := firn.Dependencies{Logger: slog.New(slog.DiscardHandler)}
-	_, err = firn.Restore(t.Context(), cfg, deps, firn.RestoreOptions{Force: true})
+	_, err = firn.Restore(t.Context(), cfg, deps, firn.RestoreOptions{Force: true, Drill: new(false)})
 	s.must(err)
 	node, err := firn.Start(t.Context(), cfg, deps)
 	s.must(err)

@@ -91,9 +91,9 @@ func RestoreCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&flags.noCheck, "skip-check", false,
 		"do not check the objects first, which takes about 8 s for a million segments; needs --allow-damaged")
 	cmd.Flags().BoolVar(&flags.force, "force", false,
-		"restore although the old cluster is running, as from a copy of its bucket; then implies --drill")
+		"restore although the old cluster is running; then implies --drill, unless you set --drill=false")
 	cmd.Flags().BoolVar(&flags.drill, "drill", false,
-		"pause managed tables, so that a cluster restored from a copy of the bucket writes only to that copy")
+		"rehearse on a copy of the bucket: pause managed tables, and refuse the store of a cluster that responds")
 	cmd.Flags().BoolVar(&flags.reuse, "reuse-offsets", false,
 		"give new records the offsets of lost ones; a reader that has stored such an offset skips records")
 	cmd.Flags().Int64Var(&flags.gap, "offset-gap", 0,
