@@ -27,8 +27,8 @@ import (
 const (
 	// maxOrders limits concurrent erasure requests, including dry runs. Building the largest key list takes about 150 MB.
 	maxOrders = 2
-	// uploadTimeout limits the time to receive a file of keys, and orderTimeout the time to store the erasure.
-	uploadTimeout, orderTimeout = 10 * time.Minute, 2 * time.Minute
+	// uploadTimeout limits the time to receive a file of keys.
+	uploadTimeout = 10 * time.Minute
 )
 
 // Metadata is the cluster's metadata.
@@ -62,7 +62,8 @@ func (a *API) Routes() []call.Route {
 			Handler: withFile(orders, call.UntimedJSON(a.order)), StreamsBody: true,
 			Description: "Starts an [Erasure]. The body is a file with one key or `partition:offset` on each line. " +
 				"`format`: `text`, `hex`, `base64` or `offsets`. It also needs Delete on the topic. With `resume=true`, " +
-				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list.",
+				"the body is a line with an earlier order's salt and then its file, which replaces a lost key list. " +
+				"The status is 409 if erasing the offsets would make an older value current in a compacted topic.",
 		},
 		{
 			Pattern: "POST " + view.PathErasureDryRun + "/{topic}", Permission: call.AlterCluster,
@@ -162,10 +163,8 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	if err != nil {
 		return view.Erasure{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
-	defer cancel()
-	status, err := start(ctx, request)
-	if errors.Is(err, erase.ErrOtherFile) {
+	status, err := start(r.Context(), request)
+	if errors.Is(err, erase.ErrOtherFile) || errors.Is(err, erase.ErrRevival) {
 		err = call.Reject(http.StatusConflict, "%w", err)
 	}
 	if err != nil {

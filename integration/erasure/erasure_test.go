@@ -361,19 +361,6 @@ func TestErasureDryRunCountsAndRejects(t *testing.T) {
 	})
 }
 
-// Erasure by offset and compaction: a key's older value can become current again. The dry run and the order warn of
-// that.
-func TestErasureByOffsetWarnsOfOlderValuesInACompactedTopic(t *testing.T) {
-	whileErasing(t, nil, func(e *erasing) {
-		e.Configure(4, "t", "cleanup.policy=compact")
-		for _, route := range []string{view.PathErasureDryRun, view.PathErase} {
-			if _, body := e.HTTP(4, http.MethodPost, route+"/t?format=offsets", "0:385"); !strings.Contains(body, "older value") {
-				t.Errorf("%s: %s", route, body)
-			}
-		}
-	})
-}
-
 // Erasure and lost key list: it waits. --resume accepts only the file and encoding of the order.
 func TestErasureResumesWithItsFileAfterTheKeyListIsLost(t *testing.T) {
 	whileErasing(t, nil, func(e *erasing) {

@@ -2,6 +2,7 @@ package erase
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,12 +34,7 @@ type Estimate struct {
 // Notes returns user-facing warnings about the effects of an erasure on a topic's consumers.
 func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
-	switch {
-	case !isCompacted(img, id):
-	case byOffset:
-		notes = append(notes, "The topic is compacted. Erasing a key's newest record or tombstone can make an older value "+
-			"current again: erase by key instead, or produce a new value or tombstone for each such key.")
-	default:
+	if isCompacted(img, id) && !byOffset {
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
 			"one for each key after starting the erasure.")
 	}
@@ -81,12 +77,11 @@ type count struct {
 
 // DryRun reads the whole topic on this node, and counts the matching records. It does not change the topic.
 func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) {
-	select {
-	case r.counting <- struct{}{}:
-		defer func() { <-r.counting }()
-	case <-ctx.Done():
-		return Estimate{}, fmt.Errorf("wait for another dry run: %w", ctx.Err())
+	leave, err := r.enterCounting(ctx)
+	if err != nil {
+		return Estimate{}, err
 	}
+	defer leave()
 	img, topic, err := r.erasable(ctx, request.Topic)
 	var ends []image.ErasedPartition
 	if err == nil {
@@ -100,13 +95,14 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID, request.List.ByOffset()),
 		Obstacles: r.obstacles(ctx, img, topic),
 	}
-	group, ctx := errgroup.WithContext(objectstore.WithFlow(ctx, dryRunFlow{}))
+	ctx = objectstore.WithFlow(ctx, dryRunFlow{})
+	group, counting := errgroup.WithContext(ctx)
 	group.SetLimit(objectstore.MaxRequests)
 	for i, covered := range ends {
 		t := &target{list: request.List, partition: int32(i), covered: covered, heavy: r.options.Heavy}
 		group.Go(func() (err error) {
 			for t.covered.Next < t.covered.End && err == nil {
-				err = retry.Do(ctx, untilFinal(), func() error { return c.step(ctx, topic.ID, t) })
+				err = retry.Do(counting, untilFinal(), func() error { return c.step(counting, topic.ID, t) })
 			}
 			return err
 		})
@@ -119,7 +115,23 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 			c.estimate.Unmatched++
 		}
 	}
-	return c.estimate, nil
+	if needsRevivalCheck(img, topic.ID, request.List) {
+		err = r.checkRevivals(ctx, topic.ID, request.List, ends)
+	}
+	if errors.Is(err, ErrRevival) || isDamage(err) {
+		c.estimate.Obstacles, err = slices.Insert(c.estimate.Obstacles, 0, err.Error()), nil
+	}
+	return c.estimate, err
+}
+
+// enterCounting waits until no other request reads a topic.
+func (r *Eraser) enterCounting(ctx context.Context) (leave func(), err error) {
+	select {
+	case r.counting <- struct{}{}:
+		return func() { <-r.counting }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("wait for another dry run: %w", ctx.Err())
+	}
 }
 
 func (r *Eraser) obstacles(ctx context.Context, img *image.Image, topic *image.Topic) (found []string) {
@@ -142,17 +154,35 @@ func (r *Eraser) obstacles(ctx context.Context, img *image.Image, topic *image.T
 // step counts the matches in a partition's next remote segments or local batches, and advances t.covered.Next past
 // them. On error it leaves the estimate and t.covered.Next unchanged, so that it can be retried.
 func (c *count) step(ctx context.Context, topic kafka.TopicID, t *target) error {
+	remote := func(tree *manifest.Tree, entries []command.SegmentEntry) error {
+		return c.countRemote(ctx, t, tree, entries)
+	}
+	return c.readNext(ctx, c.room, topic, t, remote, func(batches []byte) error {
+		var local Estimate
+		next, err := t.visitLocal(batches, c.counter(t, &local))
+		if err == nil {
+			c.add(t, next, local)
+		}
+		return err
+	})
+}
+
+// readNext calls remote with the remote segments from t.covered.Next on or, if there are none, local with the next
+// batches of the leader's log.
+func (r *Eraser) readNext(ctx context.Context, room *rewrite.Room, topic kafka.TopicID, t *target,
+	remote func(*manifest.Tree, []command.SegmentEntry) error, local func(batches []byte) error,
+) error {
 	tp := kafka.TopicIDPartition{ID: topic, Partition: t.partition}
 	var p *image.Partition
 	var tree *manifest.Tree
 	var entries []command.SegmentEntry
-	leave, err := c.room.Enter(ctx, func() (_ int64, err error) {
+	leave, err := room.Enter(ctx, func() (_ int64, err error) {
 		var found bool
-		if p, found = c.options.Metadata.Image().PartitionByID(tp); !found {
+		if p, found = r.options.Metadata.Image().PartitionByID(tp); !found {
 			return 0, fmt.Errorf("the topic was deleted: %w", kafka.UnknownTopicID)
 		}
 		if entries = nil; p.Tier != nil {
-			tree, entries, err = c.segments(ctx, tp, t.covered.Next, t.covered.End)
+			tree, entries, err = r.segments(ctx, tp, t.covered.Next, t.covered.End)
 		}
 		if len(entries) == 0 {
 			return localWeight, err
@@ -164,28 +194,27 @@ func (c *count) step(ctx context.Context, topic kafka.TopicID, t *target) error 
 	}
 	defer leave()
 	if len(entries) > 0 {
-		return c.countRemote(ctx, t, tree, entries)
+		return remote(tree, entries)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	response, err := logsRPC.Call(ctx, c.options.Brokers, p.Leader,
+	response, err := logsRPC.Call(ctx, r.options.Brokers, p.Leader,
 		logsRequest{Topic: topic, Read: []position{{t.partition, t.covered.Next}}})
 	if err != nil {
 		return err
 	}
-	var local Estimate
-	visit, next := c.counter(t, &local), t.covered.End
-	for rest := response.Batches; len(rest) > 0; {
+	return local(response.Batches)
+}
+
+// visitLocal visits the batches that a leader has returned, and returns the offset at which to continue.
+func (t *target) visitLocal(batches []byte, visit func(record.Batch) error) (next int64, err error) {
+	for next = t.covered.End; len(batches) > 0 && err == nil; {
 		var batch record.Batch
-		if batch, rest, err = record.Next(rest); err == nil {
+		if batch, batches, err = record.Next(batches); err == nil {
 			next, err = batch.NextOffset(), visit(batch)
 		}
-		if err != nil {
-			return err
-		}
 	}
-	c.add(t, next, local)
-	return nil
+	return next, err
 }
 
 // counter returns a visitor that counts matching records. It skips batches that were already counted, which can

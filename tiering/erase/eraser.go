@@ -79,7 +79,7 @@ type Options struct {
 type Eraser struct {
 	options  Options
 	needed   chan struct{} // capacity 1; tells Run to start the loops, once the metadata contains an erasure
-	counting chan struct{} // a semaphore that allows one dry run at a time, to bound memory
+	counting chan struct{} // a semaphore that allows one dry run or checkRevivals at a time, to bound memory
 	loops    []*loop
 
 	// stopped is set when Run returns, so that requests still in progress do not read the closed state database. stopMu

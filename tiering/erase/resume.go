@@ -16,6 +16,8 @@ var ErrOtherFile = errors.New("no erasure of this topic was ordered with this fi
 // Resume finds the existing erasure whose input digest matches the request's. If that erasure still needs its key list,
 // and the list is missing or corrupt, Resume uploads it again.
 func (r *Eraser) Resume(ctx context.Context, request Request) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
 	img, topic, err := r.erasable(ctx, request.Topic)
 	if err != nil {
 		return Status{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
+	"github.com/firnlog/firn/tiering/objectstore"
 )
 
 // Request specifies the records to erase. The caller must have authorized it.
@@ -24,6 +25,9 @@ type Request struct {
 	Unreached []string
 }
 
+// orderTimeout limits the time to store an erasure.
+const orderTimeout = 2 * time.Minute
+
 // retryFor is how long Start and DryRun retry transient errors. It is long enough to outlast a leader election.
 const retryFor = 15 * time.Second
 
@@ -34,12 +38,21 @@ func listKey(cluster kafka.UUID, orderedAt int64, id kafka.UUID) string {
 }
 
 // Start begins an erasure of the listed records below the current high watermarks. It stores the erasure in the
-// metadata, and the cluster carries it out in the background.
+// metadata, and the cluster carries it out in the background. An erasure by offset in a compacted topic first reads its
+// partitions, and fails with ErrRevival if it would make an older value current.
 func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
-	img, topic, err := r.erasable(ctx, request.Topic)
+	finding, stop := context.WithTimeout(ctx, orderTimeout)
+	defer stop()
+	img, topic, err := r.erasable(finding, request.Topic)
+	var checked []image.ErasedPartition
+	if err == nil && needsRevivalCheck(img, topic.ID, request.List) {
+		checked, err = r.checkOffsets(ctx, topic.ID, request.List)
+	}
 	if err != nil {
 		return Status{}, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
 	order := image.Erasure{
 		ID: kafka.NewUUID(), TopicID: topic.ID, Principal: request.Principal, OrderedAt: r.options.Now().UnixMilli(),
 		ByOffset: request.List.ByOffset(), Entries: int64(request.List.Len()), Digest: request.Digest,
@@ -49,7 +62,7 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	if err := r.put(ctx, order.KeyList, request.List.Encode()); err != nil {
 		return Status{}, fmt.Errorf("store the key list: %w", err)
 	}
-	if err := r.store(ctx, order); err != nil {
+	if err := r.store(ctx, order, request.List, checked); err != nil {
 		return Status{}, err
 	}
 	img = r.options.Metadata.Image()
@@ -63,12 +76,40 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	return Describe(img, e), nil
 }
 
-// store commits a new erasure to the metadata. If that has certainly failed, it deletes the key list.
-func (r *Eraser) store(ctx context.Context, order image.Erasure) error {
+// checkOffsets runs checkRevivals up to the current high watermarks, and returns them.
+func (r *Eraser) checkOffsets(ctx context.Context, topic kafka.TopicID, list *keylist.List) (
+	ends []image.ErasedPartition, err error,
+) {
+	leave, err := r.enterCounting(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	err = retry.Do(ctx, untilFinal(), func() (err error) { ends, err = r.highWatermarks(ctx, topic); return err })
+	if err != nil {
+		return nil, err
+	}
+	return ends, r.checkRevivals(objectstore.WithFlow(ctx, dryRunFlow{}), topic, list, ends)
+}
+
+// store commits a new erasure to the metadata. If that has certainly failed, it deletes the key list. checked is the
+// result of checkOffsets, or nil.
+func (r *Eraser) store(ctx context.Context, order image.Erasure, list *keylist.List, checked []image.ErasedPartition,
+) error {
 	unknown := false
 	err := retry.Do(ctx, untilFinal(), func() (err error) {
 		if order.Partitions, err = r.highWatermarks(ctx, order.TopicID); err != nil {
 			return err
+		}
+		for i, now := range order.Partitions {
+			from := int64(0) // of a partition that is new
+			if i < len(checked) {
+				from = checked[i].End
+			}
+			if checked != nil && list.MayMatch(int32(i), from, now.End) {
+				return fmt.Errorf("the file lists offsets of partition %d that were written during the request: check them, "+
+					"and retry: %w", i, kafka.PolicyViolation)
+			}
 		}
 		err = r.propose(ctx, command.StartErasure{Erasure: order})
 		unknown = unknown || !isFinal(err) && !errors.Is(err, kafka.FencedLeaderEpoch)
