@@ -43,8 +43,7 @@ func TestRemovalByRetentionIsAnnounced(t *testing.T) {
 	s := startWithAges(t)
 	const three, final = "remove about 3 of 5 records", "cannot be brought back"
 	for _, test := range [][]string{
-		{"topic create new -c retention.ms=604800", "use retention.ms=7d"},
-		{"topic alter tiered -c retention.ms=31536000 --dry-run", "would " + three, "8h45m36s", "retention.ms=365d",
+		{"topic alter tiered -c retention.ms=31536000ms --dry-run", "would " + three, "8h45m36s",
 			"`firn topic alter tiered -c retention.ms=220924800000`", "`firn undo records tiered`"},
 		{"topic alter tiered -c retention.ms=1d -c firn.undo.ms=0 --dry-run", three, final},
 		{"topic alter tiered local -c retention.ms=11d --dry-run"},
@@ -69,6 +68,9 @@ func TestRemovalByRetentionIsAnnounced(t *testing.T) {
 	if got := firn(t, "", s.args("topic alter tiered -c retention.bytes=0 -c nonsense=1")...); got.status == 0 || strings.Contains(got.err, "warning") {
 		t.Errorf("a rejected change: %+v", got)
 	}
+	s.expectWords(t, "topic create new -c retention.ms=604800", cli.ExitUsage, "write 7d, or 604800ms")
+	s.expectWords(t, "topic alter tiered -c retention.ms=31536000", cli.ExitUsage, "only 8h45m36s: write 365d")
+	s.expectWords(t, "broker config -c log.retention.ms=604800", cli.ExitUsage, "write 7d")
 	s.expectWords(t, "topic alter tiered -c retention.ms=6M", cli.ExitUsage, "not a valid time")
 }
 

@@ -86,7 +86,7 @@ func createCommand() *cobra.Command {
 			return nil, err
 		}
 		defer client.Close()
-		warnings := secondsWarnings(pointers(configs))
+		warnings := Warnings{}
 		defer warnings.Print(cmd.ErrOrStderr())
 		created, err := request.run(client, names, configs)
 		if created == nil {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
-	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -38,28 +35,11 @@ func (w Warnings) Print(out io.Writer) {
 	}
 }
 
-// secondsWarnings warns about a retention that was probably given in seconds: read as seconds it is a whole number of
-// days, but read as milliseconds not even a whole number of minutes.
-func secondsWarnings(values map[string]*string) Warnings {
-	const daySeconds, minuteMs = 86_400, 60_000
-	warnings := Warnings{}
-	for _, name := range cli.SortedKeys(values) {
-		if !strings.HasSuffix(name, retentionMs) || values[name] == nil {
-			continue
-		}
-		if n, err := strconv.ParseInt(*values[name], 10, 64); err == nil && n > 0 && n%daySeconds == 0 && n%minuteMs != 0 {
-			warnings[""] = append(warnings[""], fmt.Sprintf("%s is in milliseconds, so %d is %s; for %s use %[1]s=%[5]dd",
-				name, n, ageText(n), human.Count(int(n/daySeconds), "day"), n/daySeconds))
-		}
-	}
-	return warnings
-}
-
 // Warnings estimates how many records the change will remove from the named topics, or from all topics if names is
 // empty, and explains how to keep or recover them. Call it before making the change. A failed check is also reported as
 // a warning.
 func (c Change) Warnings(client *cli.Session, server *cli.HTTPFlag, names []string) Warnings {
-	warnings := secondsWarnings(c.Values)
+	warnings := Warnings{}
 	if !slices.ContainsFunc(retentionSettings(), c.touches) {
 		return warnings
 	}
