@@ -46,7 +46,7 @@ func (q *query) command(topic string) string {
 	}
 	add(q.where != "", "--where="+call.ShellWord(q.where))
 	add(q.fields != "", "--fields="+call.ShellWord(q.fields))
-	add(q.committed, "--isolation=read_committed")
+	add(!q.committed, "--isolation=read_uncommitted")
 	add(q.markers, "--print-control-records")
 	if strings.HasPrefix(topic, "-") {
 		return "firn consume " + strings.Join(words, " ") + " -- " + topic

@@ -94,8 +94,8 @@ func TestTheCommandOfASearch(t *testing.T) {
 		"":                                      "--offset=-50",
 		"start=live&partition=2,0&markers=true": "--offset=end --follow --partitions=0,2 --print-control-records",
 		"key=it's.&header=h=$x&header=g":        `--filter-key='it'\''s\.' --filter-header='h=\$x' --filter-header=g`,
-		"start=offset&offset=7&value=a|b&regex=true&ignore_case=true":          "--offset=7 --filter-value='(?i)a|b'",
-		"start=time&time=1970-01-02&until=1970-01-03&isolation=read_committed": "--offset=@86400000:172800000 --isolation=read_committed",
+		"start=offset&offset=7&value=a|b&regex=true&ignore_case=true":            "--offset=7 --filter-value='(?i)a|b'",
+		"start=time&time=1970-01-02&until=1970-01-03&isolation=read_uncommitted": "--offset=@86400000:172800000 --isolation=read_uncommitted",
 	} {
 		q, err := parseQuery(raw, 4, time.Now())
 		if got := q.command("events"); err != nil || got != "firn consume events --format=json "+want {

@@ -38,6 +38,9 @@ func (s *service) download(w http.ResponseWriter, r *http.Request, c *call.Calle
 	if err != nil {
 		return err
 	}
+	for _, note := range read.takeNotes() {
+		w.Header().Add("Firn-Note", note)
+	}
 	read.evaluator.SetStrict(true) // a file has no place for a warning
 	output, extension := read.downloadFormat()
 	answer, begun := http.NewResponseController(w), false
@@ -102,6 +105,7 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	partition := p.number("partition", r.PathValue("partition"), 0, int64(len(log.Topic.Partitions)-1))
 	offset := p.number("offset", r.PathValue("offset"), 0, 1<<62)
 	shown := s.viewer(c, log.Topic, p.format(), wholeBytes)
+	log.Committed = p.committed()
 	if err := p.finish(); err != nil {
 		return nil, shown, call.Reject(http.StatusBadRequest, "%w", err)
 	}
@@ -113,6 +117,9 @@ func (s *service) record(r *http.Request, c *call.Caller) (*kgo.Record, viewer, 
 	c.Audit("message read", "topic", log.Topic.Name, "partition", partition, "offset", offset)
 	found, err := (&search.Search{Log: log, Heavy: s.Heavy}).Record(r.Context(), int32(partition), offset)
 	if errors.Is(err, search.ErrNoRecord) {
+		if log.Committed {
+			err = fmt.Errorf("%w; if a transaction hides it, isolation=read_uncommitted shows it", err)
+		}
 		err = call.Reject(http.StatusNotFound, "%w", err)
 	}
 	return found, shown, err

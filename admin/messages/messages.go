@@ -62,7 +62,8 @@ func Routes(options Options) []call.Route {
 			Pattern: "GET " + topic + "/download", Handler: s.download,
 			Needs: "Read on the topic",
 			Description: "Streams all matches of a search, partition by partition, in the format of `firn consume -f json`, " +
-				"or as `as` and `fields` select. It has no size or time limit. On a failure the connection is aborted.",
+				"or as `as` and `fields` select. It has no size or time limit. On a failure the connection is aborted. " +
+				"Notes from the start, as about an open transaction, are in `Firn-Note` headers.",
 		},
 		{
 			Pattern: "GET " + topic + "/histogram", Handler: s.histogram,
@@ -73,12 +74,12 @@ func Routes(options Options) []call.Route {
 		{
 			Pattern: "GET " + topic + "/{partition}/{offset}", Handler: call.JSON(s.message),
 			Needs:       "Read on the topic",
-			Description: "Returns one [Message] in the given [`format`](#message-formats).",
+			Description: "Returns one [Message] in the given [`format`](#message-formats). It takes a search's `isolation`.",
 		},
 		{
 			Pattern: "GET " + topic + "/{partition}/{offset}/{field}", Handler: s.field,
 			Needs:       "Read on the topic",
-			Description: "Returns the stored bytes of the field `key` or `value`.",
+			Description: "Returns the stored bytes of the field `key` or `value`. It takes a search's `isolation`.",
 		},
 		{
 			Pattern: "POST " + topic, Handler: call.JSON(s.produce),

@@ -109,6 +109,10 @@ func (p *parameters) number(name, text string, least, most int64) int64 {
 	return number
 }
 
+func (p *parameters) committed() bool {
+	return p.choice("isolation", "read_committed", "read_uncommitted") == "read_committed"
+}
+
 func (p *parameters) format() string {
 	if format := p.choice("format", "auto", "json", "text", "hex"); format != "auto" {
 		return format
@@ -131,7 +135,7 @@ func parseQuery(raw string, partitions int, now time.Time) (query, error) {
 	p := parseParameters(raw)
 	q := query{
 		start:     p.choice("start", startNewest, startOldest, startOffset, startTime, startLive),
-		committed: p.choice("isolation", "read_uncommitted", "read_committed") == "read_committed",
+		committed: p.committed(),
 		markers:   p.flag("markers"), format: p.format(), cursor: p.text("cursor"), filter: p.filter(),
 		limit: int(p.number("limit", cmp.Or(p.text("limit"), strconv.Itoa(usualLimit)), 1, maxLimit)),
 	}

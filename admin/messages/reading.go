@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,9 +66,6 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 		return nil, err
 	}
 	c.Audit(audited, "topic", log.Topic.Name, "start", q.start, "filtered", q.filters())
-	if r.Method == http.MethodPost && cmp.Or(r.URL.Query()["isolation"]...) == "" {
-		q.committed = true // a replay defaults to read_committed, or it would copy aborted records as valid ones
-	}
 	log.Committed = q.committed
 	read := &reading{
 		query: q, topic: log.Topic, viewer: s.viewer(c, log.Topic, q.format, rowBytes), leave: leave,
@@ -84,6 +80,9 @@ func (s *service) begin(w http.ResponseWriter, r *http.Request, c *call.Caller, 
 	}
 	match := read.withWhere(read.matcher(r.Context()))
 	read.search = &search.Search{Log: log, Match: match, Markers: q.markers, Heavy: s.Heavy}
+	if q.committed && q.start != startLive { // a live search notes a transaction only if it stays open
+		read.search.Written = &search.Leaders{Topic: log.Topic, Image: log.Image, Send: log.Send}
+	}
 	read.search.Lookup = q.filter.Lookup(read.viewer.registry != nil && read.viewer.schemas)
 	read.search.Pause = func(ctx context.Context, paid int) error {
 		if _, err := bytes.Spend(ctx, int64(paid)); err != nil {

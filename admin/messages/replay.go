@@ -117,7 +117,9 @@ func (p *replay) run(ctx context.Context) error {
 }
 
 func (p *replay) add(ctx context.Context, hit search.Hit) error {
-	p.check(hit.Record)
+	if err := p.check(hit.Record); err != nil {
+		return err
+	}
 	size := records.Size(hit.Record)
 	if p.Preview {
 		p.done.Records++

@@ -15,8 +15,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// recordCheck is one of the checks that `firn replay` applies to each record. In the HTTP replay route a failure is
-// only a warning, because older releases of the route made no checks.
+// recordCheck is one of the checks that `firn replay` applies to each record.
 type recordCheck func(*kgo.Record) error
 
 func (s *service) replayChecks(ctx context.Context, c *call.Caller, p *replay, target *image.Topic) []recordCheck {
@@ -26,11 +25,12 @@ func (s *service) replayChecks(ctx context.Context, c *call.Caller, p *replay, t
 			p.To))
 	}
 	configs, described := describeConfigs(ctx, c, p.To)
+	rules, now := records.RulesOf(configs), time.Now()
 	if !described {
+		rules = records.AssumedRules()
 		p.warn("the retention of topic " + p.To + " is not checked, which needs DescribeConfigs on it")
 	}
 	var bytes int64
-	rules, now := records.RulesOf(configs), time.Now()
 	checks := []recordCheck{func(record *kgo.Record) error {
 		bytes += records.StoredSize(record)
 		return rules.CheckSize(p.To, bytes, partitions)
@@ -64,14 +64,19 @@ func describeConfigs(ctx context.Context, c *call.Caller, topic string) (configs
 	return configs, len(configs) > 0
 }
 
-// check runs the replay's checks on a record. A check that fails adds a warning and is then disabled.
-func (p *replay) check(record *kgo.Record) {
+// check runs the replay's checks on a record. With Force, a check that fails only adds a warning and is then disabled.
+func (p *replay) check(record *kgo.Record) error {
 	for i, check := range p.checks {
-		if err := check(record); err != nil {
+		switch err := check(record); {
+		case err == nil:
+		case !p.Force:
+			return fmt.Errorf("offset %d of partition %d: %w, or force the replay", record.Offset, record.Partition, err)
+		default:
 			p.warn(err.Error())
 			p.checks[i] = func(*kgo.Record) error { return nil }
 		}
 	}
+	return nil
 }
 
 func (p *replay) warn(text string) { p.notes = append(p.notes, "Warning: "+text+".") }

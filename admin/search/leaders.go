@@ -193,7 +193,7 @@ func (l *Leaders) chunkOf(answer *kmsg.FetchResponseTopicPartition) Chunk {
 		Err: errorOf(answer.ErrorCode),
 	}
 	if l.Committed {
-		chunk.End = answer.LastStableOffset
+		chunk.End, chunk.Held = answer.LastStableOffset, answer.LastStableOffset < answer.HighWatermark
 	}
 	for _, aborted := range answer.AbortedTransactions {
 		chunk.Aborted = append(chunk.Aborted, Aborted{ProducerID: aborted.ProducerID, FirstOffset: aborted.FirstOffset})

@@ -46,6 +46,7 @@ type Chunk struct {
 	Aborted []Aborted // aborted transactions; set only with read_committed
 	// Start is the log start offset. End is the high watermark or, with read_committed, the last stable offset.
 	Start, End int64
+	Held       bool // an open transaction holds back records from End on
 	Err        error
 }
 
@@ -63,6 +64,8 @@ type Aborted = record.AbortedTransaction
 // Search holds the filter and progress of one search. It is not safe for concurrent use.
 type Search struct {
 	Log Log
+	// Written, if set, is Log with read_uncommitted. Resolve then notes the records that open transactions hold back.
+	Written Log
 	// Match reports whether a record is wanted; nil matches all records. The record is valid only during the call.
 	Match func(*kgo.Record) bool
 	// MatchErr can be set by Match if it fails to evaluate a record. The search then ends at that record.
@@ -260,8 +263,10 @@ func (s *Search) Record(ctx context.Context, partition int32, offset int64) (*kg
 		return nil, err
 	}
 	var found *kgo.Record
-	if _, err := one.walk(&chunk, span, func(record *kgo.Record, _ bool) bool {
-		found = clone(record)
+	if _, err := one.walk(&chunk, span, func(record *kgo.Record, shown bool) bool {
+		if shown { // not if its transaction was aborted
+			found = clone(record)
+		}
 		return false
 	}); err != nil {
 		return nil, err

@@ -31,6 +31,10 @@ func Offsets(spans []Span) (count int64) {
 // Resolve converts a range to a span in each partition. Unavailable partitions are skipped with a note, unless all are
 // unavailable or Whole is set.
 func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records.OffsetRange) ([]Span, error) {
+	written := make([]Listed, len(partitions))
+	if s.Written != nil { // before the last stable offsets, so that only an open transaction makes these higher
+		written = s.Written.Offsets(ctx, partitions, Latest)
+	}
 	// List the end offsets first, to exclude records that arrive during the other lookups.
 	ends := s.Log.Offsets(ctx, partitions, Latest)
 	starts := s.Log.Offsets(ctx, partitions, Earliest)
@@ -50,6 +54,9 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 			s.note("Partition %d was skipped: %v.", partition, err)
 			continue
 		}
+		if bounds.HighWatermark = written[i].Offset; wanted.HeldBack(bounds) {
+			s.noteHeld(partition, bounds.End)
+		}
 		resolved := wanted.Resolve(bounds)
 		if resolved.Note != "" {
 			s.note("Partition %d: %s.", partition, resolved.Note)
@@ -60,6 +67,10 @@ func (s *Search) Resolve(ctx context.Context, partitions []int32, wanted records
 		return nil, failure
 	}
 	return spans, nil
+}
+
+func (s *Search) noteHeld(partition int32, stable int64) {
+	s.note("Partition %d: an open transaction holds back the records from offset %d.", partition, stable)
 }
 
 func boundsOf(start, end, from, to Listed) (records.PartitionBounds, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/records"
 )
 
 // maxBehind is how long a Tail may lag before it skips ahead to the end of each partition.
@@ -23,12 +24,21 @@ type Tail struct {
 	next    []Span // empty spans at the next offsets to read
 	current time.Time
 	silent  map[int32]bool // partitions whose outage has been noted
+	held    map[int32]hold // partitions that have had an open transaction
+}
+
+// hold is an open transaction at a partition's last stable offset.
+type hold struct {
+	stable int64
+	since  time.Time
+	noted  bool
 }
 
 // Tail returns a Tail that follows each span's partition from the span's start. The argument most limits the matches
 // delivered per partition and fetch; the newest are kept.
 func (s *Search) Tail(spans []Span, most int) *Tail {
 	t := &Tail{search: s, most: most, next: slices.Clone(spans), current: time.Now(), silent: map[int32]bool{}}
+	t.held = map[int32]hold{}
 	for i := range t.next {
 		t.next[i].End = t.next[i].Start
 	}
@@ -67,6 +77,7 @@ func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit)) (behind,
 		if err != nil {
 			return behind, moved, fmt.Errorf("follow partition %d: %w", from.Partition, err)
 		}
+		t.watchHold(from.Partition, &chunk)
 		if jump && next < chunk.End {
 			left, next = left+chunk.End-next, chunk.End
 		}
@@ -77,6 +88,18 @@ func (t *Tail) round(ctx context.Context, jump bool, deliver func(Hit)) (behind,
 		s.note("The topic is written faster than this search can read: %d offsets were skipped.", left)
 	}
 	return behind, moved, nil
+}
+
+// watchHold notes a transaction, once, if it has been open for records.HeldPatience.
+func (t *Tail) watchHold(partition int32, chunk *Chunk) {
+	switch h, known := t.held[partition]; {
+	case !chunk.Held:
+	case !known || h.stable != chunk.End:
+		t.held[partition] = hold{stable: chunk.End, since: time.Now()}
+	case !h.noted && time.Since(h.since) >= records.HeldPatience:
+		t.held[partition] = hold{stable: chunk.End, noted: true}
+		t.search.noteHeld(partition, chunk.End)
+	}
 }
 
 // regain returns where to resume after an out-of-range offset: the log start or the log end.

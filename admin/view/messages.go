@@ -140,9 +140,11 @@ type Replay struct {
 	RecordsPerSecond int64  `json:"records_per_second,omitempty"` // 0 is unlimited
 	// Keep partition numbers; otherwise records are partitioned by key.
 	KeepPartitions bool `json:"keep_partitions,omitempty"`
-	// Keep timestamps, in which case retention may delete old records immediately; otherwise records get the time of the
-	// replay.
+	// Keep timestamps; otherwise records get the time of the replay.
 	KeepTimestamps bool `json:"keep_timestamps,omitempty"`
+	// Copy records although the destination would delete them at once, replace their timestamps or decode them with
+	// another schema. Otherwise the replay, or its preview, fails at the first such record.
+	Force bool `json:"force,omitempty"`
 }
 
 // ReplayUpdate is one line of the response to a [Replay].

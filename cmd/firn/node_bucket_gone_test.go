@@ -36,7 +36,7 @@ func testBucketGone(t *testing.T, s bucketShell) {
 	for _, read := range []func(*testing.T, string) outcome{s.fromBucket, s.withoutBroker} {
 		got := read(t, "history -f %p:%o,")
 		if got.status != cli.ExitFailed || !strings.Contains(got.err, want) ||
-			!strings.HasSuffix(got.err, "remaining ranges: -p 1 -o 0:24\n") || !strings.HasSuffix(got.out, "0:22,") {
+			!strings.HasSuffix(got.err, "remaining ranges: -p 1 -o 0:24\n") || !strings.HasSuffix(got.out, "0:18,") {
 			t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 		}
 	}
@@ -65,10 +65,10 @@ func testBucketSkipped(t *testing.T, s bucketShell) {
 	}
 	got := s.fromBucket(t, "history -p 0 -f %o, --resume "+file)
 	if want := "history partition 0: offsets 2 to 9 were deleted: they are below the log start offset\n"; got.status != 0 ||
-		!strings.Contains(got.err, want) || got.out != "10,12,13,14,16,17,18,20,21,22," {
+		!strings.Contains(got.err, want) || got.out != "10,16,17,18," {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}
-	if got := s.fromBucket(t, "history -p 0 -o 3:13 -f %o,"); got.out != "10,12," || !strings.Contains(got.err, "offset 3 has been deleted") {
+	if got := s.fromBucket(t, "history -p 0 -o 3:17 -f %o,"); got.out != "10,16," || !strings.Contains(got.err, "offset 3 has been deleted") {
 		t.Errorf("status %d, error %q, printed %q", got.status, got.err, got.out)
 	}
 }

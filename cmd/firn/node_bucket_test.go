@@ -112,7 +112,7 @@ func waitRemote(t *testing.T, http, topic string, offsets int64) {
 
 func testBucketEquals(t *testing.T, s bucketShell) {
 	for _, flags := range []string{
-		"", " --isolation read_committed", " --print-control-records", " --isolation read_committed --print-control-records",
+		"", " --isolation read_uncommitted", " --print-control-records", " --isolation read_uncommitted --print-control-records",
 		" --meta-only", " -f %t/%p/%o/%k/%v/%d/%h{%k=%v;}/%e/%x/%y/%a{compression}/%a{timestamp-type}/%i\\n",
 	} {
 		if !strings.Contains(flags, "-f ") {
@@ -173,10 +173,10 @@ func testBucketRanges(t *testing.T, s bucketShell) {
 			t.Errorf("-o %s: status %d, error %q, printed\n%s\nwant\n%s", offsets, got.status, got.err, got.out, want)
 		}
 	}
-	if got := s.fromBucket(t, "history -p 1 -o -5 -f %o,"); got.out != "17,18,20,21,22," {
+	if got := s.fromBucket(t, "history -p 1 -o -5 --isolation read_uncommitted -f %o,"); got.out != "17,18,20,21,22," {
 		t.Errorf("the last five records are %q; %q", got.out, got.err)
 	}
-	if got := s.fromBucket(t, "history -p 1 -o -4 --isolation read_committed -f %o,"); got.out != "10,16,17,18," {
+	if got := s.fromBucket(t, "history -p 1 -o -4 -f %o,"); got.out != "10,16,17,18," {
 		t.Errorf("the last four committed records are %q; %q", got.out, got.err)
 	}
 }
@@ -196,11 +196,11 @@ func testBucketOldTimes(t *testing.T, s bucketShell) {
 
 func testBucketPrinting(t *testing.T, s bucketShell) {
 	for line, want := range map[string]string{
-		"-n 4 -f %p:%o,": "0:0,0:1,0:2,0:4,",
-		"-p 1 -f %o, --filter-key ^k2$ --isolation read_committed": "2,10,18,",
-		"-p 1 -f %o, --filter-value committed.true -n 2":           "0,2,",
-		"-p 0 -o 1:3 -Z -f %v|":                                    "NULL|round 0 record 2 committed true " + strings.Repeat("x", 200) + "|",
-		"-p 1 -o 22:24 --print-control-records -f %o,":             "22,23,",
+		"-n 4 -f %p:%o,":                                 "0:0,0:1,0:2,0:8,",
+		"-p 1 -f %o, --filter-key ^k2$":                  "2,10,18,",
+		"-p 1 -f %o, --filter-value committed.true -n 2": "0,2,",
+		"-p 0 -o 1:3 -Z -f %v|":                          "NULL|round 0 record 2 committed true " + strings.Repeat("x", 200) + "|",
+		"-p 1 -o 22:24 --isolation read_uncommitted --print-control-records -f %o,": "22,23,",
 	} {
 		if got := s.fromBucket(t, "history "+line); got.status != 0 || got.out != want {
 			t.Errorf("%s: status %d, error %q, printed %q, want %q", line, got.status, got.err, got.out, want)
@@ -242,7 +242,7 @@ func testBucketWithoutBroker(t *testing.T, s bucketShell) {
 	}
 	want := s.fromBucket(t, "history -f json").out
 	for _, flags := range []string{"", " --cluster " + cluster} {
-		got := s.withoutBroker(t, "history -f json --isolation read_uncommitted"+flags)
+		got := s.withoutBroker(t, "history -f json"+flags)
 		if got.status != 0 || got.out != want || !strings.Contains(got.err, "only the grace period") ||
 			strings.Count(got.err, "\n") != 1 {
 			t.Errorf("%q: status %d, said %q, printed\n%s", flags, got.status, got.err, got.out)

@@ -240,7 +240,7 @@ func TestWindowFlagsAndIsolation(t *testing.T) {
 		status    int
 		out, says string
 	}{
-		{"--from-beginning", 0, "1234", "may be aborted"},
+		{"--from-beginning", 0, "124", ""},
 		{"--isolation read_uncommitted", 0, "1234", ""},
 		{"--key 4", 0, "4", ""},
 		{"--key .", 0, "", ""},

@@ -117,6 +117,39 @@ journey(
   { refusals: /400/ },
 );
 
+const history = lazily(async () => {
+  const broker = await serve();
+  await broker.firn("topic create history -c retention.ms=-1");
+  await broker.firn("topic create recent");
+  await broker.firn("produce history --timestamp 2013-01-31", "kept\n");
+  // The second record is invalid, so the transaction is aborted.
+  await assert.rejects(broker.firn("produce history -f json --sync --transactional-id t", '{"value":"aborted"}\n{'));
+  return broker;
+});
+
+journey("aborted records are shown only on request", history, async (page) => {
+  await page.goto("#/topics/history?start=oldest");
+  await sees(page, "Done: 1 found");
+  await field(page, "Aborted and open transactions").check();
+  await button(page, "Search").click();
+  await offsets(page, [0, 1]);
+  await open(page, 1);
+  assert.match(await whole(page, "Value").textContent(), /aborted/);
+});
+
+journey("a replay of records that the destination would delete must be forced", history, async (page, broker) => {
+  await page.goto("#/topics/history?start=oldest");
+  await button(page, "Replay").click();
+  await fill(dialog(page), { "Destination topic": "recent" }, "Preview");
+  await field(page, "Keep timestamps").check();
+  await button(page, "Copy 1 record").click();
+  await sees(dialog(page), /or force the replay/);
+  assert.equal(await broker.firn("consume recent"), "");
+  await field(page, "Force, even if the destination would delete or misread records").check();
+  await button(page, "Copy 1 record").click();
+  await sees(page, "Copied 1 record to recent.");
+});
+
 // This broker reads so slowly that the search would take minutes.
 const slow = () => serve(["firn.console.search.bytes.per.second=100000"]);
 

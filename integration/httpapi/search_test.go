@@ -153,9 +153,10 @@ func TestSearchShowsTransactionsAndInternalTopics(t *testing.T) {
 			c.Must(client.EndTransaction(c.Ctx(), end))
 		}
 		c.Sleep(time.Second)
-		findsValues(c, "events?limit=3", "v2", "v1", "v0")
-		findsValues(c, "events?limit=2&isolation=read_committed", "v2", "v0")
-		findsValues(c, "events?start=oldest&markers=true", "v0", "commit", "v1", "abort", "v2", "commit")
+		findsValues(c, "events?limit=3&isolation=read_uncommitted", "v2", "v1", "v0")
+		findsValues(c, "events?limit=2", "v2", "v0")
+		findsValues(c, "events?start=oldest&markers=true", "v0", "commit", "abort", "v2", "commit")
+		findsValues(c, "events?start=oldest&markers=true&isolation=read_uncommitted", "v0", "commit", "v1", "abort", "v2", "commit")
 		if found, _ := messages(c, "__transaction_state?key=payer"); len(found) == 0 || found[0].Key.Format != view.FormatHex || found[0].Key.Note != "" {
 			c.Errorf("the coordinator's records: %+v", found)
 		}
@@ -197,7 +198,18 @@ func TestSearchReplayCopiesPreviewedRecordsAtItsRate(t *testing.T) {
 			c.Errorf("to a topic that refuses: %+v", rejected)
 		}
 		c.CreateTopic("brief", 4, map[string]string{"retention.ms": "1", "retention.bytes": "1"})
-		_, body = c.HTTP(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3", `{"to":"brief","keep_partitions":true,"keep_timestamps":true}`)
+		c.CreateTopic("recent", 1, map[string]string{"retention.ms": "1"})
+		for document, want := range map[string]string{
+			`{"to":"recent","keep_timestamps":true,"preview":true}`: "retention.ms=-1`, or force",
+			`{"to":"recent","keep_timestamps":true}`:                "retention.ms=-1`, or force",
+			`{"to":"brief"}`:                                        "retention.bytes=-1`, or force",
+		} {
+			if refused := replay(document); refused.Records > 0 || !strings.Contains(refused.Error, want) {
+				c.Errorf("%s: %+v", document, refused)
+			}
+		}
+		_, body = c.HTTP(1, http.MethodPost, view.PathMessages+"/events/replay?key=k3",
+			`{"to":"brief","keep_partitions":true,"keep_timestamps":true,"force":true}`)
 		for _, want := range []string{"retention.ms=-1", "retention.bytes=-1", "another number of partitions", `"end":"done"`} {
 			if strings.Count(body, want) != 1 {
 				c.Errorf("a replay into an unsuitable topic does not say %q once: %s", want, body)

@@ -50,6 +50,7 @@ type ListedBounds struct {
 	// The offsets looked up for the range's start and end; nil for a bound that is not a timestamp.
 	FromTime, ToTime kadm.ListedOffsets
 
+	written kadm.ListedOffsets // the high watermarks, if End has the last stable offsets
 	client  *kgo.Client
 	offsets OffsetRange
 	missing error // why some partitions have no result
@@ -90,6 +91,9 @@ func ListBounds(ctx context.Context, client *kgo.Client, offsets OffsetRange, is
 	// List the end offsets first, to exclude records that arrive during the other lookups.
 	listEnd := admin.ListEndOffsets
 	if isolation == kgo.ReadCommitted() {
+		// Listed earlier, a high watermark exceeds the last stable offset only because of an open transaction. The next
+		// lookup reports a failure.
+		bounds.written, _ = admin.ListEndOffsets(ctx, topics...)
 		listEnd = admin.ListCommittedOffsets
 	}
 	bounds.End, err = listEnd(ctx, topics...)
@@ -114,6 +118,20 @@ func ListBounds(ctx context.Context, client *kgo.Client, offsets OffsetRange, is
 		}
 	}
 	return bounds, nil
+}
+
+// Held adds those partitions of a topic to held in which an open transaction hides a part of the range.
+func (l ListedBounds) Held(held *Held, topic string, partitions []int32) {
+	offset := func(listed kadm.ListedOffsets, partition int32) int64 { return listed[topic][partition].Offset }
+	for _, p := range partitions {
+		bounds := PartitionBounds{
+			LogStart: offset(l.LogStart, p), End: offset(l.End, p), HighWatermark: offset(l.written, p),
+			FromTime: offset(l.FromTime, p), ToTime: offset(l.ToTime, p),
+		}
+		if bounds.End >= 0 && l.offsets.HeldBack(bounds) {
+			held.Add(topic, p, bounds.End)
+		}
+	}
 }
 
 // Of returns the bounds of one partition. A missing result is an error, because the partition would otherwise appear
@@ -141,6 +159,9 @@ func (l ListedBounds) Of(ctx context.Context, topic string, partition int32) (Pa
 			return bounds, fmt.Errorf("offsets of %s partition %d: the broker returned %d", topic, partition, offset.Offset)
 		}
 		*side.into = offset.Offset
+	}
+	if written, ok := l.written.Lookup(topic, partition); ok && written.Err == nil {
+		bounds.HighWatermark = written.Offset
 	}
 	if err := l.offsets.FindBefore1970(&bounds, l.scan(ctx, topic, partition)); err != nil {
 		return bounds, fmt.Errorf("look up a timestamp before 1970 in %s partition %d: %w", topic, partition, err)

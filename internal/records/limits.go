@@ -58,8 +58,10 @@ func (l *TopicLimits) Of(ctx context.Context, admin *kadm.Client, topic string) 
 	if ctxErr := context.Cause(ctx); ctxErr != nil {
 		return limit, ctxErr
 	}
-	resource, _ := configs.On(topic, nil) // on error there are no configs, so no rule applies
-	limit.Rules = RulesOf(resource.Configs)
+	limit.Rules = AssumedRules()
+	if resource, _ := configs.On(topic, nil); len(resource.Configs) > 0 {
+		limit.Rules = RulesOf(resource.Configs)
+	}
 	if err == nil { // otherwise keep the default: the user may lack DescribeConfigs permission
 		limit.MaxBytes = maxMessageBytes(configs, topic)
 	}

@@ -113,6 +113,8 @@ type Span struct {
 // PartitionBounds holds the offsets that are needed to resolve an OffsetRange for one partition.
 type PartitionBounds struct {
 	LogStart, End int64
+	// HighWatermark is set only if End is the last stable offset. It exceeds End while a transaction is open.
+	HighWatermark int64
 	// The first offsets at or after the range's start and end times; used only for bounds of kind AtTimestamp.
 	FromTime, ToTime int64
 }
@@ -132,8 +134,8 @@ func (r OffsetRange) Resolve(b PartitionBounds) Span {
 			start, b.End)
 	case r.From.Kind == AtOffset && start < b.LogStart:
 		resolved.Note = fmt.Sprintf("offset %d has been deleted: reading from the log start offset %d", start, b.LogStart)
-	case r.From.Kind == AtOffset && start > b.End:
-		resolved.Note = fmt.Sprintf("offset %d does not exist yet: the log ends at %d", start, b.End)
+	case r.From.Kind == AtOffset && start > max(b.End, b.HighWatermark):
+		resolved.Note = fmt.Sprintf("offset %d does not exist yet: the log ends at %d", start, max(b.End, b.HighWatermark))
 	case r.From.Kind == AtTimestamp && DigitsNote(r.From.Value) != "":
 		resolved.Note = DigitsNote(r.From.Value)
 	case r.To.Kind == AtTimestamp && DigitsNote(r.To.Value) != "":

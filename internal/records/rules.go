@@ -17,6 +17,7 @@ const Unlimited = math.MaxInt64
 type TopicRules struct {
 	Compacted  bool
 	AppendTime bool // the topic replaces the timestamps of records (LogAppendTime)
+	Assumed    bool // the topic's settings could not be read; see AssumedRules
 
 	RetentionMs, RetentionBytes, BeforeMaxMs, AfterMaxMs int64
 }
@@ -43,6 +44,14 @@ func RulesOf(configs []kadm.Config) (r TopicRules) {
 	return r
 }
 
+// AssumedRules returns the rules for a topic whose settings cannot be read: Kafka's default retention of a week. A user
+// without DescribeConfigs can then write recent records.
+func AssumedRules() TopicRules {
+	r := RulesOf(nil)
+	r.Assumed, r.RetentionMs = true, (7 * 24 * time.Hour).Milliseconds()
+	return r
+}
+
 // HasTimestamp reports whether timestamp is neither the zero time, which the producer replaces, nor Kafka's "no
 // timestamp" value of -1.
 func HasTimestamp(timestamp time.Time) bool {
@@ -54,6 +63,10 @@ func HasTimestamp(timestamp time.Time) bool {
 func (r *TopicRules) CheckAge(topic string, timestamp, now time.Time) error {
 	if r.AppendTime || !HasTimestamp(timestamp) || now.UnixMilli()-timestamp.UnixMilli() <= r.RetentionMs {
 		return nil
+	}
+	if r.Assumed {
+		return fmt.Errorf("topic %s may delete a record of %s at once, and its retention cannot be read: allow "+
+			"DescribeConfigs on it", topic, timestamp.UTC().Format(time.RFC3339))
 	}
 	return fmt.Errorf("topic %s can delete a record of %s at its next retention check, because its retention.ms is %d: "+
 		"run `firn topic alter %[1]s -c retention.ms=-1`", topic, timestamp.UTC().Format(time.RFC3339), r.RetentionMs)

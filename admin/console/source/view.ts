@@ -699,6 +699,7 @@ export type Replay = {
   records_per_second?: number;
   keep_partitions?: boolean;
   keep_timestamps?: boolean;
+  force?: boolean;
 };
 
 export type ReplayUpdate = {

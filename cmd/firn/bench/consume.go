@@ -158,6 +158,9 @@ func (r *benchConsumeRequest) run(cmd *cobra.Command, brokers *cli.BrokerFlag) (
 	if err != nil {
 		return nil, err
 	}
+	if note := r.Held.Note(); note != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", note)
+	}
 	shares := deal(spans, r.clients)
 	seeds, err := brokers.Seeds()
 	if err != nil {

@@ -12,15 +12,15 @@ type IsolationFlag string
 
 // The isolation levels.
 const (
-	readUncommitted IsolationFlag = "read_uncommitted"
+	ReadUncommitted IsolationFlag = "read_uncommitted"
 	ReadCommitted   IsolationFlag = "read_committed"
 )
 
-// AddFlag adds --isolation, read_uncommitted by default.
+// AddFlag adds --isolation, read_committed by default.
 func (i *IsolationFlag) AddFlag(flags *pflag.FlagSet) {
-	*i = readUncommitted
+	*i = ReadCommitted
 	flags.Var(i, "isolation",
-		"isolation level: read_uncommitted, or read_committed to skip records of aborted and open transactions")
+		"isolation level: read_committed, or read_uncommitted to include records of aborted and open transactions")
 }
 
 // Level returns the flag's value as a kgo.IsolationLevel.
@@ -34,11 +34,11 @@ func (i *IsolationFlag) Level() kgo.IsolationLevel {
 // Set implements pflag.Value.
 func (i *IsolationFlag) Set(text string) error {
 	switch isolation := IsolationFlag(text); isolation {
-	case readUncommitted, ReadCommitted:
+	case ReadUncommitted, ReadCommitted:
 		*i = isolation
 		return nil
 	}
-	return fmt.Errorf("unknown isolation %q: use %s or %s", text, ReadCommitted, readUncommitted)
+	return fmt.Errorf("unknown isolation %q: use %s or %s", text, ReadCommitted, ReadUncommitted)
 }
 
 // String implements pflag.Value.

@@ -148,9 +148,9 @@ func (c *Request) runFromBucket(cmd *cobra.Command, output records.Output) (err 
 	if err != nil {
 		return load.advise(err)
 	}
-	reading.aborts.finishInBucket(ctx, source)
 	if reading.limit != 0 {
 		wanted.tellMissing(notes, source.snapshot.Topic)
+		warn(notes, wanted.held.Note())
 	}
 	return nil
 }
@@ -160,6 +160,7 @@ type bucketSpans struct {
 	spans   map[int32]records.Span
 	notes   []string
 	missing []missingOffsets
+	held    records.Held
 }
 
 // missingOffsets is a requested range [from, to) that is not in the bucket yet.
@@ -204,6 +205,10 @@ func (c *Request) bucketSpans(ctx context.Context, source *bucketSource, marks *
 		if logEnd, known := source.logEnds[p.Partition]; known {
 			if from, to := offsets.Beyond(bounds, resolved.Start, logEnd); from < to {
 				wanted.missing = append(wanted.missing, missingOffsets{p.Partition, from, to})
+			}
+			written := source.highWatermarks[p.Partition]
+			if from, to := offsets.Beyond(bounds, resolved.Start, written); max(from, logEnd) < to {
+				wanted.held.Add(snapshot.Topic, p.Partition, logEnd)
 			}
 		}
 		if next, known := marks.next(snapshot, p.Partition); known {

@@ -27,6 +27,8 @@ type bucketSource struct {
 	snapshot *bulk.Snapshot
 	// logEnds holds the end offsets visible to consumers when the pin was created, if the broker reported them.
 	logEnds map[int32]int64
+	// highWatermarks exceed logEnds where an open transaction holds records back.
+	highWatermarks map[int32]int64
 	// renew takes a new snapshot, for use after an object has been deleted. It is set with --no-broker and for an attached
 	// topic. Otherwise it is nil, because the pin protects the snapshot's objects.
 	renew func(ctx context.Context) (*bulk.Snapshot, error)
@@ -135,8 +137,10 @@ func (c *Request) pin(ctx context.Context, source *bucketSource, topic string) e
 	if source.snapshot, err = PinnedSnapshot(&pin); err != nil {
 		return fmt.Errorf("parse the broker's response: %w", err)
 	}
+	source.highWatermarks = make(map[int32]int64, len(pin.Partitions))
 	for _, p := range pin.Partitions {
 		end := p.HighWatermark
+		source.highWatermarks[p.Partition] = end
 		if c.Isolation == cli.ReadCommitted {
 			end = p.LastStableOffset
 		}

@@ -45,6 +45,8 @@ type Request struct {
 	Offsets records.OffsetRange
 	filter  records.Filter
 	decoder *decoder
+	// Held has the partitions whose spans an open transaction has cut short. Spans sets it.
+	Held records.Held
 	// countRecords, if true, makes `-o -N` go back N records instead of N offsets. It is false for benchmarks, because
 	// counting would read the records before the measurement.
 	countRecords bool
@@ -59,6 +61,8 @@ func Command() *cobra.Command {
 		Long: "Print records from the offset given by -o to the end offset that each partition has when the command\n" +
 			"starts. With --follow, keep printing new records; an interrupt then exits with status 0. If a leader\n" +
 			"refuses the connection at startup, the command waits up to 15 seconds for a new leader.\n\n" +
+			"Only committed records are printed. An open transaction holds back the later records of its\n" +
+			"partitions, and the command says so on stderr.\n\n" +
 			"With --group, share the partitions with the other members of the group and resume from the committed\n" +
 			"offsets. Offsets are committed after the records have been written to the output, so none are\n" +
 			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +
@@ -268,6 +272,7 @@ func (c *Request) spansOf(client *cli.Session, topics kadm.TopicDetails) (TopicS
 		return nil, err
 	}
 	spans := make(TopicSpans, len(topics))
+	c.Held = records.Held{}
 	for topic, detail := range topics {
 		partitions := slices.DeleteFunc(detail.Partitions.Numbers(), func(partition int32) bool {
 			return len(c.Partitions) > 0 && !slices.Contains(c.Partitions, partition)
@@ -275,6 +280,7 @@ func (c *Request) spansOf(client *cli.Session, topics kadm.TopicDetails) (TopicS
 		if spans[topic], err = c.resolve(client, bounds, topic, partitions); err != nil {
 			return nil, err
 		}
+		bounds.Held(&c.Held, topic, partitions)
 	}
 	return spans, nil
 }

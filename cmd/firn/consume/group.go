@@ -118,9 +118,7 @@ func (c *Request) runAsMember(cmd *cobra.Command, brokers *cli.BrokerFlag, outpu
 	}
 	defer m.client.Close()
 	close(m.connected)
-	if err = m.consume(bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16)); err == nil {
-		m.reading.aborts.finishAtLeaders(m.client)
-	}
+	err = m.consume(bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16))
 	if c.Follow && cmd.Context().Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil // an interrupt is the normal end of --follow
 	}
@@ -138,8 +136,16 @@ func (m *membership) noteEnds(ctx context.Context, brokers *cli.BrokerFlag) erro
 	if err != nil {
 		return err
 	}
-	_, err = m.bounds(client, cli.SortedKeys(topics))
-	return err
+	bounds, err := m.bounds(client, cli.SortedKeys(topics))
+	if err != nil || m.request.Follow {
+		return err
+	}
+	var held records.Held
+	for topic, detail := range topics {
+		bounds.Held(&held, topic, detail.Partitions.Numbers())
+	}
+	warn(m.reading.stderr, held.Note())
+	return nil
 }
 
 func (m *membership) options() []kgo.Opt {
@@ -348,6 +354,7 @@ func (m *membership) consume(out *bufio.Writer) error {
 			m.reading.probe(m.client)
 		}
 		m.client.AllowRebalance()
+		m.reading.noteHeld(m.client)
 	}
 	return nil
 }

@@ -44,6 +44,9 @@ func (c *Request) resolve(client *cli.Session, listed records.ListedBounds, topi
 	}
 	resolveOne := func(ctx context.Context, partition int32) (records.Span, error) {
 		bounds, err := listed.Of(ctx, topic, partition)
+		if from := c.Offsets.From.Kind; c.Follow && (from == records.AtOffset || from == records.AtTimestamp) {
+			bounds.End = max(bounds.End, bounds.HighWatermark) // the start may lie behind an open transaction
+		}
 		if err != nil || !c.countsBack() {
 			return c.Offsets.Resolve(bounds), err
 		}

@@ -46,6 +46,9 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	for _, note := range reading.notes {
 		fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", note)
 	}
+	if !c.Follow {
+		warn(cmd.ErrOrStderr(), c.Held.Note())
+	}
 	c.warnOfCompaction(cmd.ErrOrStderr(), admin, cli.SortedKeys(spans))
 	c.configure(reading, cmd, output)
 	if err := reading.findSkipsAtLeaders(admin); err != nil || reading.Finished() {
@@ -69,9 +72,7 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 	if c.Follow && len(c.Partitions) == 0 {
 		reading.discovery = newDiscovery(c.Choice, spans)
 	}
-	if err = reading.Consume(client, out); err == nil {
-		reading.aborts.finishAtLeaders(admin)
-	}
+	err = reading.Consume(client, out)
 	if c.Follow && cmd.Context().Err() != nil {
 		err = nil // an interrupt is the normal end of --follow
 	}
@@ -82,11 +83,8 @@ func (c *Request) run(cmd *cobra.Command, brokers *cli.BrokerFlag, output record
 func (c *Request) configure(r *Reading, cmd *cobra.Command, output records.Output) {
 	r.Output, r.filter, r.control, r.Isolation, r.decoder = output, c.filter, c.control, c.Isolation, c.decoder
 	r.stderr, r.query, r.follows = cmd.ErrOrStderr(), c.query, c.Follow
-	if !cmd.Flags().Changed("isolation") {
-		r.aborts = &abortWatch{open: map[producerPartition]printedAt{}, warn: func() {
-			warn(r.stderr, "the output has records of transactions that are not committed, and may be aborted: "+
-				"--isolation read_committed prints only committed ones")
-		}}
+	if c.Follow && c.Isolation == cli.ReadCommitted {
+		r.held = &heldWatch{}
 	}
 }
 
@@ -111,7 +109,7 @@ type Reading struct {
 
 	skips  map[kafka.TopicPartition]skip.List // offsets outside the time window
 	stderr io.Writer
-	aborts *abortWatch // nil if --isolation is given
+	held   *heldWatch // nil unless --follow reads committed records
 
 	query   queryFlags
 	follows bool
@@ -197,6 +195,7 @@ func (r *Reading) Consume(client *cli.Session, out *bufio.Writer) error {
 			r.probe(client)
 		}
 		r.seekPastSkips(client)
+		r.noteHeld(client)
 		if r.discovery != nil {
 			r.discovery.extend(client, r)
 		}
@@ -265,9 +264,7 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 			continue
 		}
 		next, epoch = record.Offset+1, record.LeaderEpoch
-		if r.bytes += records.Size(record); record.Attrs.IsControl() {
-			r.aborts.see(record, r.skips)
-		}
+		r.bytes += records.Size(record)
 		if record.Attrs.IsControl() && !r.control || !r.filter.Window.Contains(record.Timestamp.UnixMilli()) {
 			continue
 		}
@@ -295,7 +292,6 @@ func (r *Reading) take(out io.Writer, fetched *kgo.FetchPartition, topic string)
 
 // write prints one record.
 func (r *Reading) write(out io.Writer, fetched *kgo.FetchPartition, record *kgo.Record) (err error) {
-	r.aborts.see(record, r.skips)
 	if r.line, err = r.Output(r.line[:0], fetched, record); err != nil {
 		return err
 	}

@@ -109,6 +109,7 @@ func (m *shareMember) prepare(ctx context.Context, brokers *cli.BrokerFlag) erro
 	if err := cli.CheckShareGroups(client); err != nil {
 		return err
 	}
+	m.Isolation = cli.ReadUncommitted // the group's own setting decides what is delivered, up to the high watermark
 	if m.spans, err = m.Spans(client); err != nil {
 		return err
 	}

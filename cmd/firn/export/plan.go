@@ -132,8 +132,12 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var held records.Held
 	for _, partition := range slices.Sorted(maps.Keys(bounds)) {
 		b := bounds[partition]
+		if s.flags.offsets.HeldBack(b) {
+			held.Add(s.topic, partition, b.End)
+		}
 		offsets := s.flags.offsets
 		if s.countRecords {
 			if offsets, err = offsets.CountRecords(b, s.source.ScanOffsets(s.ctx, partition)); err != nil {
@@ -150,6 +154,9 @@ func (s *session) wanted() (wanted []export.Wanted, err error) {
 		wanted = append(wanted, export.Wanted{
 			Range: export.Range{Partition: partition, From: span.Start, To: span.End}, LogStart: b.LogStart, LogEnd: b.End,
 		})
+	}
+	if note := held.Note(); note != "" && s.flags.every == 0 { // with --every, a later run exports those records
+		s.note("%s", note)
 	}
 	return wanted, s.source.Narrow(s.ctx, wanted, s.notePartition)
 }

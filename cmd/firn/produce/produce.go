@@ -33,6 +33,7 @@ type produceRequest struct {
 	nullValue   bool
 	nullKey     bool
 	timestamp   string
+	force       bool
 
 	SendingFlags
 	hasTimeout   bool
@@ -57,6 +58,8 @@ func Command() *cobra.Command {
 			"to five seconds for outstanding acknowledgements, reports the count and exits with status 1. An\n" +
 			"error or an interrupt aborts a transaction. On a linked topic, the command waits for the promotion,\n" +
 			"without a limit unless you set --timeout.\n\n" +
+			"Without --force, the command stops at the first record that is older than the topic's retention.ms,\n" +
+			"because the topic would delete it at once.\n\n" +
 			"Text: lines end with LF or CRLF. A byte order mark is removed, and selects UTF-16 if it is for\n" +
 			"UTF-16. Text that is not UTF-8 is sent unchanged, with one warning. -D '\\n' and -f raw keep every\n" +
 			"byte.\n\n" +
@@ -76,8 +79,8 @@ func Command() *cobra.Command {
 			"  firn produce orders --schema orders-value -i orders.jsonl\n" +
 			"  firn produce blobs -f raw -i photo.jpg --sync\n" +
 			"  firn produce framed -f '%K{big32}%k%V{big32}%v' -i dump.bin\n" +
-			"  firn consume from --isolation read_committed -f json | firn produce to -f json\n" +
-			"  firn consume -r . --isolation read_committed -f json | firn produce -f json -b other:9092",
+			"  firn consume from -f json | firn produce to -f json\n" +
+			"  firn consume -r . -f json | firn produce -f json -b other:9092",
 		Args: cli.Takes(cobra.MaximumNArgs(1)),
 	}
 	brokers := cli.AddBrokerFlag(cmd)
@@ -128,6 +131,7 @@ func (p *produceRequest) addSendingFlags(flags *pflag.FlagSet) {
 			"--linger defaults to 0")
 	flags.StringVarP(&p.reportFormat, "output-format", "o", "",
 		"print each acknowledged record to stdout: json, or a percent layout such as '%t %p %o\\n'")
+	flags.BoolVar(&p.force, "force", false, "also write records that are older than the topic's retention")
 	flags.BoolVar(&p.noProgress, "no-progress", false, "do not show progress on a terminal")
 	p.transaction.addFlags(flags)
 }

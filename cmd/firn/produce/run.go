@@ -88,9 +88,8 @@ type delivery struct {
 	number   int64         // number of the last record passed to the client
 	// True once the user was warned that a timestamp seems to be in seconds; owned by the reader goroutine.
 	early    bool
-	expiring map[string]bool // topics for which a warning about too old records was printed; owned by the reader goroutine
-	report   *report         // guarded by mu once sending starts
-	progress *cli.Progress   // guarded by mu once sending starts
+	report   *report       // guarded by mu once sending starts
+	progress *cli.Progress // guarded by mu once sending starts
 
 	mu          sync.Mutex // guards the fields below
 	notes       io.Writer  // receives warnings; nil once sending has finished
@@ -104,7 +103,6 @@ type delivery struct {
 func newDelivery(client *cli.Session, request *produceRequest, limits *records.TopicLimits, rejected *rejections,
 ) *delivery {
 	d := &delivery{client: client, request: request, limits: limits, rejected: rejected, stop: make(chan struct{})}
-	d.expiring = map[string]bool{}
 	d.stalled = time.AfterFunc(request.Timeout, func() { client.Cancel(rejected.stalled(request.Timeout)) })
 	d.stalled.Stop()
 	return d
@@ -225,16 +223,15 @@ func (d *delivery) prepare(record *kgo.Record, defaults *recordDefaults) error {
 	}
 	if ms := record.Timestamp.UnixMilli(); !d.early && records.LooksLikeSeconds(ms) {
 		d.early = true
-		d.note(records.SecondsNote(ms) + ". Retention deletes such old records at its next check")
+		d.note(records.SecondsNote(ms))
 	}
 	limit, err := d.limits.Of(d.client.Ctx, d.client.Admin, record.Topic)
 	if err != nil {
 		return err
 	}
-	if records.HasTimestamp(record.Timestamp) && !d.expiring[record.Topic] {
+	if !d.request.force && records.HasTimestamp(record.Timestamp) {
 		if err := limit.Rules.CheckAge(record.Topic, record.Timestamp, time.Now()); err != nil {
-			d.expiring[record.Topic] = true
-			d.note("warning: " + err.Error())
+			return fmt.Errorf("%w, or use --force", err)
 		}
 	}
 	return checkPartition(record, limit.Partitions)

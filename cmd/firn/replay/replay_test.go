@@ -198,7 +198,7 @@ func TestReplayChecksTheTargetBeforeTheFirstWrite(t *testing.T) {
 		s.firn("replay t "+flags, 2)
 	}
 	s.stdin = `{"value":"v","timestamp":1357035300000}`
-	s.firn("produce u0 -f json", 0, "warning: topic u0 can delete a record of 2013-01-01")
+	s.firn("produce u0 -f json", 1, "topic u0 can delete a record of 2013-01-01", "--force")
 }
 
 func TestReplayComparesSchemaIDs(t *testing.T) {

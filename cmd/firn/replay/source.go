@@ -5,7 +5,6 @@ import (
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/records"
 	"github.com/firnlog/firn/table/export"
@@ -16,10 +15,7 @@ func (j *job) newPlan() error {
 	if j.windowErr != nil {
 		return cli.UsageError(j.cmd, j.windowErr)
 	}
-	var written cli.ListedOffsets
-	if client := j.source.Client; client != nil {
-		written = cli.ListStartsAndEnds(client, []string{j.source.Topic}).End
-	} else {
+	if j.source.Client == nil {
 		j.note("without a broker, the replay has only the records that are in remote segments")
 	}
 	wanted, err := j.source.Wanted(j.filter.Window)
@@ -30,18 +26,10 @@ func (j *job) newPlan() error {
 	if j.repartition && j.target != nil {
 		j.plan.Repartition = j.target.Partitions
 	}
-	var unstable []export.Range
 	for _, w := range wanted {
-		if end := written.Of(j.source.Topic, w.Partition); end != nil && w.To == w.LogEnd && w.To < *end {
-			unstable = append(unstable, export.Range{Partition: w.Partition, From: w.To, To: *end})
-		}
 		if w.From < w.To {
 			j.plan.Spans = append(j.plan.Spans, span{w.Partition, w.From, w.From, w.To, kafka.NoLeaderEpoch})
 		}
-	}
-	if len(unstable) > 0 {
-		j.note(fmt.Sprintf("the replay ends at an open transaction in %s, so %s are left out: see `firn txn list`",
-			human.Count(len(unstable), "partition"), unstable[0]))
 	}
 	return j.addEpochs()
 }

@@ -201,7 +201,7 @@ def differential(seed, steps, release, recording=None):
 
 def recorded(recording):
     """One table is exported after each step, and another only at the end."""
-    sh("firn topic create orders -p 3")
+    sh("firn topic create orders -p 3 -c retention.ms=-1")
     with lzma.open(recording) as file:
         for step in json.load(file):
             sh("firn produce orders -f json", lines=step["records"])

@@ -92,7 +92,8 @@ def imports():
     assert firn("consume empty -o :end")[0] == '{"value":null}\n'
 
     firn("topic create seconds")
-    firn("produce seconds -i price-first-run.jsonl --timestamp 1700000000", "1970-01-20", "use 1700000000000")
+    firn("produce seconds -i price-first-run.jsonl --timestamp 1700000000", "1970-01-20", "use 1700000000000",
+         "--force", status=1)
 
 
 def variants():

@@ -70,7 +70,8 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
   const [format, setFormat] = useState("auto");
   const [partition = "", offset = ""] = place.split(":");
   const path = address(view.PathMessages, [topic, partition, offset]);
-  const asked = useDocument<view.Message>(address(path, [], { format }));
+  const { isolation } = route.value.query;
+  const asked = useDocument<view.Message>(address(path, [], { format, isolation }));
   return (
     <Dialog
       title={`Offset ${offset} of partition ${partition}`}
@@ -100,8 +101,8 @@ export function MessageDialog({ topic, place }: { topic: string; place: string }
                 <Neighbours topic={topic} message={message} />
               </div>
             </div>
-            <Whole name="Key" content={message.key} path={`${path}/key`} />
-            <Whole name="Value" content={message.value} path={`${path}/value`} />
+            <Whole name="Key" content={message.key} path={address(path, ["key"], { isolation })} />
+            <Whole name="Value" content={message.value} path={address(path, ["value"], { isolation })} />
             {message.header_count > 0 && <Headers message={message} />}
           </>
         )}

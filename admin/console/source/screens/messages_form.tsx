@@ -13,7 +13,7 @@ const switches = [
   ["exact", "true", "Exact key and header"],
   ["regex", "true", "Regular expressions"],
   ["ignore_case", "true", "Ignore case"],
-  ["isolation", "read_committed", "Committed only"],
+  ["isolation", "read_uncommitted", "Aborted and open transactions"],
   ["markers", "true", "Transaction markers"],
 ] as const;
 

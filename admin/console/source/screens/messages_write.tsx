@@ -64,6 +64,7 @@ export function Replay({ topic, query }: { topic: string; query: Query }) {
       records_per_second: Number(form.rate),
       keep_partitions: Boolean(form.partitions),
       keep_timestamps: Boolean(form.timestamps),
+      force: Boolean(form.force),
     };
     let last: view.ReplayUpdate | undefined;
     try {
@@ -107,7 +108,8 @@ export function Replay({ topic, query }: { topic: string; query: Query }) {
       </div>
       <div>
         <Check label="Keep partition numbers" name="partitions" />
-        <Check label="Keep timestamps (retention may delete old records immediately)" name="timestamps" />
+        <Check label="Keep timestamps" name="timestamps" />
+        <Check label="Force, even if the destination would delete or misread records" name="force" />
       </div>
       {notes.map((note) => (
         <Note>
