@@ -156,6 +156,7 @@ func TestAnInterruptedExportDoesNotSkipRecordsThatExpiredMeanwhile(t *testing.T)
 		})
 		c.ProduceBatches("t", 0, 100, 100)
 		c.AwaitTable(4, "t", "failing", "")
+		c.breakWarehouse() // no run sees the records while an undo could bring them back
 		c.Configure(4, "t", "retention.ms=5000")
 		c.Sleep(overdue)
 		c.expectWait(200)
