@@ -143,14 +143,24 @@ func TestABucketThatCannotBeUsedIsNamed(t *testing.T) {
 	node.Stop()
 }
 
-// TestANodeStartsWithoutItsObjectStore: hot topics work while it is away.
+// TestANodeStartsWithoutItsObjectStore: hot topics work while it is away. Only the first start waits for it.
 func TestANodeStartsWithoutItsObjectStore(t *testing.T) {
 	s3 := ServeS3(t, testBucket)
 	s3.Stop()
-	node := Serve(t, Options{Env: s3.Environment(), Set: []string{
+	options := Options{Dir: t.TempDir(), Env: s3.Environment(), Set: []string{
 		"firn.object.store=" + s3.URL(testBucket, "firn"), "remote.log.manager.task.interval.ms=200",
 		"log.retention.check.interval.ms=200", quickBackup,
-	}})
+	}}
+	node := Begin(t, options)
+	Eventually(t, "the new node waits", func(context.Context) bool {
+		return strings.Contains(node.Log(), "waiting for the object store before creating a cluster")
+	})
+	s3.Start()
+	node.AwaitReady()
+	node.Stop()
+
+	s3.Stop()
+	node = Serve(t, options)
 	node.CreateTopic("events", 1, "segment.bytes=1048576", "remote.storage.enable=true", "local.retention.ms=1")
 	load := startLoader(t, node, "events", kgo.NoCompression())
 	load.waitFor(10_000)

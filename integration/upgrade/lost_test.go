@@ -73,12 +73,14 @@ func testUpgradeAndBackup(t *testing.T, r *rolling) {
 	r.awaitBackup() // the setting is restored too
 }
 
+// In 0.6, the backup is off by default. It comes on with the newest level, unless it was turned off explicitly.
 func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing.T) {
-	for name, on := range map[string]bool{"on": true, "off": false} {
+	for name, interval := range map[string]string{"on": "1000", "off": "0", "unset": ""} {
 		t.Run(name, func(t *testing.T) {
 			r := startRolling(t, *level10Binary, command.Level10)
-			if on {
-				r.alter("firn.backup.interval.ms", "1000")
+			on := name == "on"
+			if interval != "" {
+				r.alter("firn.backup.interval.ms", interval)
 			}
 			defer r.watchHealth()()
 			for _, binary := range []string{r.fleet.today, r.older, r.fleet.today} {
@@ -90,10 +92,7 @@ func TestUnderLoadARollingUpgradeKeepsTheBackupOnOrOffWithoutAWarning(t *testing
 			r.await("the newest level is accepted", func(ctx context.Context) bool { return r.raiseLevel(ctx, newestLevel) })
 			r.awaitLevel(newestLevel)
 			r.replace(r.controller(), r.fleet.today)
-			r.expectBackup(on)
-			if !on {
-				r.fleet.expectHealth(r.user, 1, "firn broker config -c firn.backup.interval.ms=5s")
-			}
+			r.expectBackup(name != "off")
 			r.end()
 		})
 	}
