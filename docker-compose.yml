@@ -95,8 +95,8 @@ services:
       FIRN_REGISTRY_ADVERTISED_LISTENER: ":${REGISTRY_PORT:-8081}"
       # The port is published on loopback only, so unauthenticated callers may start compaction and verification.
       FIRN_HTTP_WRITE: "true"
-      # With an object store, new topics are tiered by default (firn.remote.storage.default). firn creates the bucket.
-      # A new cluster also enables the continuous backup (firn.backup.interval.ms).
+      # With an object store, topics are tiered (firn.remote.storage.default), and the continuous backup is on
+      # (firn.backup.interval.ms). firn creates the bucket.
       FIRN_OBJECT_STORE: s3://history/firn?endpoint=http://store:9000&region=us-east-1&path_style=true
       AWS_ACCESS_KEY_ID: firn
       AWS_SECRET_ACCESS_KEY: firn-store-key

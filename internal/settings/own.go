@@ -21,8 +21,8 @@ func ownRows() []row {
 		{"firn.bootstrap.user.file", String, "", ReadOnly, nil, Acts,
 			"A file with one NAME:PASSWORD line for each SCRAM user to create if the cluster has no users at startup."},
 		{"firn.remote.storage.default", Boolean, "false", ReadOnly, nil, Acts,
-			"Whether new topics get remote.storage.enable=true by default, if their settings allow it. True if " +
-				"firn.object.store is set. Never applies to internal topics."},
+			"Whether topics get remote.storage.enable=true by default: new ones, and once those that preceded the object " +
+				"store. True if firn.object.store is set. Never applies to internal topics."},
 		{"firn.log.flush.policy", String, "auto", ReadOnly, oneOf("auto", "os", "group"), Acts,
 			"When an acks=all append is durable: group waits for a shared flush, os leaves flushing to the operating system, " +
 				"and auto is group while the ISR is on one broker or rack."},

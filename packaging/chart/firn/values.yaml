@@ -15,7 +15,7 @@ voters: 3
 objectStore:
   # The name of a Secret with the bucket's URL in the key FIRN_OBJECT_STORE. Its other keys, such as AWS_ACCESS_KEY_ID
   # and AWS_SECRET_ACCESS_KEY, also become environment variables. Without it, all records stay on the volumes.
-  # A cluster that is installed with it also enables the continuous backup (firn.backup.interval.ms).
+  # With it, topics are tiered and the continuous backup is on (firn.backup.interval.ms).
   secret: ""
 
 schemaRegistry:
