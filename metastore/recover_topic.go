@@ -144,10 +144,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 // both the current ceiling and the remote end. It requires feature level 9.
 func (r *Recovery) SetCeiling(tp kafka.TopicIDPartition, ceiling int64) error {
 	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
-		if tier := tierOf(p); ceiling > max(tier.Ceiling, tier.End) {
-			tier.Ceiling = ceiling
-			t.setTier(tp, p.Epoch, tier)
-		}
+		t.setCeiling(tp, p, ceiling)
 		return nil
 	})
 }

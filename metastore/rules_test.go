@@ -27,7 +27,7 @@ func topicCommands() map[string][]command.Command {
 	all := map[string][]command.Command{
 		"": {
 			command.DeleteTopic{ID: topic}, command.CreatePartitions{TopicID: topic, Existing: 1, Partitions: one},
-			command.WantReplicas{TopicID: topic}, command.RecordLogStart{Partition: tp},
+			command.WantReplicas{TopicID: topic}, command.RecordLogStart{Partition: tp}, command.RaiseCeiling{Partition: tp},
 			command.OpenTier{Partition: tp}, command.ReserveUploads{Partition: tp}, command.RenewUpload{Partition: tp},
 			command.CommitSegment{Partition: tp}, command.AdvanceStart{Partition: tp}, command.Seal{Partition: tp},
 			command.ReplaceRange{Partition: tp}, command.EmptyTier{Partition: tp}, command.TierCleaned{Partition: tp},

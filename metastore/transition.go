@@ -59,6 +59,8 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets, command.Inherit,
 		command.ForgetPredecessor:
 		return nil, t.applyDeleted(cmd)
+	case command.RaiseCeiling:
+		return nil, t.raiseCeiling(cmd)
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:

@@ -120,4 +120,6 @@ const (
 	SafeDefaults = 12
 	// The tier state records which hidden records stay until the topic's managed table has them.
 	HiddenForTables = 12
+	// An unclean election after the loss of a disk sets a ceiling, so that no offset is reused.
+	ElectionCeilings = 12
 )

@@ -76,6 +76,7 @@ const (
 	TypeRenewUpload         Type = 98
 	TypeInherit             Type = 110
 	TypeForgetPredecessor   Type = 111
+	TypeRaiseCeiling        Type = 120
 )
 
 // String returns the command's name, as used in metrics and logs.
@@ -146,6 +147,7 @@ func (t Type) String() string {
 		TypeReportDigests:       "report_digests",
 		TypeInherit:             "inherit",
 		TypeForgetPredecessor:   "forget_predecessor",
+		TypeRaiseCeiling:        "raise_ceiling",
 	}
 	if int(t) < len(names) && names[t] != "" {
 		return names[t]
@@ -343,6 +345,8 @@ func readTierBody(kind Type, version uint8, c *Cursor) Command {
 		return TakeGeneration{Number: c.Uvarint(), Token: c.UUID()}
 	case TypeTierCleaned:
 		return readTierCleaned(c)
+	case TypeRaiseCeiling:
+		return RaiseCeiling{Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), Ceiling: c.Int64()}
 	case TypeRecordLogStart:
 		return RecordLogStart{Partition: c.Partition(), LeaderEpoch: c.LeaderEpoch(), Start: c.Int64()}
 	case TypeEmptyTier:

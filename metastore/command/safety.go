@@ -36,5 +36,7 @@ func SafetyFixes() []SafetyFix {
 		{feature.CheckpointedSettings, "a restore does not know the retention settings in the configuration files of the " +
 			"lost nodes"},
 		{feature.GuardedRestore, "a restore takes the bucket even from a running cluster, and cannot be undone"},
+		{feature.ElectionCeilings, "after an unclean election for a lost disk, new records get the offsets of those that " +
+			"the continuous backup lacked"},
 	}
 }
