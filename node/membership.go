@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/tiering/convert"
 )
 
 // membership holds both sides of broker registration: member registers this node's broker, and registrar manages all
@@ -24,6 +25,7 @@ import (
 type membership struct {
 	base      *base.Base
 	registrar *registration.Registrar
+	elections *convert.Elections // the unclean elections that wait for the continuous backup
 	// Lets the registrar detect lost brokers early; nil on a standalone node, or if early failover is disabled.
 	probing   *registration.Probing
 	member    *registration.Member
@@ -36,7 +38,7 @@ type membership struct {
 }
 
 func newMembership(b *base.Base) *membership {
-	m := &membership{base: b}
+	m := &membership{base: b, elections: newElections(b)}
 	if b.Config.Quorum.EarlyFailOver && b.Meta.Clustered() {
 		m.probing = &registration.Probing{Connections: b.Meta, Refuses: m.rejects}
 	}
@@ -61,7 +63,7 @@ func newMembership(b *base.Base) *membership {
 			}
 			return topicConfig(b, img, topic).MinInsyncReplicas
 		},
-		Recalled: recalled, Probing: m.probing, Registerer: b.Registerer,
+		Recalled: recalled, Defer: m.elections.Take, Probing: m.probing, Registerer: b.Registerer,
 		Unclean: func(img *image.Image, topic image.TopicInfo) bool {
 			return topicConfig(b, img, topic).UncleanLeaderElection
 		},

@@ -142,6 +142,11 @@ func (m *Manager) SetUploadLimits(limits upload.Limits) { m.uploader.SetLimits(l
 // Throttle returns the upload rate limit, for the continuous backup.
 func (m *Manager) Throttle() upload.Throttle { return m.uploader.Throttle() }
 
+// CommitScratch is upload.Uploader.CommitScratch.
+func (m *Manager) CommitScratch(ctx context.Context, scratch upload.Scratch, random *rand.Rand) error {
+	return m.uploader.CommitScratch(ctx, scratch, random)
+}
+
 // OnCommit sets the function that is called when an uploaded segment has been committed to a partition's manifest. Call
 // it before Run.
 func (m *Manager) OnCommit(committed func(tp kafka.TopicPartition, entry command.SegmentEntry)) {

@@ -82,6 +82,9 @@ type Report struct {
 	// Search is the result of searching the node's log directories for records of leaderless partitions, or nil if the
 	// node has not searched.
 	Search *Search `json:",omitempty"`
+	// Converting lists the partitions whose unclean election waits on this node for the continuous backup, and Converted
+	// those that the node has elected that way within the last hour.
+	Converting, Converted []Trouble `json:",omitempty"`
 	// Verified is the result of the node's last verification of the bucket.
 	Verified Verified
 	// Objects are the missing or corrupt objects that the node has found, and that are not repaired yet.

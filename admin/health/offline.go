@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -18,6 +19,11 @@ type Search struct {
 // records, only after every broker with a replica has searched all its log directories and found no records.
 func (j *judge) offlineAdvice(offline *subject) string {
 	const lost = "see \"When a disk is lost\" in docs/guides/troubleshooting.md."
+	if s := j.topicsWith(func(r *Report) []Trouble { return r.Converting }); s.count > 0 {
+		return "The unclean election of " + s.of("partition") + " waits on " + ids("broker", s.brokers) + " until the " +
+			"records of the continuous backup are converted" + because(s.example.Reason) + ". If that node stops first, run " +
+			"the election again."
+	}
 	found := j.topicsWith(func(r *Report) []Trouble {
 		if r.Search == nil {
 			return nil
@@ -39,9 +45,17 @@ func (j *judge) offlineAdvice(offline *subject) string {
 			"these disks are permanently lost, " + lost
 	}
 	return "Check that no disk of " + ids("broker", offline.brokers) + " is unmounted or missing from `log.dirs`: their " +
-		"log directories hold no other copy. If the records are permanently lost, `firn topic alter " +
-		offline.topics.first("TOPIC") + " -c unclean.leader.election.enable=true` elects another replica, and discards the " +
-		"records that it lacks."
+		"log directories hold no other copy. If the records are permanently lost, `firn cluster elect-leaders " +
+		offline.topics.first("TOPIC") + " --unclean` elects another replica, and discards the records that neither it, the " +
+		"remote segments nor the continuous backup has."
+}
+
+func (j *judge) converted() {
+	s := j.topicsWith(func(r *Report) []Trouble { return r.Converted })
+	j.find("partitions_from_backup", view.Notice, s,
+		s.of("partition")+" had an unclean election with the continuous backup"+because(s.example.Reason)+".",
+		"Records after the last restore point are lost, unless the new leader had them. The log of "+
+			ids("broker", s.brokers)+" has the offsets of each partition. This notice ends after an hour.")
 }
 
 // offlineLogAdvice returns the advice for offline or corrupt logs. It promises a repair from another replica only for

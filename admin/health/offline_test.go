@@ -9,10 +9,10 @@ import (
 
 func TestAnUncleanElectionIsAdvisedOnlyAfterASearchOfAllDisks(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
-		"unclean.leader.election.enable=true": func(*Facts) {},
-		"Start or repair broker 3,":           func(f *Facts) { f.Reports = f.Reports[:2] },
-		"Start or repair broker 2,":           func(f *Facts) { f.Reports[1].Search = nil }, // an older release
-		"Start or repair broker 1,":           func(f *Facts) { f.Reports[0].Disks[0].Failed = true },
+		"--unclean` elects another replica": func(*Facts) {},
+		"Start or repair broker 3,":         func(f *Facts) { f.Reports = f.Reports[:2] },
+		"Start or repair broker 2,":         func(f *Facts) { f.Reports[1].Search = nil }, // an older release
+		"Start or repair broker 1,":         func(f *Facts) { f.Reports[0].Disks[0].Failed = true },
 		"broker 2 and are not served (/d/a-0)": func(f *Facts) {
 			f.Reports[1].Search.Found = []Trouble{{Name: "a", Count: 1, Reason: "/d/a-0"}}
 		},
@@ -25,7 +25,7 @@ func TestAnUncleanElectionIsAdvisedOnlyAfterASearchOfAllDisks(t *testing.T) {
 		change(facts)
 		sees := func(string) bool { return true }
 		advice := Judge(facts, Sight{Topic: sees, Group: sees}).Findings[0].Advice
-		if !strings.Contains(advice, want) || strings.Contains(advice, "enable=true") != strings.Contains(want, "enable=true") {
+		if !strings.Contains(advice, want) || strings.Contains(advice, "--unclean") != strings.Contains(want, "--unclean") {
 			t.Errorf("want %q in: %s", want, advice)
 		}
 	}

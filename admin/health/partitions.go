@@ -114,6 +114,7 @@ func (j *judge) partitions() {
 	s := &j.survey.offline
 	j.find("partitions_offline", view.Critical, s,
 		s.of("partition")+" {has|have} no leader: clients cannot produce to or consume from {it|them}.", j.offlineAdvice(s))
+	j.converted()
 	s = &j.survey.belowMinimum
 	j.find("partitions_below_min_isr", view.Critical, s,
 		s.of("partition")+" {has|have} fewer in-sync replicas than `min.insync.replicas`: writes with acks=all are "+

@@ -49,6 +49,8 @@ type Options struct {
 	Metadata  Metadata
 	Replicas  *replica.Manager
 	Placement Placement
+	// BackedUp holds the unclean elections of partitions with a continuous backup. It may be nil.
+	BackedUp BackedUpElections
 	// Authorizer checks ACLs. Nil allows everything.
 	Authorizer *acl.Authorizer
 	// Audit records changes of permissions and settings. It may be nil.

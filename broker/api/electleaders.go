@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,6 +23,18 @@ type Elections interface {
 	// replica is in sync, healthy and able to lead. It skips leaderless partitions.
 	ElectPreferred(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange
 }
+
+// BackedUpElections holds unclean elections that first take the records of the continuous backup.
+type BackedUpElections interface {
+	// Take starts the election of a partition. It returns false if the partition has a leader or no backup.
+	Take(img *image.Image, id kafka.TopicIDPartition) bool
+	// Await waits for the election that Take has started, if any. If ctx ends first, the error says what it waits for.
+	Await(ctx context.Context, id kafka.TopicIDPartition) error
+}
+
+// backupWait limits how long a response waits for such elections. It is below the clients' default timeouts, so that
+// they show the reason.
+const backupWait = 8 * time.Second
 
 // The kinds of election (KIP-460).
 const (
@@ -47,8 +60,9 @@ func (h *Handlers) electLeaders(req *wire.Request, request *kmsg.ElectLeadersReq
 			request.Topics = allPartitions(before)
 		}
 		after, failure := before, error(nil)
+		var waits map[kafka.TopicPartition]error
 		if known {
-			after, failure = h.elect(ctx, before, request.Topics, request.ElectionType)
+			after, waits, failure = h.elect(ctx, before, request.Topics, request.ElectionType)
 		}
 		for i := range request.Topics {
 			topic := kmsg.NewElectLeadersResponseTopic()
@@ -60,6 +74,9 @@ func (h *Handlers) electLeaders(req *wire.Request, request *kmsg.ElectLeadersReq
 					err = failure
 					h.auditChange(who, err, "leader elected",
 						"topic", tp.Topic, "partition", partition, "unclean", request.ElectionType == electUnclean)
+				} else if waits[tp] != nil {
+					err = waits[tp]
+					h.auditChange(who, nil, "unclean election started", "topic", tp.Topic, "partition", partition)
 				}
 				if all && errors.Is(err, kafka.ElectionNotNeeded) {
 					continue
@@ -105,15 +122,22 @@ func elected(after *image.Image, tp kafka.TopicPartition, before error) bool {
 }
 
 // elect elects leaders for the given partitions where possible, commits the changes, and returns the resulting image.
+// waits has the reason for each election that is still waiting for the continuous backup.
 func (h *Handlers) elect(
 	ctx context.Context, img *image.Image, topics []kmsg.ElectLeadersRequestTopic, kind int8,
-) (*image.Image, error) {
-	var wanted []kafka.TopicIDPartition
+) (_ *image.Image, waits map[kafka.TopicPartition]error, err error) {
+	var wanted, taken []kafka.TopicIDPartition
 	for i := range topics {
 		topic, found := img.Topic(topics[i].Topic)
 		for _, partition := range topics[i].Partitions {
-			if found {
-				wanted = append(wanted, kafka.TopicIDPartition{ID: topic.ID, Partition: partition})
+			if !found {
+				continue
+			}
+			id := kafka.TopicIDPartition{ID: topic.ID, Partition: partition}
+			if kind == electUnclean && h.options.BackedUp != nil && h.options.BackedUp.Take(img, id) {
+				taken = append(taken, id)
+			} else {
+				wanted = append(wanted, id)
 			}
 		}
 	}
@@ -122,11 +146,20 @@ func (h *Handlers) elect(
 		find = h.options.Placement.ElectUnclean
 	}
 	changes := find(img, wanted)
-	if len(changes) == 0 {
-		return img, nil
+	if len(changes)+len(taken) == 0 {
+		return img, nil, nil
 	}
-	_, err := h.options.Metadata.Propose(ctx, command.ChangePartitions{Changes: changes})
-	return h.options.Metadata.Image(), commitError(err)
+	if len(changes) > 0 {
+		_, err = h.options.Metadata.Propose(ctx, command.ChangePartitions{Changes: changes})
+	}
+	ctx, cancel := context.WithTimeout(ctx, backupWait)
+	defer cancel()
+	waits = map[kafka.TopicPartition]error{}
+	for _, id := range taken {
+		topic, _ := img.TopicInfoByID(id.ID)
+		waits[kafka.TopicPartition{Topic: topic.Name, Partition: id.Partition}] = h.options.BackedUp.Await(ctx, id)
+	}
+	return h.options.Metadata.Image(), waits, commitError(err)
 }
 
 // election returns the error to report for a partition if no leader gets elected. img is the image before the

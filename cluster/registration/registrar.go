@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,6 +52,9 @@ type RegistrarOptions struct {
 	Recalled []string
 	// Unclean reports whether a topic allows unclean leader elections. If it is nil, none does.
 	Unclean func(*image.Image, image.TopicInfo) bool
+	// Defer may take over the unclean election of a replica without a log, and reports whether it has. It must not block,
+	// and may be nil.
+	Defer func(*image.Image, kafka.TopicIDPartition) bool
 	// Probing enables the detection of failed brokers before their sessions expire. It may be nil; otherwise
 	// Registrar.Probe must run too.
 	Probing    *Probing
@@ -333,7 +337,10 @@ func (r *Registrar) settle() []command.Command {
 	}
 	if len(changes) == 0 && r.options.Unclean != nil {
 		allowed := func(topic image.TopicInfo) bool { return r.options.Unclean(img, topic) }
-		changes = offline.FollowUnclean(img, r.sessions, allowed, only...)
+		changes = slices.DeleteFunc(offline.FollowUnclean(img, r.sessions, allowed, only...),
+			func(change command.PartitionChange) bool {
+				return change.Directories != nil && r.options.Defer != nil && r.options.Defer(img, change.Partition)
+			})
 		if len(changes) > 0 {
 			r.options.Logger.Warn("elected leaders for partitions whose records are lost, as unclean.leader.election.enable "+
 				"allows",

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -113,22 +114,41 @@ func stopAndRestoreTwice(t *testing.T, uptime time.Duration) {
 	})
 }
 
-// The new leader's log is shorter than the backup, so no upload would ever replace the old backup objects.
 func TestPointsAreCompleteAgainAfterALateUncleanElection(t *testing.T) {
+	afterALongOutage(t, "lost with the disk new", func(c *testbed.Cluster) {
+		c.Wipe(4)
+		c.Begin(4)
+		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+	})
+}
+
+// The log directory keeps its id, so there is no election. The leader's log is shorter than the backup, and no upload
+// would ever replace the old backup objects.
+func TestPointsAreCompleteAgainAfterALeaderReturnsWithAShorterLog(t *testing.T) {
+	afterALongOutage(t, "new", func(c *testbed.Cluster) {
+		c.ReplaceDisk(4)
+		logs := c.KeepLogs()
+		c.Begin(4)
+		c.Sleep(aPoint)
+		_, warnings := logs.Take()
+		testbed.ExpectWords(c.T, fmt.Sprint(warnings), "discarding the backup of a partition")
+	})
+}
+
+// afterALongOutage checks what a restore has after the only replica of a partition has returned.
+func afterALongOutage(t *testing.T, want string, bringBack func(c *testbed.Cluster)) {
 	besideOneVoter(t, map[string][]int{"t": {4}}, func(c *testbed.Cluster) {
 		client := c.Client()
 		write(c, client, "t", 0, "lost with the disk")
 		client.Close()
 		c.Sleep(aPoint)
 		c.Crash(machine.LoseNothing, 4)
-		c.Wipe(4)
 		c.Sleep(125 * time.Minute)
-		c.Begin(4)
-		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+		bringBack(c)
 		write(c, c.Client(), "t", 0, "new")
 		c.Sleep(2 * time.Minute)
 		loseAllDisks(c)
 		expectExact(c, restore(c, firn.RestoreOptions{}))
-		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), "new")
+		testbed.ExpectEqual(c.T, "records", committed(c, "t", 0), want)
 	})
 }

@@ -325,7 +325,7 @@ func TestLogDirectoryWithStaleCopyIsReportedAndNotServed(t *testing.T) {
 			t.Errorf("a copy with half of the records leads: %+v", p)
 		}
 		_, health := c.Get(1, view.PathHealth)
-		if !strings.Contains(health, to+"/t-0") || strings.Contains(health, "unclean.leader.election.enable") {
+		if !strings.Contains(health, to+"/t-0") || strings.Contains(health, "--unclean") {
 			t.Errorf("health says: %s", health)
 		}
 	})

@@ -51,6 +51,8 @@ const (
 	RestoreAbortsCommitted = false
 	// RestoreReusesOffsets gives new records the offsets of records that were lost in a restore.
 	RestoreReusesOffsets = false
+	// ElectionIgnoresBackup holds an unclean election without the records of the continuous backup, and without a ceiling.
+	ElectionIgnoresBackup = false
 	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.
 	RestoreTakesNewest = false
 	// RestoreForgetsDeletions makes a restored cluster keep the objects of the topics that the old one had deleted.

@@ -35,6 +35,7 @@ var (
 	LinkDropsAborts             = chosen == "link-drops-aborts"
 	RestoreAbortsCommitted      = chosen == "restore-aborts-committed"
 	RestoreReusesOffsets        = chosen == "restore-reuses-offsets"
+	ElectionIgnoresBackup       = chosen == "election-ignores-backup"
 	RestoreTakesNewest          = chosen == "restore-takes-newest"
 	RestoreForgetsDeletions     = chosen == "restore-forgets-deletions"
 	ImportTrustsPosition        = chosen == "import-trusts-position"

@@ -27,6 +27,11 @@ func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartit
 	if img.Alone() {
 		return nil // the election would empty a single node's only log, and feature level 0 cannot store it
 	}
+	return o.ElectBackedUp(img, wanted)
+}
+
+// ElectBackedUp is ElectUnclean for partitions whose records are in the bucket. It also works on a standalone node.
+func (o OfflineLogs) ElectBackedUp(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
 	s := situation{Image: img, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
 	directories := newDirectories(img)

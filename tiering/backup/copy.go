@@ -320,6 +320,10 @@ func (c *copier) begin(img *image.Image, l *ledLog, last bool) (*progress, error
 		return nil, errors.New("its log has changed since the round began")
 	}
 	if l.End < floor || l.End > floor && !l.continues(l.sample.End) {
+		if l.End > floor {
+			c.options.Logger.Warn("discarding the backup of a partition whose leader lacks some of its records",
+				"partition", l.name.String(), "from", floor, "backup_end", l.End, "high_watermark", l.sample.End)
+		}
 		p.Restarts, p.From, p.End, p.EndEpoch = true, floor, floor, kafka.NoLeaderEpoch
 	} else if l.End == l.sample.End {
 		return nil, nil

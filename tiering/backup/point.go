@@ -160,6 +160,12 @@ func Covers(topic image.TopicInfo, cfg *settings.TopicConfig) bool {
 	return cfg.RemoteStorageEnable && !cfg.RemoteCopyDisable && !lags && !topic.Attached() && !topic.Linked()
 }
 
+// HasRecordsOf reports whether the backup, while it is on, copies the records of a topic that is not internal.
+func HasRecordsOf(topic image.TopicInfo, layers settings.BrokerLayers) bool {
+	kind, covered := kindOf(topic, layers)
+	return covered && kind == Records
+}
+
 // kindOf returns how a topic is backed up, or false if the backup does not cover it.
 func kindOf(topic image.TopicInfo, layers settings.BrokerLayers) (Kind, bool) {
 	switch {

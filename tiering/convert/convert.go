@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"path"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -76,11 +78,18 @@ func passes(all []restore.Conversion) (passes [][]restore.Conversion) {
 
 // Run converts a plan's backup into remote segments. For each partition that it cannot fully convert, it sets Problem
 // in the restore point's entry.
-func Run(ctx context.Context, options Options, plan *restore.Plan) (err error) {
-	c := &converter{options: options, plan: plan, point: plan.Backup.Point, total: 2 * plan.Backup.Bytes()}
-	c.uploader = newUploader(options, plan)
-	defer func() { err = errors.Join(err, options.FS.RemoveAll(options.Dir)) }()
-	for _, pass := range passes(plan.Backup.Conversions) {
+func Run(ctx context.Context, options Options, plan *restore.Plan) error {
+	c := &converter{
+		options: options, cluster: plan.Cluster, layers: plan.Layers(), point: plan.Backup.Point,
+		noteDamage: plan.Backup.NoteDamage, upload: newUploader(options, plan).UploadScratch,
+		total: 2 * plan.Backup.Bytes(),
+	}
+	return c.run(ctx, plan.Backup.Conversions)
+}
+
+func (c *converter) run(ctx context.Context, conversions []restore.Conversion) (err error) {
+	defer func() { err = errors.Join(err, c.options.FS.RemoveAll(c.options.Dir)) }()
+	for _, pass := range passes(conversions) {
 		if err := c.pass(ctx, pass); err != nil {
 			return err
 		}
@@ -88,11 +97,15 @@ func Run(ctx context.Context, options Options, plan *restore.Plan) (err error) {
 	return nil
 }
 
+type uploadFunc func(context.Context, upload.Scratch, *rand.Rand) error
+
 type converter struct {
-	options  Options
-	plan     *restore.Plan
-	point    *backup.Point
-	uploader *upload.Uploader
+	options    Options
+	cluster    kafka.UUID
+	layers     settings.BrokerLayers
+	point      *backup.Point
+	noteDamage func(*backup.DamageError)
+	upload     uploadFunc
 
 	mu          sync.Mutex // guards the fields below
 	done, total int64
@@ -112,7 +125,7 @@ func (c *converter) pass(ctx context.Context, conversions []restore.Conversion) 
 	}
 	logs, err := storage.NewManager(storage.ManagerOptions{
 		FS: c.options.FS, Dirs: []storage.Directory{{Path: path.Join(c.options.Dir, "logs")}},
-		Owner: storage.Owner{ClusterID: c.plan.Cluster}, Store: c.options.Store, Policy: storage.FlushOS,
+		Owner: storage.Owner{ClusterID: c.cluster}, Store: c.options.Store, Policy: storage.FlushOS,
 		// Transaction markers and append times must not make the records look newer than the restore point.
 		Now: func() time.Time { return time.UnixMilli(c.point.At) },
 	})
@@ -131,7 +144,7 @@ func (c *converter) pass(ctx context.Context, conversions []restore.Conversion) 
 	group.SetLimit(parallelUploads)
 	for _, s := range scratches {
 		group.Go(func() error {
-			if err := s.upload(ctx, c.uploader); err != nil {
+			if err := s.upload(ctx, c.upload); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 			c.advance(s.log.Size())
@@ -144,7 +157,7 @@ func (c *converter) pass(ctx context.Context, conversions []restore.Conversion) 
 func (c *converter) create(logs *storage.Manager, conversions []restore.Conversion) ([]*scratch, error) {
 	scratches, wanted := make([]*scratch, len(conversions)), make([]storage.NewLog, len(conversions))
 	for i, conversion := range conversions {
-		scratches[i], wanted[i] = newScratch(conversion, c.plan.Layers())
+		scratches[i], wanted[i] = newScratch(conversion, c.layers)
 	}
 	for i, created := range logs.CreateAll(wanted) {
 		if created.Err != nil {
@@ -163,7 +176,7 @@ func (c *converter) fill(ctx context.Context, scratches []*scratch) error {
 		byID[s.Entry.Partition], from[s.Entry.Partition] = s, s.From
 	}
 	var damage *backup.DamageError
-	location := backup.Location{Bucket: c.options.Bucket, Cluster: c.plan.Cluster}
+	location := backup.Location{Bucket: c.options.Bucket, Cluster: c.cluster}
 	err := location.Read(ctx, c.point, from, backup.Reader{
 		Part: func(part backup.Part, data []byte) error {
 			c.advance(int64(len(data)))
@@ -171,7 +184,7 @@ func (c *converter) fill(ctx context.Context, scratches []*scratch) error {
 		},
 		Damage: func(found *backup.DamageError) error {
 			damage = found
-			c.plan.Backup.NoteDamage(found)
+			c.noteDamage(found)
 			return nil
 		},
 	})

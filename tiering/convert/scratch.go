@@ -129,7 +129,7 @@ func (s *scratch) finish() (lacksPart bool) {
 	return false
 }
 
-func (s *scratch) upload(ctx context.Context, uploader *upload.Uploader) error {
+func (s *scratch) upload(ctx context.Context, send uploadFunc) error {
 	if s.log.EndOffset() <= s.From {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (s *scratch) upload(ctx context.Context, uploader *upload.Uploader) error {
 	s.config.SegmentBytes, s.config.SegmentIndexBytes = math.MaxInt32, math.MaxInt32
 	s.log.SetConfig(s.config)
 	id := kafka.NewUUID()
-	return uploader.UploadScratch(ctx, upload.Scratch{
+	return send(ctx, upload.Scratch{
 		Partition: upload.Partition{ID: s.Entry.Partition, Name: s.name, Epoch: s.epoch}, Log: s.log, Tier: tier,
 		CompactedEnd: s.partition.CompactedEnd, StableOnly: s.StableOnly, Stable: s.Entry.Stable,
 	}, rand.New(rand.NewPCG(binary.BigEndian.Uint64(id[:]), 0)))

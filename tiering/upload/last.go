@@ -26,6 +26,7 @@ type Last struct {
 	// Diverges is true if the log's leader epochs were found to contradict those of the remote segments. None of its
 	// records are then uploaded.
 	Diverges bool
+	decided  Commits // Scratch.Decided
 }
 
 // Commits determines which of a deleted partition's open transactions their coordinators have committed. open maps the
@@ -195,8 +196,12 @@ func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
 		open[producer.ProducerID] = producer.Epoch
 	}
 	var commits map[int64]int16
-	if len(open) > 0 && t.uploader.commits != nil {
-		if commits, err = t.uploader.commits(ctx, last.Partition.ID, open, last.Unsure); err != nil {
+	ask := last.decided
+	if ask == nil {
+		ask = t.uploader.commits
+	}
+	if len(open) > 0 && ask != nil {
+		if commits, err = ask(ctx, last.Partition.ID, open, last.Unsure); err != nil {
 			return fmt.Errorf("ask the coordinators about open transactions: %w", err)
 		}
 	}
@@ -204,7 +209,9 @@ func (t *Task) endTransactions(ctx context.Context, last Last) (err error) {
 		end := record.EndMarker{Type: record.Commit, CoordinatorEpoch: max(producer.CoordinatorEpoch, 0)}
 		epoch, committed := commits[producer.ProducerID]
 		if !committed {
-			end.Type, epoch = record.Abort, min(producer.Epoch, math.MaxInt16-1)+1
+			if end.Type, epoch = record.Abort, producer.Epoch; last.decided == nil {
+				epoch = min(epoch, math.MaxInt16-1) + 1
+			}
 		}
 		if err := t.appendMarker(log, producer.ProducerID, epoch, end); err != nil {
 			return err

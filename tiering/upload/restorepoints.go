@@ -70,6 +70,9 @@ type Scratch struct {
 	// leaves open transactions alone.
 	StableOnly bool
 	Stable     int64
+	// Decided, if not nil, replaces the function of SetCommits. It must fail until the coordinators have decided each
+	// transaction, so that an abort need not fence its producer.
+	Decided Commits
 }
 
 // UploadScratch uploads the segments of a scratch log one by one. Unless StableOnly is set, it first ends the log's
@@ -102,7 +105,8 @@ func (t *Task) planScratch(ctx context.Context, scratch Scratch) ([]Job, error) 
 	log := scratch.Log
 	if !scratch.StableOnly {
 		before := &image.Partition{Epoch: scratch.Partition.Epoch - 1, Tier: &scratch.Tier}
-		jobs, _, err := t.planLast(ctx, Last{Partition: scratch.Partition, Log: log}, before, scratch.Tier.End)
+		last := Last{Partition: scratch.Partition, Log: log, decided: scratch.Decided}
+		jobs, _, err := t.planLast(ctx, last, before, scratch.Tier.End)
 		return jobs, err
 	}
 	if err := errors.Join(log.Roll(), log.Flush()); err != nil {

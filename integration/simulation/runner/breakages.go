@@ -56,6 +56,7 @@ func breakages() map[string]breakage {
 		"link-drops-aborts":        {"link", "nobody has committed", "", "old-level"},
 		"restore-aborts-committed": {"replicas-agree", "by its marker", "restore,transactions,compaction", ""},
 		"restore-reuses-offsets":   {"", "and is now", "restore", "old-level"},
+		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", "old-level"},
 		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
 		"restore-forgets-deletions": {
 			"no-leaked-objects", "the bucket still has", "restore,temporary-topics", "old-level",
