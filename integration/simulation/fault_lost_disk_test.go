@@ -12,12 +12,18 @@ import (
 
 // lostDiskFault replaces all disks of a node by empty ones.
 func lostDiskFault(e *episode) {
-	e.destroy(slices.DeleteFunc(e.nodes(), func(n *node) bool { return !e.canSpare(n) }), func(n *node) {
+	e.replaceDisks(slices.DeleteFunc(e.nodes(), func(n *node) bool { return !e.canSpare(n) }), func(*node) {})
+}
+
+// replaceDisks gives one of the nodes empty disks, and calls wiped before it starts again.
+func (e *episode) replaceDisks(among []*node, wiped func(*node)) {
+	e.destroy(among, func(n *node) {
 		var before map[int32][16]byte
 		e.persistDespite(n, "the quorum is described", func() (err error) { before, err = e.votes(); return err })
 		e.noteLoss(lostDisk, n)
 		e.cutPower(n)
 		n.wipe()
+		wiped(n)
 		e.pause()
 		n.start()
 		e.awaitReturn(n)

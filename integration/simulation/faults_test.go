@@ -29,6 +29,7 @@ func faults() []part {
 		{name: "log-disk-errors", chance: 0.12, strike: logDiskErrors},
 		{name: "metadata-disk-errors", chance: 0.08, overlay: true, strike: metadataDiskErrors},
 		{name: "lost-disk", chance: 0.12, strike: lostDiskFault},
+		{name: "lost-only-replica", chance: 1, needs: []string{"backed-up-replica"}, early: true, strike: lostOnlyReplica},
 		{name: "lost-log-directory", chance: 0.2, needs: []string{"two-directories"}, strike: lostLogDirectory},
 		{name: "corrupt-log", chance: 0.1, strike: corruptLog},
 		{name: "rotten-segments", chance: 0.6, needs: []string{"scrubs"}, strike: rottenSegments},

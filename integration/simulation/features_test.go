@@ -41,6 +41,7 @@ func features() []part {
 		{name: "packing", chance: 0.6, needs: []string{"tiered-storage"}, begin: packing},
 		{name: "indexing", chance: 0.5, needs: []string{"tiered-storage"}, begin: indexing},
 		{name: "backup", chance: 0.5, needs: []string{"tiered-storage"}, begin: continuousBackup},
+		{name: "backed-up-replica", chance: 0.3, needs: []string{"backup"}, begin: backedUpReplica},
 		{name: "distant-broker", chance: 0.5, needs: []string{"backup", "dedicated-controllers"}, begin: distantBroker},
 	}
 }

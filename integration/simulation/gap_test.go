@@ -4,7 +4,8 @@ package simulation
 
 import "slices"
 
-// gap is the offsets that a partition skips after a restore, a lossy undo or a quorum recovery. There may be billions.
+// gap is the offsets that a partition skips after a restore, a lossy undo, a quorum recovery or the loss of a
+// disk. There may be billions.
 type gap struct {
 	from int64 // the highest end of a log below it so far
 	to   int64
@@ -13,9 +14,10 @@ type gap struct {
 // followCeiling notes the offset that the metadata announces for the next batch, if the guarantees allow a gap.
 func (h *history) followCeiling() {
 	tier := h.spec.Tier
-	if tier == nil || tier.Ceiling == 0 || !h.mayHaveGap || h.endsGap(tier.Ceiling) {
+	if tier == nil || tier.Ceiling == 0 || h.endsGap(tier.Ceiling) || !h.mayHaveGap && !h.awaitsBackup() {
 		return
 	}
+	h.mayHaveGap = true
 	h.gaps = append(h.gaps, gap{from: max(tier.End, h.highestEnd, h.end()), to: tier.Ceiling})
 	for _, l := range h.losses {
 		if l.skipsOffsets && l.to == 0 {

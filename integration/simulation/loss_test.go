@@ -34,6 +34,7 @@ type lossHistory struct {
 	linked     bool          // so its log has the leader epochs of the source, and follows its truncations
 	mayHaveGap bool
 	gaps       []gap
+	comeback   *comeback // nil unless the only replica has lost its disk
 
 	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
 	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone

@@ -151,6 +151,7 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			h.followSettings(topic.Configs, before)
 			h.followUndo(before)
 			h.followLeadership(before)
+			h.followComeback()
 			h.followEligible()
 		}
 	}
