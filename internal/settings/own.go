@@ -110,8 +110,8 @@ func ownLeveledRows() []leveledRow {
 	return []leveledRow{
 		{feature.Backup, row{BackupIntervalMs, Long, "0", ClusterWide, backupIntervalMs, Acts,
 			"Milliseconds between two restore points of the continuous backup, from 1000 to 30000. 0 disables the backup " +
-				"and deletes its objects. It requires feature level 10. The default is 5000 in a cluster that was " +
-				"created at level 11 with firn.object.store. A restore then normally loses at most ten seconds."}},
+				"and deletes its objects. It requires feature level 10. The default is 5000 with firn.object.store, " +
+				"from level 11. A restore then normally loses at most ten seconds."}},
 		{feature.Undo, row{DefaultUndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
 			"Default of the topic setting firn.undo.ms. It takes effect from feature level 3."}},
 	}
