@@ -1,25 +1,41 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
-	"github.com/firnlog/firn/internal/feature"
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/firnlog/firn/internal/kafka"
 )
 
-func sampleCeiling() RaiseCeiling {
-	return RaiseCeiling{Partition: kafka.TopicIDPartition{ID: kafka.TopicID{1}, Partition: 2}, LeaderEpoch: 3, Ceiling: 400}
+func ceilingSamples() []Command {
+	replicas, directories := []kafka.BrokerID{2}, []kafka.UUID{{7}}
+	return []Command{
+		RestoreTopics{Topics: []RestoredTopic{{ID: kafka.TopicID{1}, Name: "t", Partitions: []RestoredPartition{
+			{Replicas: replicas, Directories: directories, Ceiling: 1 << 33},
+			{Replicas: replicas, Directories: directories, Tiered: true, Version: 1, Undo: Undo{CleanAfterMs: 5}, Ceiling: 9},
+		}}}},
+		UndoDeletion{
+			ID: kafka.TopicID{1}, Name: "t", Partitions: []NewPartition{{Replicas: replicas, Directories: directories}},
+			Ceilings: []int64{1 << 33},
+		},
+	}
 }
 
-func TestRaiseCeilingKeepsItsEncodingAndNeedsLevel12(t *testing.T) {
-	cmd := sampleCeiling()
-	err := CheckLevel(cmd, Level11)
-	if !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, feature.ElectionCeilings) != nil {
-		t.Errorf("at level 11: %v", err)
+func TestCeilingsKeepTheirEncodingAndAreDroppedBelowLevel9(t *testing.T) {
+	commands := ceilingSamples()
+	var names []string
+	var encoded [][]byte
+	for i, cmd := range commands {
+		if got, released := bodyVersion(AtLevel(cmd, Level8)), []uint8{version3, version1}[i]; got != released {
+			t.Errorf("%s has version %d at level 8, want %d", cmd.Type(), got, released)
+		}
+		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(AtLevel(cmd, Level9)))
 	}
-	stored := checkGolden(t, "ceiling.golden", []string{cmd.Type().String()}, [][]byte{Encode(cmd)})
-	if got, err := Decode(stored[0]); err != nil || got != cmd {
-		t.Errorf("it reads back as %+v, %v", got, err)
+	for i, stored := range checkGolden(t, "ceilings.golden", names, encoded) {
+		got, err := Decode(stored)
+		if diff := cmp.Diff(ceilingSamples()[i], got); err != nil || diff != "" {
+			t.Errorf("it reads back differently (-want +got): %v\n%s", err, diff)
+		}
 	}
 }
