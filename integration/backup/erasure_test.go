@@ -174,6 +174,7 @@ func TestErasureBelowTheBackupsFeatureLevelLeavesNoCopyInAPredecessor(t *testing
 	whileErasing(t, 1, func(e *erasing) {
 		old := e.ClusterID()
 		loseAllDisks(e.Cluster)
+		e.Member(1).Settings = append(e.Member(1).Settings, "firn.tier.other.clusters="+old.Hex())
 		e.BeginAt(feature.Backup-1, 1)
 		e.Stop(1)
 		restore(e.Cluster, firn.RestoreOptions{Cluster: old, Topics: []string{"t"}})

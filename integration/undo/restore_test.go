@@ -51,6 +51,7 @@ func TestATopicIsRestoredIntoANodeOnlyAfterItsLevelIsRaised(t *testing.T) {
 				lost := c.ClusterID()
 				c.Crash(machine.LoseAllUnsynced, 1, 2, 3, 4)
 				c.Wipe(1, 2, 3, 4)
+				c.Member(4).Settings = append(c.Member(4).Settings, "firn.tier.other.clusters="+lost.Hex())
 				c.BeginAt(command.Level2, 4)
 				c.Stop(4)
 				options := firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}}
