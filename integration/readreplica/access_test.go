@@ -3,7 +3,9 @@
 package readreplica
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -33,5 +35,30 @@ func TestAReplicaAppliesItsOwnACLsToThePrefixedName(t *testing.T) {
 		w.Equal("records", r.Read("eu.orders"), "0:a")
 		reserve(r, "eu.orders")
 		w.Equal("error", r.Fetch("eu.orders", 0, 0).ErrorCode, kerr.TopicAuthorizationFailed.Code)
+	})
+}
+
+func TestAStoredAttachmentWhoseEndpointIsNotAllowedNamesTheSetting(t *testing.T) {
+	run(t, func(w *world) {
+		const endpoint = "http://127.0.0.1:1" // never dialled: the world supplies the bucket
+		w.orders("a")
+		r := w.replica("firn.attach=", "firn.attach.allowed.endpoints="+endpoint)
+		_, err := r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL + "?endpoint=" + endpoint})
+		w.Must(err)
+		restart := func(allowed string) {
+			r.Stop()
+			r.Settings = append(r.Settings, "firn.attach.allowed.endpoints="+allowed)
+			r.start()
+			time.Sleep(5 * time.Minute)
+		}
+		restart("")
+		_, health := r.HTTP("GET", "/api/v1/health", "")
+		for _, words := range []string{"attachment_failing", endpoint, "add it to firn.attach.allowed.endpoints"} {
+			if !strings.Contains(health, words) {
+				t.Errorf("%q is missing in %s", words, health)
+			}
+		}
+		restart(endpoint)
+		w.Equal("records", r.Read("orders"), "0:a")
 	})
 }
