@@ -27,8 +27,9 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 
 // Minimums returns changes that set each partition's MinISR to its topic's min.insync.replicas, which resolve returns.
 // The value is capped at the number of replicas not being added, so that a replica that is catching up cannot block
-// writes. Lowering it clears the eligible replicas, because the leader can then commit records that they lack. If
-// resolve returns 0, the partition's DefaultMinimum applies.
+// writes. Lowering it clears the eligible replicas, because the leader can then commit records that they lack. It
+// therefore waits while one of them may still be needed as the leader. If resolve returns 0, the partition's
+// DefaultMinimum applies.
 func Minimums(
 	img *image.Image, resolve func(image.TopicInfo) int32, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
@@ -42,12 +43,13 @@ func Minimums(
 			continue // fast path for unreplicated partitions, without a settings lookup
 		}
 		minimum := min(cmp.Or(resolve(topic), p.DefaultMinimum()), int32(len(p.Replicas)-len(p.Adding)))
-		if minimum == p.MinISR {
+		lowers := int(minimum) < p.Minimum()
+		if minimum == p.MinISR || lowers && p.Leader == kafka.NoBroker && len(p.Eligible) > 0 {
 			continue
 		}
 		change := keep(p.Partition)
 		change.Partition, change.MinISR = p.ID, minimum
-		if int(minimum) < p.Minimum() {
+		if lowers {
 			change.Eligible = nil
 		}
 		changes = append(changes, change)
