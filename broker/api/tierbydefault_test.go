@@ -43,7 +43,9 @@ func TestWhatIsTieredByDefault(t *testing.T) {
 	n.createTopic("plain", 1)
 	n.createTopic("no", 1, remoteStorage, "False")
 	n.createTopic("yes", 1, remoteStorage, "TRUE")
-	n.createTopic("unfit", 1, "local.retention.ms", "100001") // Kafka allows that of a topic that is local
+	// Kafka allows these settings for a topic that is not tiered.
+	n.createTopic("capped", 1, "local.retention.ms", "100001")
+	n.createTopic("unfit", 1, "local.retention.ms", "1", "remote.log.copy.disable", "true")
 	req := metadataFor("automatic")
 	req.AllowAutoTopicCreation = true
 	ask[*kmsg.MetadataResponse](n, req, 9)
@@ -58,6 +60,7 @@ func TestWhatIsTieredByDefault(t *testing.T) {
 	n.wantTiered("plain", "true", sourceDefault)
 	n.wantTiered("no", "false", sourceTopic)
 	n.wantTiered("yes", "true", sourceTopic)
+	n.wantTiered("capped", "true", sourceDefault)
 	n.wantTiered("unfit", "false", sourceDefault)
 	n.wantTiered("automatic", "true", sourceDefault)
 }

@@ -66,16 +66,16 @@ func TestHealthReportsStalledWork(t *testing.T) {
 		member := c.ClientOf(1, kgo.ConsumerGroup("stuck"), kgo.ConsumeTopics("events"), kgo.DisableAutoCommit(),
 			kgo.HeartbeatInterval(10*time.Second))
 		c.Sleep(time.Minute)
-		c.ExpectHealth(1)
+		c.ExpectHealth(1, "two_replicas")
 
 		for _, id := range c.Running() {
 			c.Member(id).Bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Refuse()})
 		}
 		c.ProduceBatches("events", 0, 50, 600)
 		c.Sleep(time.Minute)
-		c.ExpectHealth(1, "bucket_silent")
+		c.ExpectHealth(1, "bucket_silent", "two_replicas")
 		c.Sleep(11 * time.Minute)
-		said := c.ExpectHealth(1, "bucket_silent", "checkpoints_old", "uploads_behind", "groups_stuck")
+		said := c.ExpectHealth(1, "bucket_silent", "checkpoints_old", "uploads_behind", "groups_stuck", "two_replicas")
 		if !strings.Contains(said, "Group stuck has members") || !strings.Contains(said, "645 records of lag") {
 			t.Error(said)
 		}
@@ -85,7 +85,7 @@ func TestHealthReportsStalledWork(t *testing.T) {
 		}
 		member.Close()
 		c.Sleep(3 * time.Minute)
-		c.ExpectHealth(1)
+		c.ExpectHealth(1, "two_replicas")
 	})
 }
 
@@ -96,7 +96,7 @@ func TestHealthReportsStalledReassignment(t *testing.T) {
 		c.ProduceBatches("t", 0, 0, 600)
 		c.MoveReplicas("t", 0, 1, 3)
 		c.Sleep(12 * time.Minute)
-		c.ExpectHealth(2, "moves") // slow is not stuck
+		c.ExpectHealth(2, "topics_untiered", "moves") // slow is not stuck
 		c.Member(3).Disks.Files.SetFreeBytes(0)
 		c.Sleep(20 * time.Minute)
 		if said := fmt.Sprint(testbed.GetJSON[view.Health](c, 2, view.PathHealth)); !strings.Contains(said,

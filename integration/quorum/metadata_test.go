@@ -225,7 +225,7 @@ func TestMetadataComparisonReportsDivergedNodeUntilReplaced(t *testing.T) {
 		giveOtherMetadata(c, 3)
 		c.Begin(3)
 		c.Sleep(4 * time.Minute)
-		if said := c.ExpectHealth(1, "metadata_differs", "single_replicas"); !strings.Contains(said, "node 3 differs") {
+		if said := c.ExpectHealth(1, "metadata_differs", "topics_untiered", "single_replicas"); !strings.Contains(said, "node 3 differs") {
 			t.Errorf("health does not name the node: %s", said)
 		}
 		expectComparison(c, 1, "[1 2 3] [] [3] [group configs]")
@@ -237,7 +237,7 @@ func TestMetadataComparisonReportsDivergedNodeUntilReplaced(t *testing.T) {
 		c.AwaitVoters(1, 2, 3)
 		c.AwaitInSync("t")
 		expectComparison(c, 2, "[1 2 3] [] [] []")
-		c.ExpectHealth(1, "single_replicas")
+		c.ExpectHealth(1, "topics_untiered", "single_replicas")
 		testbed.ExpectSame(t, c.Read("single", 0, 0), sent)
 	})
 }

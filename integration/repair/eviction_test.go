@@ -104,7 +104,7 @@ func TestDisablingTieredStorageKeepsEvictedRecords(t *testing.T) {
 		}
 		c.Sleep(time.Minute)
 		testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
-		testbed.ExpectWords(t, c.ExpectHealth(4, "tier_disabling_waits"), "local.retention.ms", "remote.storage.enable=true")
+		testbed.ExpectWords(t, c.ExpectHealth(4, "tier_disabling_waits", "topics_untiered"), "local.retention.ms", "remote.storage.enable=true")
 
 		c.Configure(4, "t", "local.retention.ms=1000")
 		c.Within(time.Minute, "the remote segments are gone", func() bool { return c.TierOfT().Segments == 0 })

@@ -79,7 +79,11 @@ func (c *onDisks) expectIntact(ids ...int) {
 			c.Errorf("the log of broker %d is not repaired", id)
 		}
 	}
-	c.ExpectHealth(4)
+	if len(ids) == 2 {
+		c.ExpectHealth(4, "topics_untiered", "two_replicas")
+	} else {
+		c.ExpectHealth(4, "topics_untiered")
+	}
 }
 
 func TestLocalSegmentThatIsUploadedIsDroppedOnEveryReplica(t *testing.T) {

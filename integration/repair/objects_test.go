@@ -146,6 +146,7 @@ func TestObjectCorruptionKeepsTheSegmentOnAllReplicasThroughARestart(t *testing.
 
 func TestObjectRepairReadsAFollower(t *testing.T) {
 	withObjects(t, func(c objectCluster, sent []*kgo.Record) {
+		c.Configure(4, "t", "min.insync.replicas=1")
 		c.Stop(2, 3) // they get the next two objects in one segment
 		sent = append(sent, c.upload(2)...)
 		c.Begin(2, 3)

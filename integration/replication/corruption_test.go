@@ -88,11 +88,11 @@ func TestCorruptReplicaAsLeaderLeavesFollowersCommittedRecords(t *testing.T) {
 				if len(folders) != 1 || !bytes.Equal(c.LogIn(2, folders[0]), lost) {
 					t.Fatalf("%v do not have exactly the %d lost bytes", folders, len(lost))
 				}
-				if said := c.ExpectHealth(1, "records_lost"); !strings.Contains(said, folders[0]) {
+				if said := c.ExpectHealth(1, "records_lost", "topics_untiered", "two_replicas"); !strings.Contains(said, folders[0]) {
 					t.Errorf("health does not name %s: %s", folders[0], said)
 				}
 				testbed.Must(t, c.Members[2].Disks.Files.RemoveAll(folders[0]))
-				c.ExpectHealth(1)
+				c.ExpectHealth(1, "topics_untiered", "two_replicas")
 			})
 		})
 	}
@@ -114,7 +114,7 @@ func TestRemountOfTwoVolumesKeepsAndReportsLostRecords(t *testing.T) {
 		c.Begin(3)
 		c.AwaitInSync("t")
 		c.Sleep(10 * time.Second)
-		c.ExpectHealth(1, "records_lost")
+		c.ExpectHealth(1, "records_lost", "topics_untiered")
 		if folders := c.LostFolders(3); len(folders) != 1 ||
 			!bytes.Equal(append(c.LogOf(3, "t", 0), c.LogIn(3, folders[0])...), all) {
 			t.Errorf("the log and %v do not have all records", folders)
@@ -143,7 +143,7 @@ func TestCorruptReplicaLastInISRResignsLeadership(t *testing.T) {
 				t.Error("an unclean election has chosen the corrupt replica")
 			}
 			c.Begin(3)
-			c.ExpectHealth(1, "partitions_offline", "logs_offline")
+			c.ExpectHealth(1, "partitions_offline", "logs_offline", "topics_untiered", "two_replicas")
 			c.Stop(2)
 			c.FlipByteOfT(2, testbed.InFirstRecord)
 			c.Begin(2)
@@ -176,7 +176,7 @@ func expectTheCorruptLogKept(c *testbed.Cluster) {
 	if len(folders) != 1 || !bytes.Contains(c.LogIn(2, folders[0]), []byte("record 99")) {
 		c.Fatalf("the only copy of the later records is not in %v", c.FoldersNamed(2, "t"))
 	}
-	c.ExpectHealth(1, "records_lost")
+	c.ExpectHealth(1, "records_lost", "topics_untiered", "two_replicas")
 }
 
 func TestCorruptReplicaKeepsRecordsAfterMissedUncleanElection(t *testing.T) {
@@ -208,7 +208,7 @@ func TestCorruptReplicaIsDeletedIfLeaderHasAllRecords(t *testing.T) {
 		c.AwaitISR("t", 2, 3)
 		c.Sleep(5 * time.Minute)
 		testbed.ExpectEqual(t, "directories", len(c.FoldersNamed(2, "t")), 1)
-		c.ExpectHealth(1)
+		c.ExpectHealth(1, "topics_untiered", "two_replicas")
 	})
 }
 

@@ -97,7 +97,7 @@ func TestEarlyFailoverWorksWithDedicatedControllers(t *testing.T) {
 	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
 		c.ControllersOnly([]int{1, 2, 3}, 4, 5, 6)
 		c.Begin(1, 2, 3, 4, 5, 6)
-		c.CreateOn([]int{4, 5, 6}, "t", nil)
+		c.CreateOn([]int{4, 5, 6}, "t", map[string]string{"min.insync.replicas": "1"}) // two brokers fail
 		c.Sleep(5 * time.Second)
 		c.Crash(machine.LoseNothing, c.ControllerOf(6), 4) // the new controller has never had a connection to the broker
 		resumesWithin(c, afterDeath, 4, 6)

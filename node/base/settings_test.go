@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/config"
 )
@@ -16,7 +17,7 @@ func TestLayersAreResolvedAgainOnlyIfTheirInputsChange(t *testing.T) {
 	}
 	m := &Metadata{Options: Options{Config: config.Defaults()}}
 	before := image.Empty().With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 1}} }).
-		WithBroker(broker(2, 2)).
+		WithFeatureLevel(command.Feature, command.Level2).WithBroker(broker(2, 2)).
 		WithBrokerConfig(image.StaticConfigName(2), published("2")).
 		WithBrokerConfig(image.StaticConfigName(3), published("3"))
 	for name, c := range map[string]struct {
