@@ -6,6 +6,10 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestShareGroupCommands(t *testing.T) {
@@ -56,4 +60,25 @@ func TestShareGroupCommands(t *testing.T) {
 	}
 	s.ok(t, "", "group delete workers")
 	prints("consume jobs --share late", "")
+}
+
+func TestShareGroupPrintsNoAbortedRecordUnlessAskedTo(t *testing.T) {
+	t.Parallel()
+	r := newWindowRig(t, command.Level11, "", "offsets.topic.num.partitions=1")
+	r.batch(r.plain, windowEpoch)
+	r.transaction(kgo.TryAbort, windowEpoch+1)
+	r.transaction(kgo.TryCommit, windowEpoch+2)
+	r.ok(t, "", "group seek workers t --share --to start --execute")
+	got := firn(t, "", r.args("consume t --share workers -f %o")...)
+	if got.status == 0 || got.out != "0" || !strings.Contains(got.err, "share.isolation.level=read_committed") {
+		t.Errorf("without a setting: %+v", got)
+	}
+	r.ok(t, "", "group config workers -c share.isolation.level=read_committed")
+	if got := r.ok(t, "", "consume t --share workers -f %o -n 1"); got != "3" {
+		t.Errorf("with the setting: %q", got)
+	}
+	r.ok(t, "", "group seek others t --share --to start --execute")
+	if got := r.ok(t, "", "consume t --share others -f %o -n 3 --isolation read_uncommitted"); got != "013" {
+		t.Errorf("with the flag: %q", got)
+	}
 }

@@ -32,6 +32,9 @@ func (c *Request) checkShare(given func(flag string) bool) error {
 	if c.share == "" {
 		return errors.New("--share is empty")
 	}
+	if given("isolation") && c.Isolation == cli.ReadCommitted {
+		return errors.New("--share cannot choose read_committed: set share.isolation.level with `firn group config`")
+	}
 	const loses = "the group would lose the records that do not match"
 	for _, other := range []struct{ name, why string }{
 		{"group", "a group has one type"},
@@ -39,7 +42,6 @@ func (c *Request) checkShare(given func(flag string) bool) error {
 		{"from-beginning", "set the group's position with `firn group seek --share`"},
 		{"partitions", "the group assigns the partitions"},
 		{"regex", "share groups subscribe by name"},
-		{"isolation", "set share.isolation.level with `firn group config`"},
 		{"print-control-records", "transaction markers are not delivered"},
 		{"rack", "only leaders serve share groups"},
 		{"from-bucket", "only leaders serve share groups"},
@@ -64,12 +66,15 @@ type shareMember struct {
 	left     int64      // number of records still to print before the limit
 	failures chan error // holds the first acknowledgement error that accept has not yet reported
 	note     func(string)
+
+	isolationChosen bool // see checkIsolation
 }
 
 func (c *Request) runAsShareMember(cmd *cobra.Command, brokers *cli.BrokerFlag, output records.Output) (err error) {
 	m := &shareMember{
 		Request: c, render: output, out: bufio.NewWriterSize(cmd.OutOrStdout(), 1<<16), left: cmp.Or(c.Limit, math.MaxInt64),
 		failures: make(chan error, 1), note: func(text string) { fmt.Fprintf(cmd.ErrOrStderr(), "firn: %s\n", text) },
+		isolationChosen: c.Isolation == cli.ReadUncommitted,
 	}
 	if err := m.prepare(cmd.Context(), brokers); err != nil {
 		return err
@@ -156,6 +161,9 @@ func (m *shareMember) print(fetches kgo.Fetches) (printed []*kgo.Record, err err
 		}
 		for i := 0; i < len(fetched.Records) && m.left > 0 && err == nil; i++ {
 			var decoded *kgo.Record
+			if err = m.checkIsolation(fetched.Records[i]); err != nil {
+				return
+			}
 			if _, err = m.query.evaluator.Match(fetched.Records[i]); err != nil { // looks for the names in --fields
 				return
 			}
