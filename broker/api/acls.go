@@ -71,6 +71,9 @@ func (h *Handlers) createACLs(req *wire.Request, request *kmsg.CreateACLsRequest
 	if c.unchecked() {
 		return rejected(req, request, errNoAuthorizer)
 	}
+	if err := checkAllEnforce(h.options.Metadata.Image()); err != nil {
+		return rejected(req, request, err)
+	}
 	return later(req, func(ctx context.Context) kmsg.Response {
 		ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 		defer cancel()
@@ -91,6 +94,20 @@ func (h *Handlers) createACLs(req *wire.Request, request *kmsg.CreateACLsRequest
 		}
 		return resp
 	})
+}
+
+// checkAllEnforce rejects a cluster's first ACL while a node would ignore it. Afterwards such a node does not start.
+func checkAllEnforce(img *image.Image) error {
+	if img.ACLCount() > 0 {
+		return nil
+	}
+	for _, node := range img.Settings().Nodes {
+		if _, set := node.Static["authorizer.class.name"]; node.Static != nil && !set {
+			return fmt.Errorf("node %d would not enforce ACLs: set authorizer.class.name there, and restart it: %w", node.ID,
+				kafka.SecurityDisabled)
+		}
+	}
+	return nil
 }
 
 func createdACL(asked *kmsg.CreateACLsRequestCreation) access.ACL {

@@ -18,6 +18,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/internal/settings"
 )
 
 // ACLs and leader change, restore: a denial holds. A restore has the ACLs of the last checkpoint.
@@ -139,5 +140,18 @@ func TestACLAndSASLRequestsOnUnsecuredBroker(t *testing.T) {
 		if users, err := admin.DescribeUserSCRAMs(s.Ctx()); err != nil || len(users) > 0 {
 			t.Errorf("users: %+v, %v", users, err)
 		}
+	})
+}
+
+func TestACLIsRejectedWhileANodeWouldNotEnforceIt(t *testing.T) {
+	testbed.InCluster(t, 1, 1, []string{"super.users=User:ANONYMOUS"}, func(c *testbed.Cluster) {
+		authorizer := []string{"authorizer.class.name=" + settings.StandardAuthorizer}
+		c.Member(1).Settings = authorizer
+		c.Begin(1, 2)
+		deny := apitest.CreateACLs("DENY alice READ TOPIC events")
+		c.ExpectErrors(c.ClientOf(1).SeedBrokers()[0], deny, kafka.SecurityDisabled)
+		c.Member(2).Settings = authorizer
+		c.Restart(2)
+		c.ChangeACLs(deny)
 	})
 }
