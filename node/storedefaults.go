@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
-	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/marker"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -166,9 +165,9 @@ func (s *storeDefaults) enableBackup(ctx context.Context, img *image.Image) erro
 	if err := s.note(ctx, settings.BackupIntervalMs, interval); err != nil {
 		return err
 	}
-	b.Logger.Info(fmt.Sprintf("enabled the continuous backup, because the cluster has an object store; with constant "+
-		"writes, its requests cost about $%.0f a month at Amazon S3's prices; %s=0 turns it off",
-		backup.DollarsPerMonth(max(len(img.Brokers), len(img.Voters)), defaultBackupInterval), settings.BackupIntervalMs))
+	// The backup logs its cost when it starts.
+	b.Logger.Info("the continuous backup is on by default, because the cluster has an object store; " +
+		settings.BackupIntervalMs + "=0 turns it off")
 	return nil
 }
 

@@ -67,7 +67,7 @@ func TestStoreThatIsAddedLaterGetsTheExistingTopics(t *testing.T) {
 				c.Sleep(aPoint)
 				expectFinding(c, "topics_untiered: Tiered storage is off for topics disabled and refused,")
 				lines, _ := logs.Take()
-				for _, want := range []string{"enabled tiered storage for an existing topic", "a month at Amazon S3's prices"} {
+				for _, want := range []string{"enabled tiered storage for an existing topic", "s3_dollars_per_month"} {
 					testbed.ExpectEqual(t, "the log has "+want, strings.Contains(strings.Join(lines, ""), want), true)
 				}
 
