@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
 )
@@ -17,7 +18,7 @@ func expectPage(t *testing.T, method, url string, status int, words ...string) {
 	t.Helper()
 	request, _ := http.NewRequestWithContext(t.Context(), method, "http://"+url, http.NoBody)
 	request.Close = true
-	response, err := http.DefaultClient.Do(request)
+	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +74,7 @@ func TestAnExplicitSettingOpensTheMetrics(t *testing.T) {
 	request, _ := http.NewRequestWithContext(t.Context(), "POST", "http://admin:word@"+web+"/api/v1/topics",
 		strings.NewReader(`{"name":"payroll"}`))
 	request.Close = true
-	response, err := http.DefaultClient.Do(request)
+	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -112,6 +112,7 @@ func lastUploadBesideIntactReplicas(t *testing.T, settings map[string]string) {
 	testbed.BesideUndoController(t, func(c *testbed.Cluster) {
 		t := c.T
 		c.CreateOn([]int{1, 2, 3}, "t", testbed.Tiered(settings))
+		c.Configure(4, "t", "min.insync.replicas=1") // broker 1 is then the only one that can be elected
 		sent := c.SalvageBatches(0, 30)
 		c.Sleep(5 * time.Second)
 		c.Stop(3)

@@ -118,7 +118,7 @@ func TestDisableTieringKeepsRemoteSegmentsWhileReplicaNeedsThem(t *testing.T) {
 		if c.LeaderEpoch("t", 0) != epoch || c.OffsetAt("t", 0, testbed.LatestTiered) < 0 {
 			t.Fatal("a replica has left an ISR without a spare one, or the remote segments are gone")
 		}
-		if said := c.ExpectHealth(4, "tier_disabling_waits"); !strings.Contains(said, "min.insync.replicas forbids") {
+		if said := c.ExpectHealth(4, "tier_disabling_waits", "topics_untiered"); !strings.Contains(said, "min.insync.replicas forbids") {
 			t.Errorf("health says %s", said)
 		}
 		c.Stop(3)
@@ -218,7 +218,7 @@ func TestDisableTieringWithLostDiskDeletesNothingFromBucket(t *testing.T) {
 		}
 		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)
 		testbed.ExpectEqual(t, "downloaded bytes", c.LocalBytesOfT(1)+c.LocalBytesOfT(2), 0)
-		if said := c.ExpectHealth(4, "tier_disabling_waits"); !strings.Contains(said, "firn tier drop t") {
+		if said := c.ExpectHealth(4, "tier_disabling_waits", "topics_untiered", "two_replicas"); !strings.Contains(said, "firn tier drop t") {
 			t.Errorf("health says %s", said)
 		}
 
@@ -245,13 +245,13 @@ func TestDisableTieringKeepsRemoteOnlyRecordsUntilDropped(t *testing.T) {
 				}
 				c.Sleep(3 * testbed.HiddenFor)
 				testbed.ExpectSame(t, c.ReadAll("t", 0), sent)
-				c.ExpectHealth(4, "tier_disabling_waits")
+				c.ExpectHealth(4, "tier_disabling_waits", "topics_untiered")
 
 				if dropped, again := c.DropRemote("false"), c.DropRemote("false"); !slices.Equal(dropped, want) || len(again) > 0 {
 					t.Errorf("the route drops %+v, and then %+v", dropped, again)
 				}
 				testbed.ExpectEqual(t, "the end of the hidden records", c.TierOfT().Undo.VisibleStart(0), 300)
-				c.ExpectHealth(4)
+				c.ExpectHealth(4, "topics_untiered")
 				c.Within(4*testbed.HiddenFor, "the objects are deleted", func() bool { return len(c.Segments()) == 0 })
 				testbed.ExpectSame(t, c.ReadAll("t", 0), sent[300:])
 			})
@@ -305,7 +305,7 @@ func TestDisableTieringKeepsRemoteCopyOfCorruptLocalSegment(t *testing.T) {
 		if c.TierOfT().Segments == 0 {
 			t.Fatal("the intact remote segments are deleted")
 		}
-		said := c.ExpectHealth(4, "logs_offline", "tier_disabling_waits", "single_replicas")
+		said := c.ExpectHealth(4, "logs_offline", "tier_disabling_waits", "topics_untiered", "single_replicas")
 		if !strings.Contains(said, "a local segment of the leader is corrupt") {
 			t.Errorf("health does not name the obstacle: %s", said)
 		}
