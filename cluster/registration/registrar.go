@@ -52,8 +52,7 @@ type RegistrarOptions struct {
 	Recalled []string
 	// Unclean reports whether a topic allows unclean leader elections. If it is nil, none does.
 	Unclean func(*image.Image, image.TopicInfo) bool
-	// Defer may take over the unclean election of a replica without a log, and reports whether it has. It must not block,
-	// and may be nil.
+	// Defer may take over an unclean election, and reports whether it has. It must not block, and may be nil.
 	Defer func(*image.Image, kafka.TopicIDPartition) bool
 	// Probing enables the detection of failed brokers before their sessions expire. It may be nil; otherwise
 	// Registrar.Probe must run too.
@@ -339,7 +338,7 @@ func (r *Registrar) settle() []command.Command {
 		allowed := func(topic image.TopicInfo) bool { return r.options.Unclean(img, topic) }
 		changes = slices.DeleteFunc(offline.FollowUnclean(img, r.sessions, allowed, only...),
 			func(change command.PartitionChange) bool {
-				return change.Directories != nil && r.options.Defer != nil && r.options.Defer(img, change.Partition)
+				return r.options.Defer != nil && r.options.Defer(img, change.Partition)
 			})
 		if len(changes) > 0 {
 			r.options.Logger.Warn("elected leaders for partitions whose records are lost, as unclean.leader.election.enable "+

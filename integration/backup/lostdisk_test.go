@@ -123,6 +123,18 @@ func TestElectionTakesTheBackupAfterAllReplicasAreLost(t *testing.T) {
 }
 
 func TestLaggingReplicaGetsTheBackupBeforeItLeads(t *testing.T) {
+	t.Run("on request", func(t *testing.T) {
+		electLaggingReplica(t, func(c *testbed.Cluster) { c.Must(c.Elect(kadm.ElectLiveReplica, "t")) })
+	})
+	t.Run("automatically", func(t *testing.T) {
+		electLaggingReplica(t, func(c *testbed.Cluster) {
+			c.Configure(1, "t", "unclean.leader.election.enable=true")
+			c.Sleep(time.Second)
+		})
+	})
+}
+
+func electLaggingReplica(t *testing.T, elect func(*testbed.Cluster)) {
 	inCluster(t, 3, nil, func(c *testbed.Cluster) {
 		c.Begin(4, 5)
 		c.CreateOn([]int{4, 5}, "t", map[string]string{"remote.storage.enable": "true", "min.insync.replicas": "1"})
@@ -132,7 +144,7 @@ func TestLaggingReplicaGetsTheBackupBeforeItLeads(t *testing.T) {
 		lost := writeAndLose(c, "b c", 4)
 		c.Begin(5)
 		c.Sleep(20 * time.Second)
-		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+		elect(c)
 		testbed.ExpectEqual(c.T, "leader", c.LeaderOf("t", 0), 5)
 		expectBack(c, "a b c", lost)
 	})

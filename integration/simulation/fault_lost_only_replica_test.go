@@ -21,6 +21,7 @@ func backedUpReplica(a *actor) {
 
 // comeback is what a partition must have when it gets a leader again, after its only replica has lost its disk.
 type comeback struct {
+	broker       kafka.BrokerID
 	directory    kafka.UUID // the lost one
 	backedUp     int64      // the end of the partition in the newest restore point
 	skipsOffsets bool
@@ -73,7 +74,9 @@ func (e *episode) expectComeback(id kafka.TopicIDPartition, n *node) *comeback {
 	if entry == nil || entry.Problem != "" || entry.LeaderEpoch != h.spec.Epoch || !isCovered(e.model.newest, id) {
 		return nil
 	}
-	h.comeback = &comeback{directory: h.spec.Directories[0], backedUp: entry.End, skipsOffsets: skipsOffsets}
+	h.comeback = &comeback{
+		broker: n.brokerID(), directory: h.spec.Directories[0], backedUp: entry.End, skipsOffsets: skipsOffsets,
+	}
 	return h.comeback
 }
 
@@ -85,6 +88,13 @@ func (h *history) followComeback() {
 		return
 	}
 	if h.spec.Leader == kafka.NoBroker || h.spec.Directory(h.spec.Leader) == c.directory {
+		return
+	}
+	// A reassignment may have added a replica, which such a topic elects before anyone knows that the disk is lost.
+	former, registered := h.model.newest.Broker(c.broker)
+	if h.model.excuse("elected-before-known-loss", h.spec.Leader != c.broker && registered && former.Serves(c.directory) &&
+		h.inEffect(func(l limits) bool { return l.unclean })) {
+		h.comeback = nil
 		return
 	}
 	if h.comeback, c.elected, c.seen = nil, true, max(h.highestEnd, h.end()); h.spec.Tier != nil {

@@ -123,6 +123,12 @@ func (e *Elections) Take(img *image.Image, id kafka.TopicIDPartition) bool {
 	return true
 }
 
+// TakeLost is Take for an automatic election, which waits for the backup only if a disk is known to be lost.
+func (e *Elections) TakeLost(img *image.Image, id kafka.TopicIDPartition) bool {
+	p, found := img.PartitionByID(id)
+	return found && hasLostDisk(img, p) && e.Take(img, id)
+}
+
 // Await waits for the requested election of a partition, if there is one. If ctx ends first, the election continues,
 // and the error says what it waits for.
 func (e *Elections) Await(ctx context.Context, id kafka.TopicIDPartition) error {
@@ -222,9 +228,9 @@ func (e *Elections) end(id kafka.TopicIDPartition, result string) {
 func (e *Elections) attempt(ctx context.Context, c *Cluster, partitions []*leaderless) {
 	img := c.Metadata.Latest()
 	converted := slices.DeleteFunc(slices.Clone(partitions), func(l *leaderless) bool {
-		// After an automatic unclean election, a replica's log may be newer than a backup that contradicts it.
+		// Such a topic prefers a leader, whose log may be newer than a backup from before an earlier unclean election.
 		cfg, _ := settings.ResolveReadable(l.topic.Configs, c.Layers(img).Lookup)
-		return !e.covers(img, l.topic) || cfg.UncleanLeaderElection && !l.empty
+		return !e.covers(img, l.topic) || cfg.UncleanLeaderElection && !l.empty && !hasLostDisk(img, l.spec)
 	})
 	err := c.convert(ctx, img, converted)
 	if err == nil {
