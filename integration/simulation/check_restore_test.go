@@ -198,7 +198,7 @@ func (a *actor) restoreTarget(b *backup, extra ...string) (firn.Config, firn.Dep
 		"listeners=PLAINTEXT://" + restoredAddress, "firn.http.listener=restored:9644", "firn.data.dir=" + machine.DataDir,
 		"firn.object.store=" + bucketURL, "firn.log.dirs.reserve.bytes=65536", "offsets.topic.num.partitions=1",
 		"log.retention.check.interval.ms=86400000", "log.cleaner.enable=false", "firn.tier.merge.bytes=0",
-		"firn.backup.interval.ms=0",
+		"firn.backup.interval.ms=0", "authorizer.class.name=", // the checkpoint may have ACLs
 	}, extra...)})
 	a.must("load the configuration of the restored node", err)
 	disks := machine.NewDisks()
