@@ -13,7 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/controller"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/tiering/attach"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -71,7 +71,7 @@ func newReports(b *base.Base, h *history, p *partitions) reports {
 			},
 		},
 		health: &overview.Health{
-			Nodes: nodes, Risks: risks, Cordoned: controller.Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
+			Nodes: nodes, Risks: risks, Cordoned: (*image.Image).Cordoned, BrokerListener: cfg.Quorum.BrokerListener,
 			OwnLevel: b.KnownLevel(), Attachments: attached.Describe,
 		},
 		watch: &survey.Watch{

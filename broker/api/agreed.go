@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -16,25 +18,23 @@ func (h *Handlers) remoteStorageDefault() bool {
 	return agreed(h, settings.RemoteStorageDefault, h.options.RemoteStorageDefault)
 }
 
-// defaultReplicas returns the cluster's default.replication.factor.
-func (h *Handlers) defaultReplicas(img *image.Image) int16 {
+// defaultReplicas returns the cluster's default.replication.factor, and the number of brokers that can take replicas.
+// That is at least 1, so that the placement explains why there are none. A broker that is being drained counts only if
+// the factor is set, because a topic that nobody has asked to replicate must not undo a drain.
+func (h *Handlers) defaultReplicas(img *image.Image) (wanted, possible int16) {
 	layers, own := h.options.Layers(img), h.options.DefaultReplicationFactor
+	wanted = settings.AgreedOr(layers, settings.DefaultReplicationFactor, own)
+	var drained []kafka.BrokerID
 	// A program that embeds firn may have changed the field instead of the setting.
 	if own == 1 && layers.Defaults[settings.DefaultReplicationFactor] != "" {
-		return settings.ClusterReplicas
+		wanted, drained = settings.ClusterReplicas, img.Cordoned()
 	}
-	return settings.AgreedOr(layers, settings.DefaultReplicationFactor, own)
-}
-
-// usableBrokers counts the brokers that accept new replicas. It returns at least 1, so that the placement explains why
-// there are none.
-func usableBrokers(img *image.Image) (usable int16) {
 	for _, broker := range img.Brokers {
-		if !img.AllCordoned(broker) {
-			usable++
+		if !img.AllCordoned(broker) && !slices.Contains(drained, broker.ID) {
+			possible++
 		}
 	}
-	return max(usable, 1)
+	return wanted, max(possible, 1)
 }
 
 // internalTopic returns the cluster-wide settings for creating the named topic, __consumer_offsets or

@@ -195,8 +195,8 @@ func (h *Handlers) placeTopic(
 		partitions = agreed(h, "num.partitions", h.options.DefaultPartitions)
 	}
 	if replicas == -1 {
-		replicas = h.defaultReplicas(img)
-		if possible := usableBrokers(img); replicas > possible && remembersReplicas(img) {
+		var possible int16
+		if replicas, possible = h.defaultReplicas(img); replicas > possible && remembersReplicas(img) {
 			topic.ReplicationFactor, replicas = replicas, possible
 		}
 	}

@@ -26,8 +26,8 @@ func (l LinkedTopics) New(img *image.Image, name string, configs map[string]stri
 		return topic, img, err
 	}
 	h.tierNewTopic(img, topic.Configs)
-	possible := usableBrokers(img)
-	wanted := max(h.defaultReplicas(img), int16(min(replicas, int(possible))))
+	wanted, possible := h.defaultReplicas(img)
+	wanted = max(wanted, int16(min(replicas, int(possible))))
 	if wanted > possible {
 		topic.ReplicationFactor, wanted = wanted, possible
 	}

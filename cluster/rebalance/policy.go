@@ -9,7 +9,6 @@ import (
 	"github.com/firnlog/firn/cluster/balance"
 	"github.com/firnlog/firn/cluster/balance/throttle"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/controller"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -69,7 +68,7 @@ func (w *watch) observe(img *image.Image, now time.Time) {
 		}
 		seen[b.ID] = is
 	}
-	cordoned := controller.Cordoned(img)
+	cordoned := img.Cordoned()
 	if !maps.Equal(seen, w.brokers) || !slices.Equal(cordoned, w.cordoned) {
 		w.calm = now
 	}

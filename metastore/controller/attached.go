@@ -17,7 +17,7 @@ import (
 // not cordoned or, if there are none, all running brokers.
 func AttachedBrokers(img *image.Image) []kafka.BrokerID {
 	var running, preferred []kafka.BrokerID
-	cordoned := Cordoned(img)
+	cordoned := img.Cordoned()
 	for _, broker := range img.Brokers {
 		if !mayLead(broker) {
 			continue

@@ -9,16 +9,11 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Cordoned returns the ids of the brokers that are being drained.
-func Cordoned(img *image.Image) []kafka.BrokerID {
-	return settings.ParseBrokerIDs[kafka.BrokerID](img.BrokerConfig("")[settings.CordonedBrokers])
-}
-
 // uncordoned returns the candidate brokers for a new partition with the given number of replicas. It includes cordoned
 // brokers only if the others cannot host the partition, since failing to create a topic is worse than prolonging a
 // drain. As in Kafka, a broker whose log directories are all cordoned is never a candidate.
 func uncordoned(img *image.Image, replicas int) []*image.Broker {
-	cordoned, all := Cordoned(img), slices.DeleteFunc(slices.Clone(img.Brokers), img.AllCordoned)
+	cordoned, all := img.Cordoned(), slices.DeleteFunc(slices.Clone(img.Brokers), img.AllCordoned)
 	if len(cordoned) == 0 {
 		return all
 	}

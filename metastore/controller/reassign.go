@@ -53,7 +53,7 @@ func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartiti
 // extraReplicas picks available brokers for additional replicas, spread over racks. It may return fewer than needed.
 func extraReplicas(img *image.Image, p *image.Partition, turn, wanted int) []kafka.BrokerID {
 	var others []*image.Broker
-	racks, cordoned := map[string]int{}, Cordoned(img)
+	racks, cordoned := map[string]int{}, img.Cordoned()
 	for _, broker := range img.Brokers {
 		switch {
 		case slices.Contains(p.Replicas, broker.ID):

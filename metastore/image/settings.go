@@ -58,6 +58,11 @@ func (i *Image) OpenDirectories(broker *Broker) []kafka.UUID {
 	})
 }
 
+// Cordoned returns the ids of the brokers that are being drained.
+func (i *Image) Cordoned() []kafka.BrokerID {
+	return settings.ParseBrokerIDs[kafka.BrokerID](i.BrokerConfig("")[settings.CordonedBrokers])
+}
+
 // AllCordoned reports whether all log directories of a broker are cordoned.
 func (i *Image) AllCordoned(broker *Broker) bool {
 	return len(broker.Directories) > 0 && len(i.OpenDirectories(broker)) == 0

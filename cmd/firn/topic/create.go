@@ -171,8 +171,7 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 	}
 	if c.brokers > 1 && slices.ContainsFunc(c.Topics, func(topic createdTopic) bool { return topic.Replicas == 1 }) {
 		if _, err := fmt.Fprintf(w, "note: with one replica, a partition is offline while its broker is down; for more "+
-			"replicas in new topics, use -r %d or set default.replication.factor on the "+
-			"brokers\n", min(c.brokers, 3)); err != nil {
+			"replicas in new topics, use -r %d\n", min(c.brokers, 3)); err != nil {
 			return err
 		}
 	}
