@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// topicCharacters are the characters of topic names.
-const topicCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
 // CheckMatches returns an error for an ACL that Kafka's protocol accepts, but that no request could match. The commands
 // and the console add no such ACL, because a DENY would appear to protect something. They can still remove one.
 func (a ACL) CheckMatches() error {
@@ -34,7 +31,8 @@ func (a ACL) CheckMatches() error {
 	case strings.HasSuffix(name, Wildcard):
 		return fmt.Errorf("%q: * is a wildcard only on its own; to match a prefix, give the start of the names with the "+
 			"pattern PREFIXED (--prefix)", name)
-	case a.Resource.Type == Topic && strings.Trim(name, topicCharacters) != "":
+	// Other characters that no topic has are allowed, because the name may be a subject of the schema registry.
+	case a.Resource.Type == Topic && (strings.ContainsAny(name, ",*") || strings.TrimSpace(name) != name):
 		return fmt.Errorf("%q is not a topic name: give each topic separately", name)
 	}
 	return nil

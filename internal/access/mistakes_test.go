@@ -13,6 +13,8 @@ func TestAnACLThatCannotMatchIsAMistake(t *testing.T) {
 		"a subject":         {func(a *ACL) { a.Principal = "User:CN=*.example.com, O=a:b" }, true},
 		"a range":           {func(a *ACL) { a.Host = "10.0.0.0/8" }, true},
 		"a group with ,":    {func(a *ACL) { a.Resource = Resource{Group, "a, b"} }, true},
+		"a schema subject":  {func(a *ACL) { a.Resource.Name = "shop/money.proto" }, true},
+		"a padded topic":    {func(a *ACL) { a.Resource.Name = "salaries " }, false},
 		"a glob":            {func(a *ACL) { a.Resource.Name = "sal*" }, false},
 		"a glob inside":     {func(a *ACL) { a.Resource.Name = "s*s" }, false},
 		"a list":            {func(a *ACL) { a.Resource.Name = "a,b" }, false},
