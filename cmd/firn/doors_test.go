@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/cmd/firn/cli"
+	"github.com/firnlog/firn/internal/keystore/certtest"
 )
 
 const adminByPlain = `plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="word";`
@@ -66,6 +67,20 @@ func TestHTTPNeedsALoginIfEveryKafkaListenerDoes(t *testing.T) {
 		expect(t, 0, "tier pins --http "+web+login)
 		expect(t, cli.ExitDenied, "tier pins --http "+web)
 	}
+}
+
+func TestAHealthCheckNeedsNoCertificateForTheLoopbackAddress(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ca := certtest.NewCA("ca")
+	certtest.Write(".", "ca.pem", ca.PEM())
+	certtest.Write(".", "node.pem", ca.Issue("node", "localhost").PEM())
+	_, web := startNode(t, "listeners=SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
+		"listener.name.sasl_ssl."+adminByPlain, "ssl.keystore.location=node.pem")
+	writeFile("admin", "security.protocol=SASL_SSL", "ssl.ca.location=ca.pem", "sasl.mechanism=PLAIN",
+		"sasl.username=admin", "sasl.password=word")
+	expect(t, 0, "healthcheck --command-config admin --http "+web, "ready")
+	expect(t, cli.ExitFailed, "healthcheck --command-config admin --http https://"+web, "certificate")
+	expect(t, cli.ExitFailed, "tier pins --command-config admin --http "+web, "certificate")
 }
 
 func TestAnExplicitSettingOpensTheMetrics(t *testing.T) {

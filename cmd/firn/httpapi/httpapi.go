@@ -39,7 +39,6 @@ var (
 	ErrNoRoute = errors.New("the node does not serve this route, perhaps because it runs an older release")
 
 	errWantsTLS = errors.New("it requires TLS")
-	errHasNoTLS = errors.New("it does not use TLS")
 )
 
 // DeniedError is the listener's message for an authentication or authorization failure.
@@ -129,7 +128,7 @@ func (c Client) decode(got rawResponse, into any) error {
 }
 
 // Ready returns an error unless the node is serving clients. If Address is a loopback IP address without a scheme,
-// Ready detects whether to use TLS, so that a container's health check needs no settings.
+// Ready uses TLS only if the node requires it, so that a container's health check needs no settings.
 func (c Client) Ready(ctx context.Context) error { return c.ready(ctx, "/readyz") }
 
 // InSync is like Ready, but also requires that the node has caught up since it started.
@@ -137,11 +136,14 @@ func (c Client) InSync(ctx context.Context) error { return c.ready(ctx, "/readyz
 
 func (c Client) ready(ctx context.Context, path string) error {
 	c.Authorization = nil
-	got, err := c.exchange(ctx, http.MethodGet, path, nil)
 	address, _ := netip.ParseAddrPort(c.Address) // names and URLs do not count as loopback
-	if address.Addr().IsLoopback() && (errors.Is(err, errWantsTLS) || errors.Is(err, errHasNoTLS)) {
-		c.TLS = nil
-		if errors.Is(err, errWantsTLS) {
+	local, configured := address.Addr().IsLoopback(), c.TLS
+	if local {
+		c.TLS = nil // a listener that serves both may have a certificate that does not name this address
+	}
+	got, err := c.exchange(ctx, http.MethodGet, path, nil)
+	if local && errors.Is(err, errWantsTLS) {
+		if c.TLS = configured; c.TLS == nil {
 			c.TLS = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // plain text was asked for, and no secret is sent
 		}
 		got, err = c.exchange(ctx, http.MethodGet, path, nil)
@@ -222,8 +224,8 @@ func (c Client) roundTrip(ctx context.Context, method, path string, sent []byte)
 		return rawResponse{}, fmt.Errorf("cannot reach firn's HTTP listener at %s: %w; start `firn serve`, or use --http "+
 			"HOST:PORT", address, ErrNotThere)
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return rawResponse{}, fmt.Errorf("call firn's HTTP listener: %w; use --http http://%s to connect without TLS, or "+
-			"set firn.http.security.listener on the node", errHasNoTLS, address)
+		return rawResponse{}, fmt.Errorf("call firn's HTTP listener: it does not use TLS; use --http http://%s to "+
+			"connect without TLS, or set firn.http.security.listener on the node", address)
 	case err != nil:
 		return rawResponse{}, fmt.Errorf("call firn's HTTP listener: %w", err)
 	}
