@@ -15,7 +15,7 @@ func newEraser(b *base.Base, h *history, p *partitions) *erase.Eraser {
 		Logger: b.Logger, NodeID: b.Config.NodeID, Now: b.Now, Heavy: b.Heavy, Metadata: b.Meta, Garbage: b.Meta,
 		Reserved: b.Meta.Reserved, Brokers: p.questions, Logs: b.Logs, Leader: p.erasedLeader, Bucket: h.bucket,
 		Tier: h.tier, Rewriter: h.rewriter, Checkpoint: h.checkpoints.Flush, Grace: b.Config.Tier.Grace,
-		Owns: h.guard.Check, Evictable: h.tier.Tracker().Evictable, EraseBackup: p.backup.Erase,
+		Owns: h.guard.Check, Evictable: h.tier.Tracker().Evictable, EraseBackup: p.backup.Erase, Layers: b.Layers,
 	})
 }
 

@@ -163,6 +163,7 @@ func (u *upkept) eraser() (*erase.Eraser, erase.Request) {
 	list, _, err := keylist.Read(strings.NewReader("doomed"), keylist.Text, nil)
 	must(u.t, err)
 	return erase.New(erase.Options{
+		Layers:    func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{} },
 		Evictable: u.tier.Tracker().Evictable,
 		Logger:    slog.New(slog.DiscardHandler), NodeID: testBroker, Now: time.Now, Metadata: u.meta,
 		Garbage: alwaysCheckpointed{u.meta}, Reserved: u.meta.Reserved, Brokers: &loopback{}, Logs: u.logs,

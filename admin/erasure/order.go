@@ -172,7 +172,7 @@ func (a *API) order(r *http.Request, c *call.Caller) (view.Erasure, error) {
 	}
 	shown := show(status, c.SeesTopic)
 	shown.Salt = salt
-	shown.Notes = slices.Concat(notes(request), erase.Notes(a.Metadata.Image(), status.TopicID, status.ByOffset))
+	shown.Notes = slices.Concat(notes(request), a.Eraser.Notes(a.Metadata.Image(), status.TopicID, status.ByOffset))
 	c.Audit("erasure ordered", "topic", shown.Topic, "id", shown.ID, "entries", shown.Entries)
 	return shown, nil
 }

@@ -111,3 +111,16 @@ func TestErasureByOffsetNeverMakesAnOlderValueCurrent(t *testing.T) {
 		testbed.ExpectEqual(t, "erased records", e.awaitStage(image.ErasureDone).Receipt.Records, 3)
 	})
 }
+
+// Erasure by offset and log.cleanup.policy: the policy that a topic inherits decides, whatever firn.undo.ms is.
+func TestErasureByOffsetFollowsTheInheritedCleanupPolicy(t *testing.T) {
+	for policy, refused := range map[string]bool{"delete": false, "compact": true} {
+		whileErasing(t, map[string]string{"firn.undo.ms": "0", "min.compaction.lag.ms": "9000000000000"}, func(e *erasing) {
+			e.Sleep(time.Minute)
+			err := e.tryOrder(e.request(keylist.Offsets, "0:385"))
+			if (err != nil) != refused || refused && !strings.Contains(err.Error(), "0:345 instead of 0:385") {
+				t.Errorf("with log.cleanup.policy=%s: %v", policy, err)
+			}
+		}, "log.cleanup.policy="+policy)
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -32,9 +31,9 @@ type Estimate struct {
 }
 
 // Notes returns user-facing warnings about the effects of an erasure on a topic's consumers.
-func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
+func (r *Eraser) Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	notes := []string{"The topic will have holes in its offsets, like a compacted one. Old clients may stall at them."}
-	if isCompacted(img, id) && !byOffset {
+	if r.isCompacted(img, id) && !byOffset {
 		notes = append(notes, "The topic is compacted. Consumers keep their copies until they read a tombstone: produce "+
 			"one for each key after starting the erasure.")
 	}
@@ -50,13 +49,11 @@ func Notes(img *image.Image, id kafka.TopicID, byOffset bool) []string {
 	return notes
 }
 
-func isCompacted(img *image.Image, id kafka.TopicID) bool {
+// isCompacted reports whether the topic's effective cleanup.policy includes compact, even if compaction still waits.
+func (r *Eraser) isCompacted(img *image.Image, id kafka.TopicID) bool {
 	topic, _ := img.TopicInfoByID(id)
-	if policy, set := topic.Configs["cleanup.policy"]; set {
-		return strings.Contains(policy, "compact")
-	}
-	first, found := img.PartitionByID(kafka.TopicIDPartition{ID: id})
-	return found && first.Tier != nil && first.Tier.Undo.CleanAfterMs != image.NotCompacted
+	cfg, _ := settings.ResolveReadable(topic.Configs, r.options.Layers(img).Lookup) // the replica manager logs the error
+	return cfg.CleanupCompact
 }
 
 // maxObstacles bounds the unreadable objects that an estimate names.
@@ -92,7 +89,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 	}
 	c := &count{Eraser: r, matched: make([]atomic.Bool, request.List.Len()), room: rewrite.NewRoom(shares)}
 	c.estimate = Estimate{
-		Entries: int64(request.List.Len()), Notes: Notes(img, topic.ID, request.List.ByOffset()),
+		Entries: int64(request.List.Len()), Notes: r.Notes(img, topic.ID, request.List.ByOffset()),
 		Obstacles: r.obstacles(ctx, img, topic),
 	}
 	ctx = objectstore.WithFlow(ctx, dryRunFlow{})
@@ -115,7 +112,7 @@ func (r *Eraser) DryRun(ctx context.Context, request Request) (Estimate, error) 
 			c.estimate.Unmatched++
 		}
 	}
-	if needsRevivalCheck(img, topic.ID, request.List) {
+	if r.needsRevivalCheck(img, topic.ID, request.List) {
 		err = r.checkRevivals(ctx, topic.ID, request.List, ends)
 	}
 	if errors.Is(err, ErrRevival) || isDamage(err) {

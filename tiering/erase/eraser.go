@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
+	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/gc"
@@ -62,6 +63,8 @@ type Options struct {
 	Bucket   objectstore.Bucket
 	Tier     Tier
 	Rewriter *rewrite.Rewriter
+	// Layers returns the broker settings that topics inherit.
+	Layers func(*image.Image) settings.BrokerLayers
 	// Evictable returns the offset below which the bucket is confirmed to have the records of local segments.
 	Evictable func(repair.Eviction) int64
 	// Owns returns an error unless the cluster may write to the bucket. For example, it fails if the nodes do not share

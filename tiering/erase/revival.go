@@ -45,8 +45,8 @@ type revivals struct {
 }
 
 // needsRevivalCheck reports whether checkRevivals applies to an erasure.
-func needsRevivalCheck(img *image.Image, topic kafka.TopicID, list *keylist.List) bool {
-	return list.ByOffset() && isCompacted(img, topic)
+func (r *Eraser) needsRevivalCheck(img *image.Image, topic kafka.TopicID, list *keylist.List) bool {
+	return list.ByOffset() && r.isCompacted(img, topic)
 }
 
 // checkRevivals reads the partitions with listed offsets up to ends, one at a time. It returns ErrRevival if the erasure

@@ -45,7 +45,7 @@ func (r *Eraser) Start(ctx context.Context, request Request) (Status, error) {
 	defer stop()
 	img, topic, err := r.erasable(finding, request.Topic)
 	var checked []image.ErasedPartition
-	if err == nil && needsRevivalCheck(img, topic.ID, request.List) {
+	if err == nil && r.needsRevivalCheck(img, topic.ID, request.List) {
 		checked, err = r.checkOffsets(ctx, topic.ID, request.List)
 	}
 	if err != nil {
