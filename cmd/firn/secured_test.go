@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	node "github.com/firnlog/firn"
 	"github.com/firnlog/firn/cmd/firn/cli"
@@ -283,6 +285,40 @@ func (s secured) acls(t *testing.T) {
 		"remove u --all --topic t": "omit it",
 	} {
 		expect(t, cli.ExitUsage, "acl "+line, want)
+	}
+}
+
+func TestProduceSaysOnceThatItCannotCheckTheRetention(t *testing.T) {
+	app := startSecured(t).properties("app", "sasl.username=app")
+	expect(t, 0, "user add app")
+	expect(t, 0, "topic create t -c retention.ms=1d")
+	expect(t, 0, "acl add app --producer --topic t")
+	dated := fmt.Sprintf(`{"value":"x","timestamp":%d}`, time.Now().Add(-2*time.Hour).UnixMilli())
+	writeFile("dated", dated, dated)
+	writeFile("undated", `{"value":"x"}`)
+	for flags, want := range map[string]int{"dated" + app: 1, "dated --force" + app: 0, "undated" + app: 0, "dated": 0} {
+		if printed := expect(t, 0, "produce t -f json -i "+flags); strings.Count(printed, "retention of topic t") != want {
+			t.Errorf("-i %s prints %q, want %d notes", flags, printed, want)
+		}
+	}
+}
+
+func TestAQuotaForNobodyCanOnlyBeDeleted(t *testing.T) {
+	broker, _ := startNode(t)
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	for _, name := range []string{"user:alice", "ali*"} {
+		expect(t, cli.ExitUsage, "quota set producer_byte_rate=1m -b "+broker+" --user "+name, "is not a user name")
+		if _, err := kadm.NewClient(client).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &name}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}},
+		}}); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, 0, "quota delete -b "+broker+" --user "+name, name)
 	}
 }
 

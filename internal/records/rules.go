@@ -52,6 +52,12 @@ func AssumedRules() TopicRules {
 	return r
 }
 
+// UncheckedNote returns the note for a user who writes records with their own timestamps under AssumedRules.
+func UncheckedNote(topic string) string {
+	return "the retention of topic " + topic + " cannot be read, and records that are older than it are deleted at " +
+		"once: allow DescribeConfigs on the topic to have the timestamps checked"
+}
+
 // HasTimestamp reports whether timestamp is neither the zero time, which the producer replaces, nor Kafka's "no
 // timestamp" value of -1.
 func HasTimestamp(timestamp time.Time) bool {

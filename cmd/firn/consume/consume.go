@@ -61,8 +61,8 @@ func Command() *cobra.Command {
 		Long: "Print records from the offset given by -o to the end offset that each partition has when the command\n" +
 			"starts. With --follow, keep printing new records; an interrupt then exits with status 0. If a leader\n" +
 			"refuses the connection at startup, the command waits up to 15 seconds for a new leader.\n\n" +
-			"Only committed records are printed. An open transaction holds back the later records of its\n" +
-			"partitions, and the command says so on stderr.\n\n" +
+			"By default, only committed records are printed. An open transaction holds back the later records of\n" +
+			"its partitions, and the command says so on stderr.\n\n" +
 			"With --group, share the partitions with the other members of the group and resume from the committed\n" +
 			"offsets. Offsets are committed after the records have been written to the output, so none are\n" +
 			"skipped. If the command is killed or a commit fails, the next member prints the uncommitted records\n" +

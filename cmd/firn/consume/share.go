@@ -22,7 +22,9 @@ const shareBatch = 500
 
 const shareHelp = "With --share, take records from a share group (a queue) and accept them once they are written to\n" +
 	"the output. Without --follow, exit when the group has finished the records that existed at startup.\n" +
-	"A new share group starts at its share.auto.offset.reset, by default at the end.\n\n"
+	"A new share group starts at its share.auto.offset.reset, by default at the end. The group's\n" +
+	"share.isolation.level decides whether it gets aborted records. Unless that is set, or you pass\n" +
+	"--isolation read_uncommitted, the command fails at the first record of a transaction.\n\n"
 
 // checkShare rejects the flags that do not apply to a share group.
 func (c *Request) checkShare(given func(flag string) bool) error {

@@ -87,9 +87,11 @@ type delivery struct {
 	stop     chan struct{} // closed at the first failure
 	number   int64         // number of the last record passed to the client
 	// True once the user was warned that a timestamp seems to be in seconds; owned by the reader goroutine.
-	early    bool
-	report   *report       // guarded by mu once sending starts
-	progress *cli.Progress // guarded by mu once sending starts
+	early bool
+	// True once the user was told that a topic's retention is unknown; owned by the reader goroutine.
+	unchecked bool
+	report    *report       // guarded by mu once sending starts
+	progress  *cli.Progress // guarded by mu once sending starts
 
 	mu          sync.Mutex // guards the fields below
 	notes       io.Writer  // receives warnings; nil once sending has finished
@@ -232,6 +234,10 @@ func (d *delivery) prepare(record *kgo.Record, defaults *recordDefaults) error {
 	if !d.request.force && records.HasTimestamp(record.Timestamp) {
 		if err := limit.Rules.CheckAge(record.Topic, record.Timestamp, time.Now()); err != nil {
 			return fmt.Errorf("%w, or use --force", err)
+		}
+		if limit.Rules.Assumed && !d.unchecked {
+			d.unchecked = true
+			d.note(records.UncheckedNote(record.Topic))
 		}
 	}
 	return checkPartition(record, limit.Partitions)

@@ -32,6 +32,9 @@ func setCommand() *cobra.Command {
 	whose, brokers := addEntityFlags(cmd), cli.AddBrokerFlag(cmd)
 	return cli.PrintResult(cmd, func(cmd *cobra.Command, args []string) (*quotas, error) {
 		named, err := whose.required()
+		if user := named[kindUser]; user != nil {
+			err = access.CheckUserName(*user)
+		}
 		if err != nil {
 			return nil, cli.UsageError(cmd, err)
 		}
