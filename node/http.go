@@ -1,6 +1,9 @@
 package node
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/firnlog/firn/admin"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/node/base"
@@ -31,13 +34,14 @@ func httpAccess(b *base.Base) admin.Access {
 	return access
 }
 
-// securedListeners reports whether some, and whether all, of the registered brokers' listeners use SASL or TLS. A
-// dedicated controller must not serve what they protect. It cannot tell whether TLS includes client certificates.
+// securedListeners reports whether some, and whether all, of the registered brokers' listeners need a login. A
+// dedicated controller must not serve what they protect. TLS counts as a login, unless the broker publishes otherwise.
 func securedListeners(img *image.Image) (some, all bool) {
 	open := false
 	for _, broker := range img.Brokers {
+		anonymous := strings.Split(img.BrokerConfig(image.StaticConfigName(broker.ID))[image.AnonymousTLSKey], ",")
 		for _, listener := range broker.Listeners {
-			plain := listener.Protocol == config.Plaintext
+			plain := listener.Protocol == config.Plaintext || slices.Contains(anonymous, listener.Name)
 			some, open = some || !plain, open || plain
 		}
 	}

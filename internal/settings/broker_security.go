@@ -5,8 +5,8 @@ package settings
 func brokerSecurityRows() []row {
 	return []row{
 		{"authorizer.class.name", String, "", ReadOnly, authorizerClass, Acts,
-			"Set it to " + StandardAuthorizer + " to enforce ACLs. While the cluster has ACLs, a node starts only if " +
-				"this is set; an explicitly empty value allows all operations."},
+			"Set it to " + StandardAuthorizer + " to enforce ACLs. If the cluster has ACLs, or the node's last start had " +
+				"an authorizer, it starts only if this is set; an explicitly empty value allows all operations."},
 		{"connections.max.reauth.ms", Long, "0", ReadOnly, nil, Acts,
 			"Milliseconds after which a client must re-authenticate; 0 is never, or when its token expires."},
 		{"delegation.token.expiry.check.interval.ms", Long, "3600000", ReadOnly, atLeast(1), NoEffect, ""},

@@ -25,6 +25,10 @@ const DefaultsName = "+1"
 // object store, and would upload to it.
 const VerifiedStoreKey = "store.verified"
 
+// AnonymousTLSKey is the setting, under StaticConfigName, that lists the names of a broker's TLS listeners that need no
+// login. The registration shows only their protocol.
+const AnonymousTLSKey = "anonymous.tls.listeners"
+
 // DefaultMinimum returns the partition's minimum ISR size in a cluster where nobody sets min.insync.replicas. It is not
 // raised while the ISR has one member, because that would stop producers.
 func (p *Partition) DefaultMinimum() int32 {

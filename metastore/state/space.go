@@ -20,7 +20,7 @@ const (
 	// internal topics.
 	SpaceCoordinator Space = 'c'
 	// SpaceVerify is local to the node. It holds the progress and findings of bucket verification, the results of the
-	// checks that the bucket belongs to this cluster, and flags about the node's first start.
+	// checks that the bucket belongs to this cluster, and flags about the node's earlier starts.
 	SpaceVerify Space = 'v'
 	// SpaceCache is local to the broker. It records the contents of the disk cache for remote reads.
 	SpaceCache Space = 'k'

@@ -181,3 +181,30 @@ func TestANodeWithACLsNeedsAnAuthorizerOrAnEmptySetting(t *testing.T) {
 		}
 	})
 }
+
+func TestANodeKeepsItsAuthorizerAlsoWithoutACLs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := disks{files: vfs.NewMem(), databases: pebblevfs.NewCrashableMem()}
+		for i, start := range []struct{ authorizer, empty, refused bool }{
+			{}, {authorizer: true}, {refused: true}, {refused: true}, {authorizer: true}, {empty: true}, {},
+		} {
+			node, err := d.open(t, kafka.UUID{}, func(o *Options) {
+				if o.Config.Authorization.Enabled = start.authorizer; start.empty {
+					cfg, err := config.Load(config.Sources{Set: []string{"authorizer.class.name="}})
+					if err != nil {
+						t.Fatal(err)
+					}
+					o.Config.Settings = cfg.Settings
+				}
+			})
+			if start.refused && err != nil && strings.Contains(err.Error(), "had an authorizer at its last start") {
+				continue
+			}
+			if start.refused || err != nil {
+				t.Fatalf("start %d: %v", i, err)
+			}
+			d = disks{files: d.files.KillClone(), databases: d.databases.CrashClone(pebblevfs.CrashCloneCfg{})}
+			node.stop(t)
+		}
+	})
+}

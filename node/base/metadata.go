@@ -18,10 +18,8 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/auth/login"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/network"
-	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/thresholds"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
@@ -156,23 +154,6 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	}
 	m.Follow(m.Meta.Image()) // ignore the warnings: Node.applySettings logs them later
 	return m, nil
-}
-
-// checkAuthorizer fails if the cluster has ACLs that this node would not enforce, unless its settings ask for that. A
-// dedicated controller is no exception, because its HTTP and controller listeners can change all metadata.
-func (m *Metadata) checkAuthorizer() error {
-	count := m.Meta.Image().ACLCount()
-	if count == 0 || m.Authorizer != nil || m.Restoring {
-		return nil
-	}
-	if _, explicit := m.Config.Settings.Lookup("authorizer.class.name"); !explicit {
-		return fmt.Errorf("the cluster has %s, which this node would not enforce: set authorizer.class.name=%s and "+
-			"super.users; to allow all operations instead, set authorizer.class.name to an empty value",
-			human.Count(count, "ACL"), settings.StandardAuthorizer)
-	}
-	m.Logger.Warn("the cluster has ACLs, but this node does not enforce them, because authorizer.class.name is empty",
-		"acls", count)
-	return nil
 }
 
 // openState locks the metadata directory and opens the state database. It returns the options for the raft database.

@@ -32,6 +32,9 @@ const (
 func (b *Base) PublishSettings(ctx context.Context, parts *lifecycle.Parts) {
 	m := b.Metadata
 	own := settings.Publish(m.Config.Settings.Lookup, m.isBroker())
+	if names := m.Config.AnonymousTLSListeners(); len(names) > 0 {
+		own[image.AnonymousTLSKey] = strings.Join(names, ",")
+	}
 	changed := b.republish
 	m.Meta.Watch(func(_ *image.Image, delta image.Delta) {
 		if delta.Reset || delta.ControllerChanged || delta.VotersChanged || len(delta.BrokersChanged) > 0 ||

@@ -49,6 +49,16 @@ func (c Config) AlwaysAuthenticates() bool {
 	return len(doors) > 0 && !slices.ContainsFunc(doors, func(l Listener) bool { return !c.Settings.authenticates(l) })
 }
 
+// AnonymousTLSListeners returns the names of the Kafka listeners that use TLS, but require no authentication.
+func (c Config) AnonymousTLSListeners() (names []string) {
+	for _, l := range c.Listeners {
+		if l.TLS && !c.Settings.authenticates(l) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
 // HTTPLogins returns the name of the Kafka listener whose users can log in over HTTP, or "". Without
 // firn.http.security.listener there is a default only on loopback, or if every listener authenticates: the first SASL
 // listener, or else the first with client certificates. Beyond loopback, listeners with TLS come first.
