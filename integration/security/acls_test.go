@@ -146,8 +146,9 @@ func TestACLAndSASLRequestsOnUnsecuredBroker(t *testing.T) {
 func TestACLIsRejectedWhileANodeWouldNotEnforceIt(t *testing.T) {
 	testbed.InCluster(t, 1, 1, []string{"super.users=User:ANONYMOUS"}, func(c *testbed.Cluster) {
 		authorizer := []string{"authorizer.class.name=" + settings.StandardAuthorizer}
-		c.Member(1).Settings = authorizer
 		c.Begin(1, 2)
+		c.Member(1).Settings = authorizer
+		c.Restart(1)
 		deny := apitest.CreateACLs("DENY alice READ TOPIC events")
 		c.ExpectErrors(c.ClientOf(1).SeedBrokers()[0], deny, kafka.SecurityDisabled)
 		c.Member(2).Settings = authorizer

@@ -56,18 +56,20 @@ func TestADedicatedControllerNeedsALoginOnlyIfTheBrokersTLSDoes(t *testing.T) {
 }
 
 func TestAnAuthorizerIsRolledOutNodeByNodeAndThenRequired(t *testing.T) {
-	testbed.InCluster(t, 1, 3, nil, func(c *testbed.Cluster) {
+	testbed.InCluster(t, 1, 3, []string{"super.users=User:ANONYMOUS"}, func(c *testbed.Cluster) {
 		c.Begin(1, 2, 3)
 		for id := 1; id <= 3; id++ {
 			c.Member(id).Settings = testbed.StoringACLs()
 			c.Restart(id)
 			c.Restart(3)
 		}
-		c.Member(4).Settings = []string{"super.users=User:ANONYMOUS"}
 		c.Start(4)
 		c.ExpectFailedStart(4, "the cluster uses an authorizer")
 		c.Stop(3)
 		c.Member(3).Settings = nil
+		c.Start(3)
+		c.ExpectFailedStart(3, "had an authorizer at its last start")
+		c.Wipe(3)
 		c.Start(3)
 		c.ExpectFailedStart(3, "had an authorizer at its last start")
 		c.Member(3).Settings = []string{"authorizer.class.name="}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/settings"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 )
 
@@ -49,18 +50,20 @@ func (m *Metadata) checkAuthorizer() error {
 }
 
 // whyAuthorizer returns why this node needs an authorizer, or "". An authorizer without ACLs admits only super users.
-// Another node's authorizer alone is no reason, because a rollout reaches the nodes one at a time.
+// Another node's authorizer is a reason only for a new node, because a rollout reaches the others one at a time.
 func (m *Metadata) whyAuthorizer(had bool) string {
 	img := m.Meta.Image()
 	if count := img.ACLCount(); count > 0 {
 		return fmt.Sprintf("the cluster has %s, which this node would not enforce", human.Count(count, "ACL"))
 	}
-	if had {
+	// Unlike the note, the published settings also cover a replaced disk, and a last start by an older release.
+	published := img.BrokerConfig(image.StaticConfigName(m.Config.NodeID))
+	if had || published[authorizerSetting] != "" {
 		return "this node had an authorizer at its last start, and would now allow all operations"
 	}
 	for _, node := range img.Settings().Nodes {
-		if node.Static[authorizerSetting] != "" && len(m.Config.Authorization.SuperUsers) > 0 {
-			return "the cluster uses an authorizer, but this node has only super.users, and would allow all operations"
+		if len(published) == 0 && node.Static[authorizerSetting] != "" {
+			return "the cluster uses an authorizer, but this new node would allow all operations"
 		}
 	}
 	return ""
