@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"path"
+	"strings"
 
 	"github.com/firnlog/firn/admin/health"
 	"github.com/firnlog/firn/broker/storage"
@@ -53,7 +54,12 @@ func runElections(ctx context.Context, b *base.Base, h *history, p *partitions) 
 func electionsHealth(elections *convert.Elections) func() (waiting, finished []health.Trouble) {
 	troubles := func(list []convert.Election) (all []health.Trouble) {
 		for _, one := range list {
-			if n := len(all); n > 0 && all[n-1].Name == one.Partition.Topic {
+			if n := len(all); len(one.Guesses) > 0 {
+				all = append(all, health.Trouble{
+					Name: one.Partition.Topic, Count: 1, Amount: int64(len(one.Guesses)),
+					Reason: one.Text + "; aborted with an unknown outcome: " + strings.Join(one.Guesses, ", "),
+				})
+			} else if n > 0 && all[n-1].Name == one.Partition.Topic {
 				all[n-1].Count++
 			} else {
 				all = append(all, health.Trouble{Name: one.Partition.Topic, Count: 1, Reason: one.Text})

@@ -84,6 +84,7 @@ type Report struct {
 	Search *Search `json:",omitempty"`
 	// Converting lists the partitions whose unclean election waits on this node for the continuous backup, and Converted
 	// those that the node has elected that way within the last hour.
+	// In Converted, Amount counts the transactions that were aborted although their outcome is unknown.
 	Converting, Converted []Trouble `json:",omitempty"`
 	// Verified is the result of the node's last verification of the bucket.
 	Verified Verified

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/internal/human"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -21,8 +22,9 @@ func (j *judge) offlineAdvice(offline *subject) string {
 	const lost = "see \"When a disk is lost\" in docs/guides/troubleshooting.md."
 	if s := j.topicsWith(func(r *Report) []Trouble { return r.Converting }); s.count > 0 {
 		return "The unclean election of " + s.of("partition") + " waits on " + ids("broker", s.brokers) + " until the " +
-			"records of the continuous backup are converted" + because(s.example.Reason) + ". If that node stops first, run " +
-			"the election again."
+			"records of the continuous backup are converted" + because(s.example.Reason) + ". If that node stops first, or " +
+			"is a dedicated controller that cannot reach the transaction coordinators, run `firn cluster elect-leaders " +
+			s.topics.first("TOPIC") + " --unclean`."
 	}
 	found := j.topicsWith(func(r *Report) []Trouble {
 		if r.Search == nil {
@@ -52,8 +54,16 @@ func (j *judge) offlineAdvice(offline *subject) string {
 
 func (j *judge) converted() {
 	s := j.topicsWith(func(r *Report) []Trouble { return r.Converted })
-	j.find("partitions_from_backup", view.Notice, s,
-		s.of("partition")+" had an unclean election with the continuous backup"+because(s.example.Reason)+".",
+	what := s.of("partition") + " had an unclean election with the continuous backup"
+	guessed := j.topicsWith(func(r *Report) []Trouble {
+		return slices.DeleteFunc(slices.Clone(r.Converted), func(t Trouble) bool { return t.Amount == 0 })
+	})
+	if guessed.count > 0 {
+		what += ". It aborted " + human.Count(int(guessed.amount), "transaction") + " that may be committed in other " +
+			"partitions"
+		s.example = guessed.example
+	}
+	j.find("partitions_from_backup", view.Notice, s, what+because(s.example.Reason)+".",
 		"Records after the last restore point are lost, unless the new leader had them. The log of "+
 			ids("broker", s.brokers)+" has the offsets of each partition. This notice ends after an hour.")
 }

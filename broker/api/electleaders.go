@@ -92,6 +92,20 @@ func (h *Handlers) electLeaders(req *wire.Request, request *kmsg.ElectLeadersReq
 	})
 }
 
+// electsHere reports whether this broker holds an unclean election instead of a dedicated controller, which may be
+// unable to reach the transaction coordinators.
+func (h *Handlers) electsHere(req *wire.Request) bool {
+	if req.Key != wire.KeyElectLeaders || h.options.BackedUp == nil {
+		return false
+	}
+	img := h.options.Metadata.Image()
+	if _, isBroker := img.Broker(img.Controller); isBroker || img.Controller == kafka.NoBroker {
+		return false
+	}
+	request, err := decode(req, kmsg.NewPtrElectLeadersRequest())
+	return err == nil && request.ElectionType == electUnclean
+}
+
 func allPartitions(img *image.Image) (topics []kmsg.ElectLeadersRequestTopic) {
 	for topic := range img.Topics() {
 		all := kmsg.ElectLeadersRequestTopic{Topic: topic.Name}

@@ -92,7 +92,7 @@ func (h *Handlers) controllerTerm(conn *wire.Conn) uint64 {
 // staysHere reports whether a request of a controller API is handled locally instead of being forwarded.
 func (h *Handlers) staysHere(req *wire.Request) bool {
 	aboutACLs := req.Key == wire.KeyCreateACLs || req.Key == wire.KeyDeleteACLs
-	return aboutACLs && h.options.Authorizer == nil || aboutBroker(req)
+	return aboutACLs && h.options.Authorizer == nil || aboutBroker(req) || h.electsHere(req)
 }
 
 // aboutBroker reports whether a request changes the settings of one broker. That broker must validate the change,

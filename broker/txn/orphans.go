@@ -94,3 +94,10 @@ func (f Findings) Committed(producer Producer, tp kafka.TopicPartition, byName b
 	}
 	return byName && t.State == PrepareCommit && t.Epoch == producer.Epoch && t.has(tp)
 }
+
+// Aborted reports whether a producer's transaction is known to be aborted, which requires transaction version 2.
+func (f Findings) Aborted(producer Producer) bool {
+	t := f[producer.ID]
+	return (t.State == PrepareAbort || t.State == CompleteAbort) && t.Version >= versionEpochBump &&
+		t.Epoch == producer.Epoch+1
+}

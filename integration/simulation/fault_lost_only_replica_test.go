@@ -108,11 +108,14 @@ func (h *history) followComeback() {
 }
 
 // awaitsBackup reports whether the guarantees allow a ceiling before the next election: the partition has a backup and
-// no leader, and the broker of a replica runs without its log directory.
+// no leader, and an operator has requested an unclean election, a reassignment is adding a replica, or the broker of a
+// replica runs without its log directory.
 func (h *history) awaitsBackup() bool {
 	img := h.model.newest
-	return h.spec.Leader == kafka.NoBroker && slices.ContainsFunc(h.spec.Replicas, func(id kafka.BrokerID) bool {
+	lostDisk := slices.ContainsFunc(h.spec.Replicas, func(id kafka.BrokerID) bool {
 		broker, registered := img.Broker(id)
 		return registered && !broker.Serves(h.spec.Directory(id))
-	}) && isCovered(img, h.id)
+	})
+	return h.spec.Leader == kafka.NoBroker && isCovered(img, h.id) &&
+		(lostDisk || !h.uncleanUntil.IsZero() || len(h.spec.Adding) > 0)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
+	"github.com/firnlog/firn/metastore/image"
 )
 
 const (
@@ -61,14 +62,24 @@ func (c *Coordinators) EndOrphans(ctx context.Context) error {
 // inquire asks all transaction coordinators for the state of the suspects' producers. It first waits for the newest
 // metadata, because a former coordinator would not know about recent transactions.
 func (c *Coordinators) inquire(ctx context.Context, suspects map[replica.OpenTransaction]bool) (txn.Findings, error) {
+	return c.inquireExcept(ctx, suspects, func(*image.Image, *image.Partition) bool { return false })
+}
+
+// inquireExcept is like inquire, but leaves out the partitions of __transaction_state that skip selects.
+func (c *Coordinators) inquireExcept(
+	ctx context.Context, suspects map[replica.OpenTransaction]bool, skip func(*image.Image, *image.Partition) bool,
+) (txn.Findings, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	if err := c.options.Metadata.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	byLeader := map[kafka.BrokerID]txn.Journals{}
-	if topic, exists := c.options.Metadata.Image().Topic(kafka.TransactionStateTopic); exists {
+	img, byLeader := c.options.Metadata.Image(), map[kafka.BrokerID]txn.Journals{}
+	if topic, exists := img.Topic(kafka.TransactionStateTopic); exists {
 		for i, p := range topic.Partitions {
+			if skip(img, p) {
+				continue
+			}
 			if byLeader[p.Leader] == nil {
 				byLeader[p.Leader] = txn.Journals{}
 			}

@@ -102,7 +102,10 @@ func (s *sweeper) sweep(ctx context.Context) (busy bool, err error) {
 	}
 	unused := map[kafka.UUID][]listed{s.location.Cluster: objects}
 	if on {
-		unused[s.location.Cluster], busy = c.compare(before, objects)
+		objects, busy = c.compare(before, objects)
+		if unused[s.location.Cluster], err = c.withoutOutcomes(ctx, objects); err != nil {
+			return false, err
+		}
 	}
 	if err := s.addPredecessors(ctx, unused); err != nil {
 		return false, err

@@ -58,7 +58,9 @@ type Cluster struct {
 	// MayWrite fails unless this cluster owns the bucket.
 	MayWrite func(context.Context) error
 	Recall   storage.Recall
-	Decided  upload.Commits // see upload.Scratch
+	// Decided reports, by producer id, whether open transactions were committed. It omits those of unknown outcome, and
+	// fails while one is ongoing.
+	Decided func(ctx context.Context, id kafka.TopicIDPartition, open map[int64]int16) (map[int64]bool, error)
 	// Commit is upload.Uploader.CommitScratch.
 	Commit func(context.Context, upload.Scratch, *rand.Rand) error
 	// Elect returns the changes of an unclean election. It skips partitions without a candidate.
@@ -66,8 +68,8 @@ type Cluster struct {
 }
 
 // Elections holds the unclean elections of partitions with a continuous backup. Such a partition stays offline until
-// its backup is in remote segments, at whose end every leader continues. After the loss of a disk, it also gets a
-// ceiling. Only the requests are in memory: if the node stops, the partition stays offline until the next request.
+// its backup is in remote segments, at whose end every leader continues. It also gets a ceiling. Only the requests
+// are in memory: if the node stops, the partition stays offline until the next request.
 type Elections struct {
 	covers func(*image.Image, image.TopicInfo) bool
 	wake   chan struct{} // capacity 1; signals a new request
@@ -90,6 +92,8 @@ type Election struct {
 	Partition kafka.TopicPartition
 	Since     time.Time
 	Text      string // what it waits for, or what the partition has got back
+	// Guesses names the transactions that were aborted although their outcome is unknown.
+	Guesses []string
 }
 
 // NewElections returns an Elections, which only collects requests until Run is called. covers reports whether the
@@ -123,10 +127,11 @@ func (e *Elections) Take(img *image.Image, id kafka.TopicIDPartition) bool {
 	return true
 }
 
-// TakeLost is Take for an automatic election, which waits for the backup only if a disk is known to be lost.
+// TakeLost is Take for an automatic election, which waits for the backup only if a disk is known to be lost, or
+// if only new replicas run.
 func (e *Elections) TakeLost(img *image.Image, id kafka.TopicIDPartition) bool {
 	p, found := img.PartitionByID(id)
-	return found && hasLostDisk(img, p) && e.Take(img, id)
+	return found && (hasLostDisk(img, p) || hasOnlyNewReplicas(img, p)) && e.Take(img, id)
 }
 
 // Await waits for the requested election of a partition, if there is one. If ctx ends first, the election continues,
@@ -197,10 +202,7 @@ func (e *Elections) begin(c *Cluster) (partitions []*leaderless) {
 	elected := map[kafka.TopicIDPartition]bool{}
 	if len(current) > 0 {
 		for _, change := range c.Elect(img, current) {
-			l := &leaderless{id: change.Partition, empty: change.Directories != nil}
-			l.spec, _ = img.PartitionByID(l.id)
-			l.topic, _ = img.TopicInfoByID(l.id.ID)
-			partitions, elected[l.id] = append(partitions, l), true
+			partitions, elected[change.Partition] = append(partitions, newLeaderless(img, change)), true
 		}
 	}
 	for _, id := range wanted {
@@ -221,7 +223,7 @@ func (e *Elections) end(id kafka.TopicIDPartition, result string) {
 	}
 	delete(e.requests, id)
 	if close(r.done); result != "" {
-		e.finished = append(e.finished, Election{Partition: r.Partition, Since: time.Now(), Text: result})
+		e.finished = append(e.finished, Election{Partition: r.Partition, Since: time.Now(), Text: result, Guesses: r.Guesses})
 	}
 }
 
@@ -255,11 +257,19 @@ func hasLostDisk(img *image.Image, p *image.Partition) bool {
 	})
 }
 
-// raiseCeilings keeps the converted partitions that have lost a disk from reusing the offsets of their last records,
-// which no restore point has.
+// hasOnlyNewReplicas reports whether every running replica is one that a reassignment is adding.
+func hasOnlyNewReplicas(img *image.Image, p *image.Partition) bool {
+	return !slices.ContainsFunc(p.Replicas, func(id kafka.BrokerID) bool {
+		broker, alive := img.Alive(id)
+		return alive && !broker.Stopping && !isNew(p, id)
+	})
+}
+
+// raiseCeilings keeps the converted partitions from reusing the offsets of their last records, which neither a restore
+// point nor the next leader has.
 func (c *Cluster) raiseCeilings(ctx context.Context, img *image.Image, partitions []*leaderless) error {
 	partitions = slices.DeleteFunc(slices.Clone(partitions), func(l *leaderless) bool {
-		return l.err != nil || !l.empty && !hasLostDisk(img, l.spec)
+		return l.err != nil || l.complete
 	})
 	if len(partitions) == 0 || !img.Supports(feature.ElectionCeilings) {
 		return nil
@@ -297,7 +307,8 @@ func (c *Cluster) elect(ctx context.Context, partitions []*leaderless) {
 	changes := c.Elect(img, slices.SortedFunc(maps.Keys(ready), comparePartitions))
 	changes = slices.DeleteFunc(changes, func(change command.PartitionChange) bool {
 		l := ready[change.Partition]
-		return change.LeaderEpoch != l.spec.Epoch+1 || change.Directories != nil && !l.empty
+		return change.LeaderEpoch != l.spec.Epoch+1 || startsEmpty(l.spec, change) && !l.empty ||
+			l.complete && !l.spec.CountsOn(change.Leader)
 	})
 	if len(changes) == 0 {
 		return
@@ -321,6 +332,7 @@ func (e *Elections) report(c *Cluster, l *leaderless) {
 	if l.err != nil {
 		r.Text = l.err.Error()
 	}
+	r.Guesses = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Guesses, l.guesses))))
 	e.mu.Unlock()
 	logger := c.Logger.With("partition", l.name().String())
 	if l.err != nil {

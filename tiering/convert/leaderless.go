@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/epochs"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/watchdog"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/restore"
@@ -25,10 +27,34 @@ type leaderless struct {
 	spec  *image.Partition
 	// empty is true if the next leader starts without a log. Otherwise only stable records are converted, because a marker
 	// after them would contradict a log that is longer than the backup.
-	empty    bool
-	backedUp int64  // the end offset in the restore point
-	problem  string // why some records of the restore point cannot be converted, or ""
-	err      error  // why the partition must keep waiting
+	empty bool
+	// complete is true if the next leader has every committed record, so that the election is clean after all.
+	complete bool
+	backedUp int64         // the end offset in the restore point
+	entry    *backup.Entry // the one that is converted
+	sampled  *backup.Point // see backup.Location.LastSampled
+	problem  string        // why some records of the restore point cannot be converted, or ""
+	guesses  []string      // the transactions that were aborted although their outcome is unknown
+	err      error         // why the partition must keep waiting
+}
+
+func newLeaderless(img *image.Image, change command.PartitionChange) *leaderless {
+	l := &leaderless{id: change.Partition}
+	l.spec, _ = img.PartitionByID(l.id)
+	l.topic, _ = img.TopicInfoByID(l.id.ID)
+	l.empty = startsEmpty(l.spec, change)
+	l.complete = !l.empty && l.spec.CountsOn(change.Leader) && !slices.Contains(l.spec.Restarted, change.Leader)
+	return l
+}
+
+// startsEmpty reports whether the leader that a change elects has lost its log directory, or has never been in sync.
+func startsEmpty(p *image.Partition, change command.PartitionChange) bool {
+	return change.Directories != nil || isNew(p, change.Leader)
+}
+
+// isNew reports whether a reassignment is adding a replica that is not known to have caught up.
+func isNew(p *image.Partition, id kafka.BrokerID) bool {
+	return slices.Contains(p.Adding, id) && !p.CountsOn(id) && !slices.Contains(p.Witnesses, id)
 }
 
 func (l *leaderless) name() kafka.TopicPartition {
@@ -68,8 +94,9 @@ func (c *Cluster) convert(ctx context.Context, img *image.Image, partitions []*l
 			c.Logger.Error("failed to read an object of the backup", "err", damage)
 		},
 		upload: func(ctx context.Context, scratch upload.Scratch, random *rand.Rand) error {
-			scratch.Decided = c.Decided
-			byID[scratch.Partition.ID].err = c.Commit(ctx, scratch, random)
+			l := byID[scratch.Partition.ID]
+			scratch.Decided = c.commits(l, scratch.Log)
+			l.err = c.Commit(ctx, scratch, random)
 			return nil
 		},
 	}).run(ctx, conversions)
@@ -88,7 +115,8 @@ func (c *Cluster) plan(ctx context.Context, img *image.Image, partitions []*lead
 	if err := c.MayWrite(ctx); err != nil { // the restore points in the bucket may belong to another history
 		return nil, nil, err
 	}
-	choice, err := backup.Location{Bucket: c.Bucket, Cluster: img.ClusterID}.Choose(ctx)
+	location := backup.Location{Bucket: c.Bucket, Cluster: img.ClusterID}
+	choice, err := location.Choose(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the newest restore point: %w", err)
 	}
@@ -101,6 +129,9 @@ func (c *Cluster) plan(ctx context.Context, img *image.Image, partitions []*lead
 		e, tier := choice.Point.Entry(l.id), tierOf(l.spec)
 		if !l.gainsFrom(e) {
 			continue
+		}
+		if l.sampled, err = location.LastSampled(ctx, choice.Point, e); err != nil {
+			return nil, nil, fmt.Errorf("read the last restore point of %s: %w", l.name(), err)
 		}
 		p := restore.Partition{
 			LeaderEpoch: l.spec.Epoch, Start: tier.Start, Segments: tier.Segments, EndEpoch: tier.LastEpoch(),
@@ -119,7 +150,7 @@ func (c *Cluster) plan(ctx context.Context, img *image.Image, partitions []*lead
 			topic.Partitions = append(topic.Partitions, restore.Partition{})
 		}
 		topics[l.id.ID], topic.Partitions[l.id.Partition] = topic, p
-		e.Problem = "" // from here on, it is the result of the conversion
+		l.entry, e.Problem = e, "" // from here on, it is the result of the conversion
 		conversions = append(conversions, restore.Conversion{
 			Topic: topic, Entry: e, RemoteEnd: tier.End, From: max(tier.End, e.From), StableOnly: !l.empty,
 		})
