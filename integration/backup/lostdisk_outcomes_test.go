@@ -161,6 +161,32 @@ func TestAutomaticElectionOnAnotherBrokerTakesTheBackup(t *testing.T) {
 	})
 }
 
+// Broker 5 has copied records after the restore point, at the offset where the conversion aborts a transaction.
+func TestElectionOfANewReplicaThatIsAheadOfTheBackup(t *testing.T) {
+	besideOnlyReplica(t, nil, func(c *testbed.Cluster) {
+		c.Begin(5, 6)
+		c.Stop(6) // so the reassignment does not finish
+		producer := c.Client(kgo.TransactionalID("open"))
+		write(c, c.Client(), "t", 0, "a")
+		c.Must(producer.BeginTransaction())
+		write(c, producer, "t", 0, "open")
+		write(c, c.Client(), "t", 0, "b")
+		c.Sleep(2 * aPoint)
+		onAllNodes(c, refuseBackup())
+		write(c, c.Client(), "t", 0, "x y z")
+		c.MoveReplicas("t", 0, 5, 6)
+		c.AwaitISR("t", 4, 5)
+		c.Stop(5)
+		c.AwaitISR("t", 4)
+		c.Crash(machine.LoseNothing, 4)
+		onAllNodes(c)
+		c.Begin(5)
+		c.Sleep(2 * time.Minute)
+		c.Must(c.Elect(kadm.ElectLiveReplica, "t"))
+		expectBack(c, "a b", 5)
+	})
+}
+
 func TestSingleNodeGetsTheBackupOfALostLogDirectoryWithAnOpenTransaction(t *testing.T) {
 	testbed.InCluster(t, 1, 0, []string{"firn.backup.interval.ms=5000"}, func(c *testbed.Cluster) {
 		old, other := path.Join(machine.DataDir, "old"), path.Join(machine.DataDir, "other")
