@@ -47,8 +47,8 @@ type BrokerLayers struct {
 	// Static looks up the startup configuration, and may be nil. If it returns a non-empty value with explicit set to
 	// false, that value is a default derived from other settings, and replaces the built-in default.
 	Static BrokerLookup
-	// Defaults holds the defaults that the cluster has recorded, and those of Cluster.Replicated. They replace the built-in
-	// ones.
+	// Defaults holds the defaults that the cluster has recorded, and those of Cluster.Replicated. They replace the
+	// built-in ones.
 	Defaults map[string]string
 	// Hidden reports whether a setting must be redacted, because its startup value came from a config provider or contains
 	// credentials, for example in a URL. It may be nil.
@@ -125,7 +125,12 @@ func DescribeTopic(overrides map[string]string, layers BrokerLayers) []Entry {
 }
 
 // DescribeBroker returns all settings of a broker, sorted by name. Internal settings and throttles appear only if set.
+// The broker's own dynamic settings appear even if the cluster uses another value, so that tools can delete them.
 func DescribeBroker(layers BrokerLayers) []Entry {
+	layers.Agreed = maps.Clone(layers.Agreed)
+	for name := range layers.Dynamic {
+		delete(layers.Agreed, name)
+	}
 	var entries []Entry
 	for _, setting := range slices.Concat(brokerIndex.rows, authorizerIndex.rows) {
 		value, explicit := layers.Lookup(setting.Name)

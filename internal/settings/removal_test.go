@@ -74,3 +74,14 @@ func TestLocalRetentionIsCappedUnlessTheClientChoseItForATieredTopic(t *testing.
 		}
 	}
 }
+
+func TestBrokerListsItsOwnDynamicValueAlthoughTheClusterUsesAnother(t *testing.T) {
+	const name = "log.retention.ms"
+	layers := BrokerLayers{Agreed: map[string]string{name: "9"}, Dynamic: map[string]string{name: "5"}}
+	if entry := find(t, DescribeBroker(layers), name); *entry.Value != "5" || entry.Source != DynamicBroker {
+		t.Errorf("the broker shows %s from source %d", *entry.Value, entry.Source)
+	}
+	if entry := find(t, DescribeTopic(nil, layers), "retention.ms"); *entry.Value != "9" {
+		t.Errorf("a topic shows %s", *entry.Value)
+	}
+}

@@ -1,12 +1,13 @@
 package settings
 
 const (
-	// RemoteStorageEnable is the topic setting that enables tiered storage, and RemoteStorageDefault its broker default.
-	RemoteStorageEnable  = "remote.storage.enable"
+	// RemoteStorageEnable is the topic setting that enables tiered storage.
+	RemoteStorageEnable = "remote.storage.enable"
+	// RemoteStorageDefault is its broker default.
 	RemoteStorageDefault = Prefix + "remote.storage.default"
-	// TieredByDefault is the value of RemoteStorageEnable for a topic that is tiered because of RemoteStorageDefault. It is
-	// stored so that changing that default does not affect existing topics. It parses as true, but is distinguishable from
-	// a client's explicit "true", which is stored in lower case.
+	// TieredByDefault is the value of RemoteStorageEnable for a topic that is tiered because of RemoteStorageDefault. It
+	// is stored so that changing that default does not affect existing topics. It parses as true, but is distinguishable
+	// from a client's explicit "true", which is stored in lower case.
 	TieredByDefault = "TRUE"
 )
 
