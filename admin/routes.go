@@ -23,8 +23,8 @@ func plain(pattern string, permission call.Permission, handler http.HandlerFunc,
 // Table returns the listener's routes: the built-in ones and, if Options.Metadata is set, Options.Routes. A listener
 // with a Service does not use them.
 func (s *Server) Table() []call.Route {
-	metrics := plain("GET /metrics", call.Public, s.serveMetrics, "Returns the [metrics](metrics.md). If the API requires "+
-		"authentication, series that name topics, groups or users need Describe on the cluster; see "+
+	metrics := plain("GET /metrics", call.Public, s.serveMetrics, "Returns the [metrics](metrics.md). If the API "+
+		"requires authentication, series that name topics, groups or users need Describe on the cluster; see "+
 		"`firn.http.metrics.auth`.")
 	if s.options.Access.ClosedMetrics {
 		metrics.Permission = call.DescribeCluster

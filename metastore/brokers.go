@@ -29,6 +29,8 @@ func (t *transition) applyDecision(cmd command.Command) (result any, rejection e
 		return nil, t.setFeatureLevel(cmd)
 	case command.WantReplicas:
 		return nil, t.wantReplicas(cmd)
+	case command.RaiseCeiling:
+		return nil, t.raiseCeiling(cmd)
 	}
 	return nil, fmt.Errorf("command %s is not a controller decision", cmd.Type())
 }

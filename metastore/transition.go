@@ -50,7 +50,7 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	case command.AlterACLs, command.AlterCredentials, command.AlterQuotas:
 		return nil, t.applyAccess(cmd)
 	case command.AdmitBroker, command.ChangeBroker, command.ChangePartitions, command.UnregisterBroker,
-		command.SetFeatureLevel, command.WantReplicas, command.SetSickness:
+		command.SetFeatureLevel, command.WantReplicas, command.SetSickness, command.RaiseCeiling:
 		return t.applyDecision(cmd)
 	case command.Attach, command.Detach, command.FollowSource:
 		return t.applyAttachment(cmd)
@@ -59,8 +59,6 @@ func (t *transition) apply(cmd command.Command) (result any, rejection error) {
 	case command.CommitLastUpload, command.UndoDeletion, command.DropDeleted, command.SaveOffsets, command.Inherit,
 		command.ForgetPredecessor:
 		return nil, t.applyDeleted(cmd)
-	case command.RaiseCeiling:
-		return nil, t.raiseCeiling(cmd)
 	case command.RecordLogStart:
 		return nil, t.recordLogStart(cmd)
 	case command.RequestDigests, command.ReportDigests:

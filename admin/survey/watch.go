@@ -49,7 +49,7 @@ type Watch struct {
 	CertificateEnds func() map[string]time.Time // certificate expiry times, by listener
 	IgnoredSettings func() []string
 	Registry        func() *health.Registry
-	Occupants       func() []string                             // other clusters with records in the object store; see health.Report.Occupants
+	Occupants       func() []string                             // see health.Report.Occupants
 	Elections       func() (waiting, finished []health.Trouble) // see health.Report.Converting
 	EvictableBytes  func(dir string) int64
 

@@ -86,7 +86,7 @@ func TestAHealthCheckNeedsNoCertificateForTheLoopbackAddress(t *testing.T) {
 func TestAnExplicitSettingOpensTheMetrics(t *testing.T) {
 	_, web := startNode(t, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
 		"listener.name.sasl_plaintext."+adminByPlain, "firn.http.metrics.auth=false")
-	request, _ := http.NewRequestWithContext(t.Context(), "POST", "http://admin:word@"+web+"/api/v1/topics",
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://admin:word@"+web+"/api/v1/topics",
 		strings.NewReader(`{"name":"payroll"}`))
 	request.Close = true
 	response, err := (&http.Client{Timeout: time.Minute}).Do(request)

@@ -31,7 +31,7 @@ func Exemptions() []Exemption {
 func ofLosses() []Exemption {
 	return []Exemption{
 		{"unclean-election", limit, "an unclean election loses records"},
-		{"elected-before-known-loss", limit, "an automatic unclean election precedes the return of a broker without its disk"},
+		{"elected-before-known-loss", limit, "an automatic unclean election precedes a broker's return without its disk"},
 		{"all-copies-damaged", limit, "all in-sync replicas have lost power or their disks, or two were remounted"},
 		{"remounted-volume", limit, "an election compares a remounted replica with another incomplete one"},
 		{"unflushed-replacement", guarantee, "under the flush policy os, new in-sync replicas may not have flushed"},

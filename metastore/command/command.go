@@ -81,7 +81,14 @@ const (
 
 // String returns the command's name, as used in metrics and logs.
 func (t Type) String() string {
-	names := [...]string{ //nolint:gosec // names of commands
+	if names := typeNames(); int(t) < len(names) && names[t] != "" {
+		return names[t]
+	}
+	return fmt.Sprintf("type %d", uint8(t))
+}
+
+func typeNames() [TypeRaiseCeiling + 1]string {
+	return [...]string{ //nolint:gosec // names of commands
 		TypeInitCluster:         "init_cluster",
 		TypeRegisterBroker:      "register_broker",
 		TypeCreateTopics:        "create_topics",
@@ -149,10 +156,6 @@ func (t Type) String() string {
 		TypeForgetPredecessor:   "forget_predecessor",
 		TypeRaiseCeiling:        "raise_ceiling",
 	}
-	if int(t) < len(names) && names[t] != "" {
-		return names[t]
-	}
-	return fmt.Sprintf("type %d", uint8(t))
 }
 
 // The versions of a command's encoded body. A command gets a new version when it gains a field. Older versions must

@@ -49,8 +49,8 @@ func (r *Eraser) needsRevivalCheck(img *image.Image, topic kafka.TopicID, list *
 	return list.ByOffset() && r.isCompacted(img, topic)
 }
 
-// checkRevivals reads the partitions with listed offsets up to ends, one at a time. It returns ErrRevival if the erasure
-// would make an older value current. The caller holds r.counting.
+// checkRevivals reads the partitions with listed offsets up to ends, one at a time. It returns ErrRevival if the
+// erasure would make an older value current. The caller holds r.counting.
 func (r *Eraser) checkRevivals(ctx context.Context, topic kafka.TopicID, list *keylist.List,
 	ends []image.ErasedPartition,
 ) error {

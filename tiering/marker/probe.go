@@ -25,7 +25,7 @@ const (
 func probeKey(cluster, id kafka.UUID) string { return cluster.Hex() + "/probe-" + id.Hex() }
 
 // WithProbe writes a probe for the brokers of a cluster, calls ask with its id, and deletes it.
-func WithProbe(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ask func(id kafka.UUID) error) error {
+func WithProbe(ctx context.Context, bucket objectstore.Bucket, cluster kafka.UUID, ask func(kafka.UUID) error) error {
 	id := kafka.NewUUID()
 	key := probeKey(cluster, id)
 	// A probe that is left behind, as in a locked bucket, has no effect.
