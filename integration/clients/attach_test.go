@@ -56,10 +56,8 @@ func TestGroupsReplayThroughReadReplicas(t *testing.T) {
 	url := proxy.URL("s3", "history", "firn") + "&path_style=true"
 	replicas := process.ServeReadReplicas(t, 3, url, s3.AddReader(), append(eagerUpkeep(), "offsets.topic.num.partitions=3",
 		"group.initial.rebalance.delay.ms=0", "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500")...)
-	_, query, _ := strings.Cut(url, "endpoint=")
-	endpoint, _, _ := strings.Cut(query, "&")
 	owner := process.Serve(t, process.Options{
-		Env: s3.OwnerEnvironment(), Set: append(eagerUpkeep(), "firn.attach.allowed.endpoints="+endpoint),
+		Env: s3.OwnerEnvironment(), Set: append(eagerUpkeep(), "firn.attach.allowed.endpoints="+proxy.Endpoint),
 	})
 	var attached view.Attachment
 	if err := json.Unmarshal([]byte(owner.CLI("tier", "attach", url, "-f", "json").Output(t)), &attached); err != nil {
