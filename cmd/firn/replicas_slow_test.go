@@ -17,8 +17,8 @@ func TestCommandsWhileAReplicaIsAway(t *testing.T) {
 		}
 	}
 	s, stops, again := startThree(t)
-	expect(s.ok(t, "", "topic create one -r 1"), "note: with one replica", "-r 3")
-	s.ok(t, "", "topic create loose -p 3 -r 3")
+	s.ok(t, "", "topic create one -r 1")
+	s.says(t, "topic create loose -p 3", 0, "loose created 3 3")
 	s.ok(t, "", "topic create strict -r 3 -c min.insync.replicas=3")
 	s.ok(t, "a\nb\n", "produce loose --partitioner round-robin")
 

@@ -25,9 +25,6 @@ const cleanupPolicy = "cleanup.policy"
 // createdTopics is the result of `topic create`.
 type createdTopics struct {
 	Topics []createdTopic `json:"topics"`
-	// brokers is the number of brokers, for the note that suggests more replicas. It is set only if the default
-	// replication factor was used.
-	brokers int
 }
 
 type createdTopic struct {
@@ -94,9 +91,6 @@ func createCommand() *cobra.Command {
 		}
 		for _, topic := range created.Topics {
 			warnings[topic.Topic] = append(warnings[topic.Topic], topic.withoutEffect...)
-		}
-		if request.replicas == -1 && request.assignment == nil {
-			created.brokers = len(client.DiscoveredBrokers())
 		}
 		return created, err
 	})
@@ -168,12 +162,6 @@ func (c *createdTopics) WriteText(w io.Writer) error {
 	}
 	if err := cli.Table(w, []string{"TOPIC", "STATUS", "PARTITIONS", "REPLICAS"}, rows); err != nil {
 		return err
-	}
-	if c.brokers > 1 && slices.ContainsFunc(c.Topics, func(topic createdTopic) bool { return topic.Replicas == 1 }) {
-		if _, err := fmt.Fprintf(w, "note: with one replica, a partition is offline while its broker is down; for more "+
-			"replicas in new topics, use -r %d\n", min(c.brokers, 3)); err != nil {
-			return err
-		}
 	}
 	var expiring []string
 	var age string // the topics of one command inherit the same retention
