@@ -53,6 +53,8 @@ const (
 	RestoreReusesOffsets = false
 	// ElectionIgnoresBackup holds an unclean election without the records of the continuous backup, and without a ceiling.
 	ElectionIgnoresBackup = false
+	// RestoreOmitsLostOffset leaves the first lost offset of each partition out of a restore's report.
+	RestoreOmitsLostOffset = false
 	// RestoreTakesNewest makes a restore take the newest checkpoint and restore point without checking their segments.
 	RestoreTakesNewest = false
 	// RestoreForgetsDeletions makes a restored cluster keep the objects of the topics that the old one had deleted.

@@ -36,6 +36,7 @@ var (
 	RestoreAbortsCommitted      = chosen == "restore-aborts-committed"
 	RestoreReusesOffsets        = chosen == "restore-reuses-offsets"
 	ElectionIgnoresBackup       = chosen == "election-ignores-backup"
+	RestoreOmitsLostOffset      = chosen == "restore-omits-lost-offset"
 	RestoreTakesNewest          = chosen == "restore-takes-newest"
 	RestoreForgetsDeletions     = chosen == "restore-forgets-deletions"
 	ImportTrustsPosition        = chosen == "import-trusts-position"

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firnlog/firn/internal/breakage"
 	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
@@ -99,7 +100,11 @@ func (p *Plan) LostRanges(topic *Topic, index int) []Range {
 			ranges = append(ranges, Range{max(first, e.Start), e.End})
 		}
 	}
-	return unionFrom(partition.LocalUndo.VisibleStart(0), ranges)
+	lost := unionFrom(partition.LocalUndo.VisibleStart(0), ranges)
+	if breakage.RestoreOmitsLostOffset && len(lost) > 0 {
+		lost[0].Start++
+	}
+	return lost
 }
 
 // UnreadableRanges returns the offsets between VisibleStart and End whose records cannot be read.

@@ -58,6 +58,9 @@ func breakages() map[string]breakage {
 		"restore-reuses-offsets":   {"", "and is now", "restore", "old-level"},
 		"election-ignores-backup":  {"lost-only-replica", "has lost records of the backup", "", "old-level"},
 		"restore-takes-newest":     {"lagging-copies", "without consent", "", ""},
+		"restore-omits-lost-offset": {
+			"", "does not list it as lost", "restore", "old-level",
+		},
 		"restore-forgets-deletions": {
 			"no-leaked-objects", "the bucket still has", "restore,temporary-topics", "old-level",
 		},
