@@ -3,6 +3,10 @@ package feature
 // Name is the name of the Kafka feature (KIP-584) whose value is firn's feature level.
 const Name = "firn.version"
 
+// Lowest is the lowest feature level at which a node serves. Older metadata is raised to it before any log is opened,
+// so only the readers of stored data meet lower levels.
+const Lowest = 11
+
 // The features that feature level 1 enables.
 const (
 	Cluster = 1 // the formats and RPCs of a cluster with more than one node
