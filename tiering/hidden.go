@@ -52,7 +52,7 @@ func (m *Manager) undoOf(p *led, onlyRemote bool) settings.Undo {
 	if onlyRemote && p.tier.Segments > 0 {
 		of = settings.UndoOfRemote
 	}
-	return of(p.topic.Name, p.topic.Configs, m.options.Layers(p.img).Lookup, p.img.FeatureLevel(command.Feature))
+	return of(p.topic.Name, p.topic.Configs, m.options.Layers(p.img).Lookup)
 }
 
 // Hide hides the records below offset from clients. It returns false if the caller should remove them at once instead.

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/feature"
@@ -39,14 +38,9 @@ func (j *judge) featureLevel() {
 			level, highest)
 		advice = "Upgrade " + ids("broker", older) + ". " + advice
 	}
-	var risks []string
-	for _, fix := range command.SafetyFixes() {
-		if level < fix.Level && fix.Level <= highest && (!alone || fix.Level >= feature.SingleNodeFixes) {
-			risks = append(risks, fix.Risk)
-		}
-	}
-	if len(risks) > 0 {
-		what += " Until the level is raised, " + strings.Join(risks, "; and ") + "."
+	if level < feature.ElectionCeilings && feature.ElectionCeilings <= highest {
+		what += " Until the level is raised, after an unclean election for a lost disk, new records get the offsets of " +
+			"those that the continuous backup lacked."
 	}
 	j.find("feature_level", view.Notice, &subject{count: 1, brokers: older}, what,
 		advice+"`"+command.RaiseCommand(highest)+"`.")

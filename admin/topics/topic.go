@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -98,7 +97,7 @@ func (a *API) loss(r *http.Request, c *call.Caller) (view.TopicLoss, error) {
 	img := a.Cluster.Image()
 	if topic, found := img.Topic(f.summary.Name); found {
 		_, shown.Undo = settings.UndoOfDeletion(topic.Name, topic.Configs, a.Layers(img).Lookup,
-			img.FeatureLevel(command.Feature), topic.HasRemoteSegments())
+			topic.HasRemoteSegments())
 		shown.Undo = shown.Undo || topic.HiddenDueMs() > img.ElapsedMs
 	}
 	for _, group := range f.groups {

@@ -148,8 +148,7 @@ func (h *Handlers) planDeletion(img *image.Image, topic *image.Topic) (cmd comma
 			topic.Name, err)
 	}
 	cmd = command.DeleteTopic{ID: topic.ID, ElapsedMs: h.options.Metadata.ElapsedMs(), Keep: !cfg.RemoteDelete}
-	level := img.FeatureLevel(command.Feature)
-	undo, kept := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, level, topic.HasRemoteSegments())
+	undo, kept := settings.UndoOfDeletion(topic.Name, topic.Configs, broker, topic.HasRemoteSegments())
 	if kept || topic.HiddenDueMs() > cmd.ElapsedMs {
 		cmd.DeletedAt, cmd.MinWaitMs, cmd.MaxWaitMs = time.Now().UnixMilli(), undo.MinMs, undo.MaxMs
 	}

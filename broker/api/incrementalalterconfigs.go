@@ -173,9 +173,6 @@ func (h *Handlers) alterBroker(asked *kmsg.IncrementalAlterConfigsRequestResourc
 			return nil, err
 		}
 	}
-	if err := checkLevels(img, nil, withOps(nil, ops)); err != nil {
-		return nil, err
-	}
 	altered := &layers.Dynamic
 	if asked.ResourceName == "" {
 		altered = &layers.DynamicDefault

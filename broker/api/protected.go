@@ -6,7 +6,6 @@ import (
 
 	"github.com/firnlog/firn/broker/auth/acl"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -57,7 +56,7 @@ func (h *Handlers) checkProtection(ctx context.Context, c caller, change command
 
 func (h *Handlers) weakensTopic(img *image.Image, topic *image.Topic, after map[string]string) string {
 	limit := func(overrides map[string]string) int64 {
-		return settings.UndoOfRemote(topic.Name, overrides, h.options.Layers(img).Lookup, feature.Undo).MaxMs
+		return settings.UndoOfRemote(topic.Name, overrides, h.options.Layers(img).Lookup).MaxMs
 	}
 	switch {
 	case settings.IsHeld(topic.Configs) && !settings.IsHeld(after):
@@ -81,7 +80,7 @@ func (h *Handlers) weakensBroker(img *image.Image, change command.AlterConfigs) 
 		after.Dynamic = withOps(before.Dynamic, change.Ops)
 	}
 	limit := func(layers settings.BrokerLayers) int64 {
-		return settings.UndoOfRemote("", nil, layers.Lookup, feature.Undo).MaxMs
+		return settings.UndoOfRemote("", nil, layers.Lookup).MaxMs
 	}
 	if limit(after) < limit(before) {
 		return "lowering " + settings.DefaultUndoMs

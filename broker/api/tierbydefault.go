@@ -29,9 +29,6 @@ func (h *Handlers) tierNewTopic(img *image.Image, configs map[string]string) {
 
 // checkTopicChange validates a topic's new settings, on their own and against the cluster.
 func (h *Handlers) checkTopicChange(img *image.Image, before, after map[string]string) error {
-	if err := checkLevels(img, before, after); err != nil {
-		return err
-	}
 	if err := settings.CheckRegistryClient(before, after); err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -46,7 +45,7 @@ func (p *Positions) Needs(ctx context.Context, id kafka.TopicIDPartition) int64 
 		return 0
 	}
 	table := settings.ExportOf(topic.Configs).Table
-	undo := settings.UndoOfRemote(topic.Name, topic.Configs, p.Layers(img).Lookup, img.FeatureLevel(command.Feature))
+	undo := settings.UndoOfRemote(topic.Name, topic.Configs, p.Layers(img).Lookup)
 	if table == "" || !undo.On() || ArePaused(img) {
 		return math.MaxInt64
 	}

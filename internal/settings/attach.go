@@ -59,7 +59,7 @@ func attachRows() []row {
 				"firn.attach. They receive this node's credentials."},
 		{Attach, List, "", ReadOnly, nil, Acts,
 			"URLs of other clusters' object stores that this node attaches at startup, to serve their topics read-only. " +
-				"Removing a URL does not detach it. Requires feature level 6."},
+				"Removing a URL does not detach it."},
 		{AttachPollMs, Long, "10000", ReadOnly, between(100, 3_600_000), Acts,
 			"Milliseconds between two checks for a new checkpoint of an attached cluster."},
 	}

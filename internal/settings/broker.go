@@ -71,7 +71,8 @@ func brokerSettings() []Setting {
 		settings = append(settings, s)
 	}
 	own := slices.Concat(ownRows(), ownTierRows(), exportRows(), attachRows(), linkRows(), httpRows(), rebalanceRows())
-	for _, s := range settingsOf(own, ownLeveledRows()) {
+	for _, r := range own {
+		s := r.setting()
 		s.KafkaDefault = nil
 		s.Synonyms = []string{s.Name}
 		settings = append(settings, s)

@@ -7,12 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/storeurl"
 	"github.com/firnlog/firn/internal/tableoption"
 )
 
-// The topic settings that make the cluster export a topic to an Iceberg table. They require at least feature level 4.
+// The topic settings that make the cluster export a topic to an Iceberg table.
 const (
 	ExportTable       = Prefix + "export.table"
 	ExportSchema      = Prefix + "export.schema"
@@ -47,19 +46,19 @@ func ExportsPaused(cluster map[string]string) bool {
 // to 255 bytes.
 const maxTableName = 255
 
-func topicExportRows() []leveledRow {
-	rows := []leveledRow{
-		{feature.ManagedTables, row{ExportTable, String, "", ClusterWide, tableName, Acts,
+func topicExportRows() []row {
+	rows := []row{
+		{ExportTable, String, "", ClusterWide, tableName, Acts,
 			"NAMESPACE.TABLE of an Iceberg table that the cluster keeps current with the topic's records; empty for none. " +
-				"Setting it also requires Read on the topic. Requires feature level 4."}},
-		{feature.ManagedTables, row{ExportIntervalMs, Int, "60000", ClusterWide, atLeast(1000), Acts,
-			"Milliseconds between two exports to the table, at least 1000. Each one with new records commits a snapshot."}},
-		{feature.TableContexts, row{ExportContext, String, "", ClusterWide, contextName, Acts,
+				"Setting it also requires Read on the topic."},
+		{ExportIntervalMs, Int, "60000", ClusterWide, atLeast(1000), Acts,
+			"Milliseconds between two exports to the table, at least 1000. Each one with new records commits a snapshot."},
+		{ExportContext, String, "", ClusterWide, contextName, Acts,
 			"The schema registry context in which the table looks up schema ids, such as .eu, or . for the default context. " +
-				"If it is empty, the topic's subjects decide, and an ambiguous id stops the table. Requires feature level 11."}},
+				"If it is empty, the topic's subjects decide, and an ambiguous id stops the table."},
 	}
 	for _, option := range tableoption.All() {
-		rows = append(rows, leveledRow{option.Level, optionRow(option)})
+		rows = append(rows, optionRow(option))
 	}
 	return rows
 }
@@ -68,14 +67,14 @@ func optionRow(option tableoption.Option) row {
 	r := row{option.Setting(), String, option.Initial, ClusterWide, option.Validate, Acts,
 		"As firn export --" + strings.TrimSpace(option.Name+" "+strings.Join(option.Choices, "|")) + ": " +
 			strings.ReplaceAll(option.Help, "`", "") + "."}
-	if option.Level == feature.ManagedTables {
+	if name := option.Setting(); name == ExportSchema || name == ExportMode || name == ExportPartitionBy {
 		return r
 	}
 	r.standard, r.doc = "", r.doc+" Empty keeps what the table has"
 	if option.Initial != "" {
 		r.doc += ", initially " + option.Initial
 	}
-	r.doc += fmt.Sprintf(". Requires feature level %d.", option.Level)
+	r.doc += "."
 	r.check = func(value string) error {
 		if value == "" {
 			return nil
@@ -85,19 +84,6 @@ func optionRow(option tableoption.Option) row {
 	return r
 }
 
-// LevelIn returns the feature level that the named topic setting requires. Unlike LevelOf, it considers the values in
-// overrides, because some combinations of ExportPartitionBy and ExportMode need a higher feature level.
-func LevelIn(overrides map[string]string, name string) int16 {
-	if name != ExportPartitionBy && name != ExportMode {
-		return LevelOf(name)
-	}
-	value := func(name string) string { return strings.TrimSpace(topicValue(name, overrides, NoBroker)) }
-	if by := value(ExportPartitionBy); by == tableoption.None || by == tableoption.Day && value(ExportMode) == "append" {
-		return feature.ManagedTables
-	}
-	return feature.TableOptions
-}
-
 func exportRows() []row {
 	return []row{
 		{ExportWarehouse, String, "", ReadOnly, nil, Acts,
@@ -105,7 +91,7 @@ func exportRows() []row {
 				"at NAMESPACE/TABLE below it. Empty is lake/ in firn.object.store, or the catalog's choice."},
 		{ExportPaused, Boolean, "false", ClusterWide, nil, Acts,
 			"Whether the cluster writes to no managed table, not even for an erasure. Set by firn restore --drill, at run " +
-				"time and cluster-wide only. Release 0.6 and older ignore it."},
+				"time and cluster-wide only."},
 		{ExportCatalog, String, "", ReadOnly, nil, Acts,
 			"URL of an Iceberg REST catalog for the tables that firn.export.table names, or a file with its properties."},
 	}

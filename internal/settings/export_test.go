@@ -54,19 +54,17 @@ func TestWarehouseAndCatalogTakeNoCredentials(t *testing.T) {
 	}
 }
 
-func TestOptionsThatAnOlderBrokerIgnoresRequireTheirLevel(t *testing.T) {
-	for list, want := range map[string]int16{
-		"partition.by=day": 4, "mode=upsert": 4, "partition.by=day(at)": 9, "mode=upsert partition.by=day": 9, "bytes=binary": 9,
+func TestExportOptionsAreAcceptedAsTopicSettings(t *testing.T) {
+	for _, list := range []string{
+		"partition.by=day", "mode=upsert", "partition.by=day(at)", "mode=upsert partition.by=day", "bytes=binary",
 	} {
 		overrides := map[string]string{}
 		for item := range strings.FieldsSeq(list) {
 			name, value, _ := strings.Cut(item, "=")
 			overrides["firn.export."+name] = value
 		}
-		for name := range overrides {
-			if got, err := LevelIn(overrides, name), CheckTopic(overrides); got != want || err != nil {
-				t.Errorf("%s in %s: level %d, %v", name, list, got, err)
-			}
+		if err := CheckTopic(overrides); err != nil {
+			t.Errorf("%s: %v", list, err)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/firnlog/firn/internal/skip"
 )
 
-// Index is the topic setting that lists the terms by which remote segments are indexed. It requires feature.Index.
+// Index is the topic setting that lists the terms by which remote segments are indexed.
 const Index = Prefix + "index"
 
 // maxIndexedHeaderBytes limits the name of an indexed header, which every index object repeats.

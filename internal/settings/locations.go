@@ -3,12 +3,10 @@ package settings
 import (
 	"encoding/json"
 	"slices"
-
-	"github.com/firnlog/firn/internal/feature"
 )
 
 // ExportLocations is the topic setting in which the cluster records where the topic's tables are. ExportRelocate lets
-// the current table start again in another warehouse or catalog. Both require feature.TableLocations.
+// the current table start again in another warehouse or catalog.
 const (
 	ExportLocations = Prefix + "export.locations"
 	ExportRelocate  = Prefix + "export.relocate"
@@ -17,13 +15,13 @@ const (
 // maxLocations limits the tables that are recorded for a topic, because each is named in every erasure's receipt.
 const maxLocations = 100
 
-func locationRows() []leveledRow {
-	return []leveledRow{
-		{feature.TableLocations, row{ExportLocations, String, "", ClusterWide, nil, Acts,
-			"Where the topic's current and former tables are. Only the cluster sets it. Requires feature level 11."}},
-		{feature.TableLocations, row{ExportRelocate, Boolean, "false", ClusterWide, nil, Acts,
+func locationRows() []row {
+	return []row{
+		{ExportLocations, String, "", ClusterWide, nil, Acts,
+			"Where the topic's current and former tables are. Only the cluster sets it."},
+		{ExportRelocate, Boolean, "false", ClusterWide, nil, Acts,
 			"Whether the table starts again, from the records that the topic still has, if the brokers have another " +
-				"warehouse or catalog. The cluster removes the setting once it has done so. Requires feature level 11."}},
+				"warehouse or catalog. The cluster removes the setting once it has done so."},
 	}
 }
 

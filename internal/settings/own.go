@@ -1,7 +1,5 @@
 package settings
 
-import "github.com/firnlog/firn/internal/feature"
-
 // Prefix is the name prefix of firn's own settings, which do not exist in Kafka.
 const Prefix = "firn."
 
@@ -12,8 +10,8 @@ func ownRows() []row {
 		{"firn.data.dir", String, "./firn-data", ReadOnly, notEmpty, Acts,
 			"The directory for all of the node's data that has no location of its own: log, metadata, bucket, cache."},
 		{"firn.initial.version", Short, "-1", ReadOnly, atLeast(-1), Acts,
-			"The feature level at which a new cluster starts, so that nodes of an older release can join it; -1 is the " +
-				"highest level that all initial voters support. It has no effect on an existing cluster."},
+			"The feature level at which a new cluster starts: 11, so that nodes of release 0.7 can join it, or 12; -1 is " +
+				"the highest level that all initial voters support. It has no effect on an existing cluster."},
 		{"firn.object.store", String, "file://./firn-data/bucket", ReadOnly, notEmpty, Acts,
 			"URL of the object store: s3://BUCKET/PREFIX?endpoint=URL&path_style=true&region=NAME, the same with minio://, " +
 				"azure://CONTAINER/PREFIX?account=NAME, gs://BUCKET/PREFIX or file:///DIRECTORY. " +
@@ -57,8 +55,8 @@ func ownRows() []row {
 func ownTierRows() []row {
 	return []row{
 		{"firn.tier.upload.deadline.ms", Long, "300000", ReadOnly, atLeast(1000), Acts,
-			"Milliseconds for which the upload of a segment may make no progress before it is retried. Below feature " +
-				"level 9, it limits the whole upload. Must be less than firn.tier.reservation.ms."},
+			"Milliseconds for which the upload of a segment may make no progress before it is retried. Must be less than " +
+				"firn.tier.reservation.ms."},
 		{"firn.tier.reservation.ms", Long, "900000", ReadOnly, atLeast(2000), Acts,
 			"Milliseconds for which an upload's object key is reserved. An upload in progress renews it. An object " +
 				"uploaded under an expired key is deleted."},
@@ -103,16 +101,11 @@ func ownTierRows() []row {
 		{"firn.tier.read.ahead.bytes", Long, "33554432", ReadOnly, atLeast(0), Acts,
 			"Maximum bytes that are read ahead from the object store for one consumer of a partition. It applies " +
 				"only if it is set."},
-	}
-}
-
-func ownLeveledRows() []leveledRow {
-	return []leveledRow{
-		{feature.Backup, row{BackupIntervalMs, Long, "0", ClusterWide, backupIntervalMs, Acts,
+		{BackupIntervalMs, Long, "0", ClusterWide, backupIntervalMs, Acts,
 			"Milliseconds between two restore points of the continuous backup, from 1000 to 30000. 0 disables the backup " +
-				"and deletes its objects. It requires feature level 10. The default is 5000 with firn.object.store, " +
-				"from level 11. A restore then normally loses at most ten seconds."}},
-		{feature.Undo, row{DefaultUndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
-			"Default of the topic setting firn.undo.ms. It takes effect from feature level 3."}},
+				"and deletes its objects. The default is 5000 with firn.object.store. A restore then normally loses at " +
+				"most ten seconds."},
+		{DefaultUndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
+			"Default of the topic setting firn.undo.ms."},
 	}
 }

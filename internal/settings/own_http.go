@@ -28,7 +28,7 @@ func httpRows() []row {
 		{"firn.registry.listener", String, "", ReadOnly, nil, Acts,
 			"HOST:PORT of the schema registry, usually with port 8081; empty disables it. It requires authentication if a " +
 				"Kafka listener does, with the TLS settings and users of firn.http.security.listener or else of that " +
-				"listener. Writes require feature level 5. A node that is only a controller ignores it."},
+				"listener. A node that is only a controller ignores it."},
 		{"firn.registry.advertised.listener", String, "", ReadOnly, nil, Acts,
 			"Where commands that know a broker find its schema registry: HOST:PORT, :PORT or a URL. Defaults to the port of " +
 				"firn.registry.listener."},

@@ -8,7 +8,7 @@ import (
 // RegistryTopic stores the schemas of the schema registry.
 const RegistryTopic = "_schemas"
 
-// The topic settings in which the schema registry stores its state on RegistryTopic. They require feature level 5.
+// The topic settings in which the schema registry stores its state on RegistryTopic.
 const (
 	RegistryManaged        = Prefix + "registry.managed"
 	RegistryLastID         = Prefix + "registry.last.id"

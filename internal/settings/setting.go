@@ -111,17 +111,6 @@ type Setting struct {
 	// Internal is true if DescribeConfigs shows the setting only when it is set. That applies to Kafka's undocumented
 	// settings, the authorizer's settings, and firn's own topic settings.
 	Internal bool
-	// Level is the feature level from which the setting may be stored in the metadata.
-	Level int16
-}
-
-// LevelOf returns the feature level that a topic or broker setting requires, or 0 for an unknown name.
-func LevelOf(name string) int16 {
-	setting, ok := topicIndex.lookup(name)
-	if !ok {
-		setting, _ = brokerIndex.lookup(name)
-	}
-	return setting.Level
 }
 
 // Own reports whether the setting is firn's own.
@@ -160,26 +149,6 @@ type row struct {
 	check    func(string) error
 	effect   Effect
 	doc      string
-}
-
-// leveledRow is the row of a setting that older releases would ignore, with the feature level that it requires.
-type leveledRow struct {
-	level int16
-	row
-}
-
-// settingsOf converts table rows to Settings.
-func settingsOf(rows []row, leveled []leveledRow) []Setting {
-	var settings []Setting
-	for _, r := range rows {
-		settings = append(settings, r.setting())
-	}
-	for _, r := range leveled {
-		s := r.setting()
-		s.Level = r.level
-		settings = append(settings, s)
-	}
-	return settings
 }
 
 // null is the default of a setting that has no value unless it is set.

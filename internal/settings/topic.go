@@ -50,7 +50,7 @@ type TopicConfig struct {
 	// RemoteDelete deletes the topic's objects when the topic is deleted.
 	RemoteDelete bool
 	// RemotePack compresses the chunks of uploaded segments. UndoMs is how long deleted records can be restored; see also
-	// UndoOf. Both take effect from feature level 3, which the caller must check.
+	// UndoOf.
 	RemotePack bool
 	UndoMs     int64
 	// RemoteRollMs, if positive, lowers the broker's firn.tier.roll.ms for this topic.

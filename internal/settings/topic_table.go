@@ -1,10 +1,6 @@
 package settings
 
-import (
-	"slices"
-
-	"github.com/firnlog/firn/internal/feature"
-)
+import "slices"
 
 // Topic lists every setting of a topic, sorted by name.
 func Topic() []Setting { return slices.Clone(topicIndex.rows) }
@@ -17,7 +13,8 @@ var topicIndex = newIndex(topicSettings())
 
 func topicSettings() []Setting {
 	var settings []Setting
-	for _, s := range settingsOf(topicRows(), slices.Concat(topicLeveledRows(), topicExportRows(), locationRows())) {
+	for _, r := range slices.Concat(topicRows(), topicOwnRows(), topicExportRows(), locationRows()) {
+		s := r.setting()
 		s.ReadOnly = false
 		s.Synonyms = brokerSynonyms(s.Name)
 		if s.Own() {
@@ -117,30 +114,29 @@ func topicRetentionRows() []row {
 	}
 }
 
-func topicLeveledRows() []leveledRow {
-	return []leveledRow{
-		{feature.Undo, row{UndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
+func topicOwnRows() []row {
+	return []row{
+		{UndoMs, Long, "259200000", ClusterWide, between(0, longestUndoMs), Acts,
 			"Maximum milliseconds for which a deleted tiered topic, or its removed records, can be brought back; 0 disables " +
 				"undo, which is the default for topics named *-repartition. With 0, retention also does not wait for the topic's " +
-				"table. Requires feature level 3."}},
-		{feature.LegalHold, row{Hold, Boolean, "false", ClusterWide, nil, Acts,
-			"Whether the topic is under a legal hold, which stops everything that would remove its records. Requires " +
-				"feature level 3."}},
-		{feature.SchemaRegistry, row{RegistryManaged, Boolean, "false", ClusterWide, nil, Acts,
+				"table."},
+		{Hold, Boolean, "false", ClusterWide, nil, Acts,
+			"Whether the topic is under a legal hold, which stops everything that would remove its records."},
+		{RegistryManaged, Boolean, "false", ClusterWide, nil, Acts,
 			"Set on _schemas by a write through the schema registry. While it is true, clients cannot write to the topic " +
-				"or delete it. Setting it to false requires Alter on the cluster. Requires feature level 5."}},
-		{feature.SchemaRegistry, row{RegistryLastID, Long, "0", ClusterWide, atLeast(0), Acts,
-			"The highest id that the schema registry has assigned. Only the registry sets it."}},
-		{feature.SchemaRegistry, row{RegistryCheckpointedID, Long, "0", ClusterWide, atLeast(0), Acts,
-			"A value of firn.registry.last.id that is known to be in the bucket. Only the registry sets it."}},
-		{feature.ReadReplicas, row{RemoteRollMs, Long, "-1", ClusterWide, rollMs, Acts,
+				"or delete it. Setting it to false requires Alter on the cluster."},
+		{RegistryLastID, Long, "0", ClusterWide, atLeast(0), Acts,
+			"The highest id that the schema registry has assigned. Only the registry sets it."},
+		{RegistryCheckpointedID, Long, "0", ClusterWide, atLeast(0), Acts,
+			"A value of firn.registry.last.id that is known to be in the bucket. Only the registry sets it."},
+		{RemoteRollMs, Long, "-1", ClusterWide, rollMs, Acts,
 			"Lowers firn.tier.roll.ms for this topic, so that its records reach the bucket and read replicas sooner. At " +
-				"least 1000; -1 uses the broker's value. Requires feature level 6."}},
-		{feature.Packing, row{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
-			"Whether uploads compress the chunks of a segment with zstd where that saves space. Requires feature level 3."}},
-		{feature.Index, row{Index, List, "", ClusterWide, indexTerms, Acts,
+				"least 1000; -1 uses the broker's value."},
+		{RemotePack, Boolean, "true", ClusterWide, nil, Acts,
+			"Whether uploads compress the chunks of a segment with zstd where that saves space."},
+		{Index, List, "", ClusterWide, indexTerms, Acts,
 			"What remote segments are indexed by, so that a search for an exact value skips most of them: `key`, and " +
-				"`header:NAME` for each header. Adding an entry downloads the existing segments once. Requires feature level 11."}},
+				"`header:NAME` for each header. Adding an entry downloads the existing segments once."},
 	}
 }
 

@@ -1,12 +1,8 @@
 package settings
 
-import (
-	"strings"
+import "strings"
 
-	"github.com/firnlog/firn/internal/feature"
-)
-
-// The settings that require feature level 3.
+// The settings for undo, legal holds and packing.
 const (
 	UndoMs        = Prefix + "undo.ms"
 	DefaultUndoMs = Prefix + "tier.undo.ms"
@@ -21,21 +17,20 @@ type Undo struct {
 	MinMs, MaxMs int64
 }
 
-// UndoOf returns the limits of a topic's undo period at the given feature level. They are zero if the feature level
-// does not support undo, the topic is not tiered, or firn.undo.ms is 0, which is the default for a Kafka Streams
-// repartition topic.
-func UndoOf(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
-	if level < feature.Undo || !IsTiered(overrides) {
+// UndoOf returns the limits of a topic's undo period. They are zero if the topic is not tiered, or if firn.undo.ms is
+// 0, which is the default for a Kafka Streams repartition topic.
+func UndoOf(topic string, overrides map[string]string, broker BrokerLookup) Undo {
+	if !IsTiered(overrides) {
 		return Undo{}
 	}
-	return UndoOfRemote(topic, overrides, broker, level)
+	return UndoOfRemote(topic, overrides, broker)
 }
 
 // UndoOfRemote is like UndoOf, but does not require tiered storage to be enabled, because a topic can still have remote
 // segments just after it was disabled.
-func UndoOfRemote(topic string, overrides map[string]string, broker BrokerLookup, level int16) Undo {
+func UndoOfRemote(topic string, overrides map[string]string, broker BrokerLookup) Undo {
 	// Undo is off by default for repartition topics, which Kafka Streams purges continuously and can rebuild.
-	if _, set := overrides[UndoMs]; level < feature.Undo || !set && strings.HasSuffix(topic, "-repartition") {
+	if _, set := overrides[UndoMs]; !set && strings.HasSuffix(topic, "-repartition") {
 		return Undo{}
 	}
 	// Both values were validated when they were set.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/firnlog/firn/internal/feature"
 )
 
 // The option names, which are also the names of the `firn export` flags.
@@ -40,8 +38,6 @@ type Option struct {
 	Check   func(value string) error
 	// List is true if the value is a comma-separated list, in which case the flag may be repeated.
 	List bool
-	// Level is the feature level that the topic setting requires.
-	Level int16
 }
 
 func booleans() []string { return []string{"true", "false"} }
@@ -49,55 +45,55 @@ func booleans() []string { return []string{"true", "false"} }
 // All returns the options.
 func All() []Option {
 	return []Option{{
-		Name: Schema, Level: feature.ManagedTables, Initial: "raw", Choices: []string{"raw", "infer", "connect", "registry"},
+		Name: Schema, Initial: "raw", Choices: []string{"raw", "infer", "connect", "registry"},
 		Help: "infer creates typed columns from JSON values, connect from the schemas in Kafka Connect's JSON, and " +
 			"registry from Avro, Protobuf or JSON Schema in a schema registry",
 	}, {
-		Name: Mode, Level: feature.ManagedTables, Initial: "append", Choices: []string{"append", "upsert", "debezium"},
+		Name: Mode, Initial: "append", Choices: []string{"append", "upsert", "debezium"},
 		Help: "in an Iceberg table, upsert keeps the newest row of each key, and debezium applies change events",
 	}, {
-		Name: PartitionBy, Level: feature.ManagedTables, Initial: None, Check: checkWith(ParsePartitioning),
+		Name: PartitionBy, Initial: None, Check: checkWith(ParsePartitioning),
 		Help: "day for the UTC day of the record's timestamp, or in an Iceberg table a list of FIELD, " +
 			"year(FIELD), month(FIELD), day(FIELD), hour(FIELD), bucket(N,FIELD) and truncate(N,FIELD)",
 	}, {
-		Name: Deletes, Level: feature.TableOptions, Initial: "position", Choices: []string{"position", "rewrite"},
+		Name: Deletes, Initial: "position", Choices: []string{"position", "rewrite"},
 		Help: "whether upserts write position delete files, or rewrite the data files",
 	}, {
-		Name: Types, Level: feature.TableOptions, Check: checkWith(ParseTypes), List: true,
+		Name: Types, Check: checkWith(ParseTypes), List: true,
 		Help: "`FIELD=TYPE`,… sets the type of a new inferred column: boolean, long, double, timestamp, text or json",
 	}, {
-		Name: Bytes, Level: feature.TableOptions, Choices: []string{"text", "binary"},
+		Name: Bytes, Choices: []string{"text", "binary"},
 		Help: "the type of keys and raw values, which the first records decide otherwise; binary leaves keys with a " +
 			"schema id unchanged",
 	}, {
-		Name: TimeOfDay, Level: feature.TableOptions, Initial: "time", Choices: []string{"time", "text"},
+		Name: TimeOfDay, Initial: "time", Choices: []string{"time", "text"},
 		Help: "the column type for time-of-day fields; Spark cannot read a table that has the type time",
 	}, {
-		Name: Compression, Level: feature.TableOptions, Initial: "zstd", Choices: []string{"zstd", "snappy", "gzip", "none"},
+		Name: Compression, Initial: "zstd", Choices: []string{"zstd", "snappy", "gzip", "none"},
 		Help: "compression codec of the files",
 	}, {
-		Name: Maintain, Level: feature.TableOptions, Initial: "true", Choices: booleans(),
+		Name: Maintain, Initial: "true", Choices: booleans(),
 		Help: "merge an Iceberg table's small files and expire its old snapshots after a commit",
 	}, {
-		Name: Properties, Level: feature.TableOptions, Check: checkWith(ParseProperties), List: true,
+		Name: Properties, Check: checkWith(ParseProperties), List: true,
 		Help: "`NAME=VALUE`,… sets properties of an Iceberg table, such as history.expire.max-snapshot-age-ms; NAME= " +
 			"removes one",
 	}, {
-		Name: FillDefaults, Level: feature.TableOptions, Initial: "true", Choices: booleans(),
+		Name: FillDefaults, Initial: "true", Choices: booleans(),
 		Help: "in mode debezium, give earlier rows the default of a column that the source table gains",
 	}, {
-		Name: TypeChanges, Level: feature.TableOptions, Initial: "rewrite", Choices: []string{"rewrite", "add", "other"},
+		Name: TypeChanges, Initial: "rewrite", Choices: []string{"rewrite", "add", "other"},
 		Help: "when values outgrow a column of an Iceberg table: rewrite the column with a wider type, add a column, or " +
 			"leave them in the column other",
 	}, {
-		Name: RewriteMaxBytes, Level: feature.TableOptions, Initial: "10737418240", Check: atLeast(0),
+		Name: RewriteMaxBytes, Initial: "10737418240", Check: atLeast(0),
 		Help: "the most `BYTES` of data files that a type change or a repair may rewrite",
 	}, {
-		Name: MaxMisfits, Level: feature.TableOptions, Initial: "0", Check: atLeast(-1),
+		Name: MaxMisfits, Initial: "0", Check: atLeast(-1),
 		Help: "accept `N` values that are not in their columns before reporting the table as incomplete; -1 accepts any " +
 			"number",
 	}, {
-		Name: Exclude, Level: feature.ExcludedFields, Check: checkWith(ParseExclusions), List: true,
+		Name: Exclude, Check: checkWith(ParseExclusions), List: true,
 		Help: "`FIELD`,… leaves fields of the values out of a new table, such as email or items[].card; write FIELD? if " +
 			"the first records may lack it",
 	}}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -17,8 +16,6 @@ type Attach struct {
 
 // Type is TypeAttach.
 func (Attach) Type() Type { return TypeAttach }
-
-func (Attach) neededLevel() int16 { return feature.ReadReplicas }
 
 func (c Attach) appendBody(dst []byte) []byte { return AppendAttach(dst, c) }
 
@@ -40,8 +37,6 @@ type Detach struct {
 
 // Type is TypeDetach.
 func (Detach) Type() Type { return TypeDetach }
-
-func (Detach) neededLevel() int16 { return feature.ReadReplicas }
 
 func (c Detach) appendBody(dst []byte) []byte { return append(dst, c.Cluster[:]...) }
 
@@ -99,8 +94,6 @@ type AttachedManifest struct {
 
 // Type is TypeFollowSource.
 func (FollowSource) Type() Type { return TypeFollowSource }
-
-func (FollowSource) neededLevel() int16 { return feature.ReadReplicas }
 
 func (c FollowSource) appendBody(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, c.Cluster[:]...), c.Revision)

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 
@@ -30,15 +29,12 @@ func attachSamples() []Command {
 	}
 }
 
-func TestCommandsOfReadReplicasKeepTheirEncodingAndNeedLevel6(t *testing.T) {
+func TestCommandsOfReadReplicasKeepTheirEncoding(t *testing.T) {
 	commands := attachSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if err := CheckLevel(cmd, Level5); !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level6) != nil {
-			t.Errorf("%s at level 5: %v", cmd.Type(), err)
-		}
 	}
 	for i, stored := range checkGolden(t, "attach.golden", names, encoded) {
 		if got, err := Decode(stored); err != nil || !reflect.DeepEqual(got, commands[i]) {

@@ -22,15 +22,12 @@ func ceilingSamples() []Command {
 	}
 }
 
-func TestCeilingsKeepTheirEncodingAndAreDroppedBelowLevel9(t *testing.T) {
+func TestCeilingsKeepTheirEncoding(t *testing.T) {
 	commands := ceilingSamples()
 	var names []string
 	var encoded [][]byte
-	for i, cmd := range commands {
-		if got, released := bodyVersion(AtLevel(cmd, Level8)), []uint8{version3, version1}[i]; got != released {
-			t.Errorf("%s has version %d at level 8, want %d", cmd.Type(), got, released)
-		}
-		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(AtLevel(cmd, Level9)))
+	for _, cmd := range commands {
+		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
 	}
 	for i, stored := range checkGolden(t, "ceilings.golden", names, encoded) {
 		got, err := Decode(stored)

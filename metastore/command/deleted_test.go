@@ -36,9 +36,6 @@ func TestTheCommandsOfDeletedTopicsKeepTheirEncoding(t *testing.T) {
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if CheckLevel(cmd, Level2) == nil || CheckLevel(cmd, Level3) != nil {
-			t.Errorf("%s does not require exactly level 3", cmd.Type())
-		}
 	}
 	for i, stored := range checkGolden(t, "deleted.golden", names, encoded) {
 		got, err := Decode(stored)

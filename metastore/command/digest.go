@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -31,9 +30,6 @@ func (RequestDigests) Type() Type { return TypeRequestDigests }
 
 // Type is TypeReportDigests.
 func (ReportDigests) Type() Type { return TypeReportDigests }
-
-func (RequestDigests) neededLevel() int16 { return feature.MetadataDigests }
-func (ReportDigests) neededLevel() int16  { return feature.MetadataDigests }
 
 func (RequestDigests) appendBody(dst []byte) []byte { return dst }
 

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -13,15 +12,12 @@ func digestSamples() []Command {
 	return []Command{RequestDigests{}, ReportDigests{Index: 1, Node: 2, Digests: []Digest{{Kind: "mt", Sum: id(0x30)}}}}
 }
 
-func TestCommandsOfDigestsKeepTheirEncodingAndNeedLevel9(t *testing.T) {
+func TestCommandsOfDigestsKeepTheirEncoding(t *testing.T) {
 	commands := digestSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if err := CheckLevel(cmd, Level8); !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level9) != nil {
-			t.Errorf("%s at level 8: %v", cmd.Type(), err)
-		}
 	}
 	for i, stored := range checkGolden(t, "digest.golden", names, encoded) {
 		if got, err := Decode(stored); err != nil || !reflect.DeepEqual(got, commands[i]) {

@@ -8,7 +8,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The erasure commands require feature.Erasure. A command with a Stage field is rejected with ErrTierMoved if the
+// An erasure command with a Stage field is rejected with ErrTierMoved if the
 // erasure is at a different stage.
 
 const (

@@ -31,15 +31,12 @@ func erasureSamples() []Command {
 	}
 }
 
-func TestErasureCommandsKeepTheirEncodingAndNeedLevel6(t *testing.T) {
+func TestErasureCommandsKeepTheirEncoding(t *testing.T) {
 	commands := erasureSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if CheckLevel(cmd, Level5) == nil || CheckLevel(cmd, Level6) != nil {
-			t.Errorf("%s does not start at level 6", cmd.Type())
-		}
 	}
 	for i, stored := range checkGolden(t, "erasure.golden", names, encoded) {
 		got, err := Decode(stored)

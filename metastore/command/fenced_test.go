@@ -19,9 +19,6 @@ func TestFencedDeletionsAndCompactionsKeepTheirEncoding(t *testing.T) {
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if CheckLevel(cmd, Level8) == nil || CheckLevel(cmd, Level9) != nil {
-			t.Errorf("%s does not require exactly level 9", cmd.Type())
-		}
 	}
 	for i, stored := range checkGolden(t, "fenced.golden", names, encoded) {
 		got, err := Decode(stored)

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -23,8 +22,6 @@ type TakeGeneration Generation
 
 // Type is TypeTakeGeneration.
 func (TakeGeneration) Type() Type { return TypeTakeGeneration }
-
-func (TakeGeneration) neededLevel() int16 { return feature.OwnerGenerations }
 
 func (c TakeGeneration) appendBody(dst []byte) []byte {
 	return append(binary.AppendUvarint(dst, c.Number), c.Token[:]...)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -90,13 +89,6 @@ func (c HideRecords) bodyVersion() uint8 {
 		return version2 // the same body
 	}
 	return version1
-}
-
-func (c HideRecords) neededLevel() int16 {
-	if c.ForTable {
-		return feature.HiddenForTables
-	}
-	return feature.Undo
 }
 
 // Type is TypeHideRecords.

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,30 +27,17 @@ func hiddenSamples() []Command {
 	}
 }
 
-func TestCommandsAboutHiddenRecordsKeepTheirEncodingAndNeedLevel3(t *testing.T) {
+func TestCommandsAboutHiddenRecordsKeepTheirEncoding(t *testing.T) {
 	commands := hiddenSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		err := CheckLevel(cmd, Level2)
-		if cmd.Type() != TypeRestoreTopics && !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level3) != nil {
-			t.Errorf("%s at level 2: %v", cmd.Type(), err)
-		}
 	}
 	for i, stored := range checkGolden(t, "hidden.golden", names, encoded) {
 		got, err := Decode(stored)
 		if diff := cmp.Diff(commands[i], got); err != nil || diff != "" {
 			t.Errorf("%s reads back differently (-want +got): %v\n%s", names[i], err, diff)
-		}
-	}
-}
-
-func TestARestoreBelowLevel3IsWrittenWithoutHiddenRanges(t *testing.T) {
-	restore := sampleRestoreWithUndo()
-	for level, want := range map[int16]byte{0: version1, Level2: version1, Level3: version3} {
-		if version := Encode(AtLevel(restore, level))[1]; version != want {
-			t.Errorf("version %d at level %d, want %d", version, level, want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -25,8 +24,6 @@ type FinalDeletion struct {
 
 // Type is TypeInherit.
 func (Inherit) Type() Type { return TypeInherit }
-
-func (Inherit) neededLevel() int16 { return feature.Inheritance }
 
 func (c Inherit) appendBody(dst []byte) []byte { return AppendInherit(dst, c) }
 
@@ -53,7 +50,5 @@ type ForgetPredecessor struct {
 
 // Type is TypeForgetPredecessor.
 func (ForgetPredecessor) Type() Type { return TypeForgetPredecessor }
-
-func (ForgetPredecessor) neededLevel() int16 { return feature.Inheritance }
 
 func (c ForgetPredecessor) appendBody(dst []byte) []byte { return append(dst, c.Cluster[:]...) }

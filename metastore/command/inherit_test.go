@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 
@@ -18,14 +17,11 @@ func sampleInheritance() []Command {
 	}
 }
 
-func TestInheritanceKeepsItsEncodingAndNeedsLevel11(t *testing.T) {
+func TestInheritanceKeepsItsEncoding(t *testing.T) {
 	commands := sampleInheritance()
 	stored := checkGolden(t, "inherit.golden", []string{commands[0].Type().String(), commands[1].Type().String()},
 		[][]byte{Encode(commands[0]), Encode(commands[1])})
 	for i, cmd := range commands {
-		if err := CheckLevel(cmd, Level10); !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level11) != nil {
-			t.Errorf("%s at level 10: %v", cmd.Type(), err)
-		}
 		if got, err := Decode(stored[i]); err != nil || !reflect.DeepEqual(got, cmd) {
 			t.Errorf("%s reads back as %+v: %v", cmd.Type(), got, err)
 		}

@@ -4,12 +4,11 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// The link commands require feature.ClusterLinks. A command with a stale revision fails with INVALID_UPDATE_VERSION,
+// A link command with a stale revision fails with INVALID_UPDATE_VERSION,
 // and changes nothing.
 
 // MaxLinkEpoch is the highest leader epoch that a link sets. It leaves room for later elections.
@@ -77,10 +76,6 @@ func (FollowLink) Type() Type { return TypeFollowLink }
 
 // Type is TypeRaiseLeaderEpochs.
 func (RaiseLeaderEpochs) Type() Type { return TypeRaiseLeaderEpochs }
-
-func (ChangeLink) neededLevel() int16        { return feature.ClusterLinks }
-func (FollowLink) neededLevel() int16        { return feature.ClusterLinks }
-func (RaiseLeaderEpochs) neededLevel() int16 { return feature.ClusterLinks }
 
 func (c ChangeLink) appendBody(dst []byte) []byte {
 	if dst = AppendBool(dst, c.Link != nil); c.Link != nil {

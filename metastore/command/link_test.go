@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 
@@ -35,15 +34,12 @@ func linkSamples() []Command {
 	}
 }
 
-func TestCommandsOfLinksKeepTheirEncodingAndNeedLevel8(t *testing.T) {
+func TestCommandsOfLinksKeepTheirEncoding(t *testing.T) {
 	commands := linkSamples()
 	var names []string
 	var encoded [][]byte
 	for _, cmd := range commands {
 		names, encoded = append(names, cmd.Type().String()), append(encoded, Encode(cmd))
-		if err := CheckLevel(cmd, Level7); !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level8) != nil {
-			t.Errorf("%s at level 7: %v", cmd.Type(), err)
-		}
 	}
 	for i, stored := range checkGolden(t, "link.golden", names, encoded) {
 		if got, err := Decode(stored); err != nil || !reflect.DeepEqual(got, commands[i]) {

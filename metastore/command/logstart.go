@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -18,8 +17,6 @@ type RecordLogStart struct {
 
 // Type is TypeRecordLogStart.
 func (RecordLogStart) Type() Type { return TypeRecordLogStart }
-
-func (RecordLogStart) neededLevel() int16 { return feature.StoredLogStart }
 
 func (c RecordLogStart) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(appendTierTarget(dst, c.Partition, c.LeaderEpoch), c.Start)

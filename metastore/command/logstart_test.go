@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -11,11 +10,8 @@ func sampleLogStart() RecordLogStart {
 	return RecordLogStart{Partition: kafka.TopicIDPartition{ID: kafka.TopicID{1}, Partition: 2}, LeaderEpoch: 3, Start: 400}
 }
 
-func TestRecordLogStartKeepsItsEncodingAndNeedsLevel9(t *testing.T) {
+func TestRecordLogStartKeepsItsEncoding(t *testing.T) {
 	cmd := sampleLogStart()
-	if err := CheckLevel(cmd, Level8); !errors.Is(err, kafka.UnsupportedVersion) || CheckLevel(cmd, Level9) != nil {
-		t.Errorf("at level 8: %v", err)
-	}
 	stored := checkGolden(t, "logstart.golden", []string{cmd.Type().String()}, [][]byte{Encode(cmd)})
 	if got, err := Decode(stored[0]); err != nil || got != cmd {
 		t.Errorf("it reads back as %+v, %v", got, err)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -90,8 +89,7 @@ type ReplaceRange struct {
 	Discarded   []Garbage    // Partition, ElapsedMs and Index are filled in by the state machine
 	Below       Below        // the expired part of an added reference that contains the log start offset, if there is one
 	ElapsedMs   int64
-	// Compacted is set if log compaction wrote the new segments, so that a legal hold rejects the command. It requires
-	// feature.CompactionHoldCheck.
+	// Compacted is set if log compaction wrote the new segments, so that a legal hold rejects the command.
 	Compacted bool
 }
 
@@ -102,13 +100,6 @@ func (c ReplaceRange) bodyVersion() uint8 {
 		return version2
 	}
 	return version1
-}
-
-func (c ReplaceRange) neededLevel() int16 {
-	if c.Compacted {
-		return feature.CompactionHoldCheck
-	}
-	return 0
 }
 
 // Type is TypeReplaceRange.

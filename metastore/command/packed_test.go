@@ -1,14 +1,13 @@
 package command_test
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
 
-func TestPackedItemsHaveVersion2AndRequireLevel3(t *testing.T) {
+func TestPackedItemsHaveVersion2(t *testing.T) {
 	entry := command.SegmentEntry{
 		EndOffset: 1, UploadID: kafka.UUID{1}, DataBytes: 1000, TailBytes: 50, ObjectBytes: 250, Flags: command.Packed,
 	}.WithOrigin(3)
@@ -33,16 +32,6 @@ func TestPackedItemsHaveVersion2AndRequireLevel3(t *testing.T) {
 		wrong := entry
 		if wrong.ObjectBytes = size; wrong.Validate() == nil {
 			t.Errorf("a packed object of %d bytes is accepted", size)
-		}
-	}
-	items := []command.Item{entry}
-	for _, cmd := range []command.Command{
-		command.CommitSegment{Entry: entry}, command.Seal{Reference: reference}, command.ReplaceRange{Added: items},
-		command.RestoreTopics{Topics: []command.RestoredTopic{{Partitions: []command.RestoredPartition{{Items: items}}}}},
-	} {
-		if err := command.CheckLevel(cmd, command.Level2); !errors.Is(err, kafka.UnsupportedVersion) ||
-			command.CheckLevel(cmd, command.Level3) != nil {
-			t.Errorf("%s at level 2: %v", cmd.Type(), err)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func readChangeDetails(c *Cursor, changes []PartitionChange, version uint8) {
 }
 
 // AppendWitnesses encodes witnesses and restarted as a single list of broker ids, in which a restarted witness appears
-// twice. A release without image.Partition.Restarted therefore still reads the correct set of witnesses.
+// twice.
 func AppendWitnesses(dst []byte, witnesses, restarted []kafka.BrokerID) []byte {
 	listed := slices.Clip(witnesses)
 	for _, id := range restarted {

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -17,8 +16,6 @@ type RaiseCeiling struct {
 
 // Type is TypeRaiseCeiling.
 func (RaiseCeiling) Type() Type { return TypeRaiseCeiling }
-
-func (RaiseCeiling) neededLevel() int16 { return feature.ElectionCeilings }
 
 func (c RaiseCeiling) appendBody(dst []byte) []byte {
 	return binary.AppendVarint(appendTierTarget(dst, c.Partition, c.LeaderEpoch), c.Ceiling)

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -19,8 +18,6 @@ type RenewUpload struct {
 
 // Type is TypeRenewUpload.
 func (RenewUpload) Type() Type { return TypeRenewUpload }
-
-func (RenewUpload) neededLevel() int16 { return feature.UploadRenewal }
 
 func (c RenewUpload) appendBody(dst []byte) []byte {
 	dst = appendTierTarget(dst, c.Partition, c.LeaderEpoch)

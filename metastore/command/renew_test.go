@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
@@ -14,14 +13,11 @@ func sampleRenewal() RenewUpload {
 	}
 }
 
-func TestARenewalKeepsItsBytesAndNeedsLevel9(t *testing.T) {
+func TestARenewalKeepsItsBytes(t *testing.T) {
 	cmd := sampleRenewal()
 	stored := checkGolden(t, "renew.golden", []string{cmd.Type().String()}, [][]byte{Encode(cmd)})
 	if got, err := Decode(stored[0]); err != nil || got != cmd {
 		t.Errorf("it reads back as %+v: %v", got, err)
-	}
-	if err := CheckLevel(cmd, Level8); !errors.Is(err, kafka.UnsupportedVersion) {
-		t.Errorf("at level 8: %v", err)
 	}
 	if got := At(cmd, 1000).(RenewUpload); got.ElapsedMs != 1000 || got.DeadlineMs != 901_000 {
 		t.Errorf("by the controller's clock it is %+v", got)

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -42,10 +41,10 @@ type RestoredPartition struct {
 	Version     int64
 	Bytes       int64 // size of the live segments; Items may also list segments below Start
 	Segments    int64
-	// Items is the manifest. From feature level 11, an empty partition may list removed segments, which become garbage.
+	// Items is the manifest. An empty partition may list removed segments, which become garbage.
 	Items []Item
-	Undo  Undo // the hidden record ranges, with times relative to the restore; requires feature level 3
-	// The lowest offset for a new record; requires feature level 9, and starts tiering even if Tiered is false.
+	Undo  Undo // the hidden record ranges, with times relative to the restore
+	// The lowest offset for a new record; it starts tiering even if Tiered is false.
 	Ceiling int64
 }
 
@@ -75,25 +74,6 @@ func (c RestoreTopics) bodyVersion() uint8 {
 		return version2
 	}
 	return version1
-}
-
-// withoutCeilings returns a copy of c with the partitions' ceilings cleared. Below feature level 3 it also clears Undo,
-// which makes hidden records visible again.
-func (c RestoreTopics) withoutCeilings(level int16) RestoreTopics {
-	if c.bodyVersion() < version3 {
-		return c
-	}
-	c.Topics = slices.Clone(c.Topics)
-	for i := range c.Topics {
-		c.Topics[i].Partitions = slices.Clone(c.Topics[i].Partitions)
-		for j := range c.Topics[i].Partitions {
-			p := &c.Topics[i].Partitions[j]
-			if p.Ceiling = 0; level < feature.Undo {
-				p.Undo = Undo{}
-			}
-		}
-	}
-	return c
 }
 
 func (c RestoreTopics) appendBody(dst []byte) []byte {

@@ -18,14 +18,13 @@ const (
 	// A reference has the flag if any of its segments has it.
 	HasAbortedTransactions SegmentFlags = 1 << 0
 	// Packed is set if the object has compressed chunks, so it may be smaller than its data. A reference has the flag if
-	// any of its segments has it. An item with this flag has version 2 and requires feature.Packing.
+	// any of its segments has it. An item with this flag has version 2.
 	Packed SegmentFlags = 1 << 1
 	// HasLostOffsets is set if the object's tail lists offsets whose records were corrupt before the upload. A reference
-	// has the flag if any of its segments has it. It is not set below feature.PartialUploads.
+	// has the flag if any of its segments has it.
 	HasLostOffsets SegmentFlags = 1 << 2
 	// HasTimeBounds is set if MinTimestamp is a lower bound for all records, and the object's tail stores the largest
-	// timestamp excluding transaction markers. A reference has the flag if any of its segments has it. It is not set below
-	// feature.TimeBounds.
+	// timestamp excluding transaction markers. A reference has the flag if any of its segments has it.
 	HasTimeBounds SegmentFlags = 1 << 3
 
 	originShift = 8

@@ -7,7 +7,7 @@ import (
 )
 
 // SetSickness records that a registered broker is unhealthy, or healthy again. Changes holds the resulting partition
-// changes. It needs feature.BrokerStatus, and has no result beyond the error.
+// changes. It has no result beyond the error.
 type SetSickness struct {
 	ID       kafka.BrokerID
 	Epoch    int64 // broker epoch; a later registration is not affected

@@ -96,7 +96,7 @@ type CommitSegment struct {
 	Version     int64
 	Entry       SegmentEntry
 	// EndEpoch is the leader epoch of the segment's last record. A later leader uses it to check that its local log has
-	// not diverged from the remote segments. It requires feature level 1. 0 means unknown, unless EndsInEpochZero is set.
+	// not diverged from the remote segments. 0 means unknown, unless EndsInEpochZero is set.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 }

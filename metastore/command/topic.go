@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -146,16 +145,6 @@ func (c DeleteTopic) bodyVersion() uint8 {
 		return version3
 	}
 	return version2
-}
-
-func (c DeleteTopic) neededLevel() int16 {
-	switch {
-	case c.Fence != 0:
-		return feature.UndoFence
-	case c.DeletedAt != 0:
-		return feature.Undo
-	}
-	return 0
 }
 
 // Type is TypeDeleteTopic.

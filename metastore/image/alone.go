@@ -10,9 +10,8 @@ import (
 // its registration determines which partitions it leads. Alone affects only behaviour; stored formats depend on the
 // feature level.
 //
-// At feature level 0, Alone is always true. At level 1 it is always false, because the node was part of a cluster or
-// the level was raised by hand. From level 2 on, it is true until the metadata lists voters or the node registers as a
-// member of a cluster.
+// It is true until the metadata lists voters or the node registers as a member of a cluster. Old Raft entries replay
+// under their own rule: at feature level 0 it is always true, and at level 1 always false.
 func (i *Image) Alone() bool {
 	switch level := i.FeatureLevel(feature.Name); {
 	case level <= 1:

@@ -212,9 +212,9 @@ type TierState struct {
 	Version  int64
 	Bytes    int64 // total size of the remote segments that are part of the log
 	Segments int64
-	Cleaned  Cleaned // compaction progress; zero at feature level 0, and until it is first reported
-	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as at feature level 0 and after a
-	// restore, unless EndsInEpochZero is set: see HasEndEpoch.
+	Cleaned  Cleaned // compaction progress; zero until it is first reported
+	// EndEpoch is the leader epoch of the last record before End. 0 means unknown, as after a version 1 commit or
+	// a restore, unless EndsInEpochZero is set: see HasEndEpoch.
 	EndEpoch        kafka.LeaderEpoch
 	EndsInEpochZero bool
 	Undo            Undo

@@ -13,8 +13,7 @@ import (
 )
 
 // StaticConfigName returns the name of the broker config resource under which a node publishes the cluster-wide
-// settings from its configuration file. The name is a negative number, which no broker has as its id, so older releases
-// preserve these settings but never read them.
+// settings from its configuration file. The name is a negative number, which no broker has as its id.
 func StaticConfigName(node kafka.BrokerID) string { return strconv.Itoa(-1 - int(node)) }
 
 // DefaultsName is the name of the broker config resource with the defaults that a cluster recorded when it got its
@@ -88,11 +87,10 @@ func (i *Image) StaticConfigNodes() []kafka.BrokerID {
 }
 
 // PublishesSettings reports whether a node is a member of a multi-node cluster and keeps its settings under
-// StaticConfigName up to date. A broker that was downgraded to a release without feature.PublishedSettings does not.
+// StaticConfigName up to date. A standalone node registers no features.
 func (i *Image) PublishesSettings(node kafka.BrokerID) bool {
 	if broker, registered := i.Broker(node); registered {
-		return len(i.Voters) > 0 &&
-			slices.ContainsFunc(broker.Features, func(f FeatureRange) bool { return f.Max >= feature.PublishedSettings })
+		return len(i.Voters) > 0 && len(broker.Features) > 0
 	}
 	return slices.ContainsFunc(i.Voters, func(voter Voter) bool { return voter.ID == node })
 }

@@ -13,7 +13,7 @@ type HiddenRange = struct{ End, DueMs int64 }
 // time.
 const NotCompacted = -1
 
-// Undo is the part of a tier state that delays the removal of records. It is zero below feature level 3.
+// Undo is the part of a tier state that delays the removal of records.
 type Undo struct {
 	// Hidden is sorted by End, and its due times never decrease. Unused entries are zero, and come last.
 	Hidden [MaxHiddenRanges]HiddenRange

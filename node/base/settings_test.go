@@ -24,12 +24,11 @@ func TestLayersAreResolvedAgainOnlyIfTheirInputsChange(t *testing.T) {
 		after *image.Image
 		want  string
 	}{
-		"a broker joins":         {before.WithBroker(broker(3, 2)), "3"},
-		"a broker leaves":        {before.WithoutBroker(2), "1"},
-		"a broker is downgraded": {before.WithBroker(broker(2, 1)), "1"},
-		"a file changes":         {before.WithBrokerConfig(image.StaticConfigName(2), published("4")), "4"},
-		"a default is altered":   {before.WithBrokerConfig("", map[string]string{setting: "5"}), "5"},
-		"a voter is replaced":    {before.With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 3}} }), "3"},
+		"a broker joins":       {before.WithBroker(broker(3, 2)), "3"},
+		"a broker leaves":      {before.WithoutBroker(2), "1"},
+		"a file changes":       {before.WithBrokerConfig(image.StaticConfigName(2), published("4")), "4"},
+		"a default is altered": {before.WithBrokerConfig("", map[string]string{setting: "5"}), "5"},
+		"a voter is replaced":  {before.With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 3}} }), "3"},
 	} {
 		old, _ := m.Layers(before).Lookup(setting)
 		if got, _ := m.Layers(c.after).Lookup(setting); old != "2" || got != c.want {

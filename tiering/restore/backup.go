@@ -183,7 +183,7 @@ func (p *planner) applyPoint(topic *Topic, listed *checkpoint.Topic, link *image
 		return
 	}
 	covered := backup.Covers(image.TopicInfo{Link: link}, &cfg)
-	undo := settings.UndoOf(topic.Name, topic.Configs, layers.Lookup, root.FeatureLevel)
+	undo := settings.UndoOf(topic.Name, topic.Configs, layers.Lookup)
 	for i := range topic.Partitions {
 		partition, reason := &topic.Partitions[i], ""
 		switch e := b.Point.Entry(kafka.TopicIDPartition{ID: topic.ID, Partition: int32(i)}); {

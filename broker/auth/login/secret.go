@@ -25,21 +25,13 @@ func MissingSecret(img *image.Image, listeners map[string]Config) (store command
 			due = due || slices.Contains(listener.Mechanisms, mechanism)
 		}
 	}
-	if !due || img.BrokerConfig(SecretResource)[secretKey] != "" || hasOlderBroker(img) {
+	if !due || img.BrokerConfig(SecretResource)[secretKey] != "" {
 		return store, false
 	}
 	return command.AlterConfigs{
 		Resource: command.ResourceBroker, Name: SecretResource,
 		Ops: []command.ConfigOp{{Name: secretKey, Value: new(rand.Text())}},
 	}, true
-}
-
-// hasOlderBroker reports whether some broker runs a release without support for the cluster's secret, possibly after a
-// downgrade. No broker then uses the secret for salts, because salts that differ between brokers would reveal which
-// users are unknown.
-func hasOlderBroker(img *image.Image) bool {
-	return len(img.Voters) > 0 &&
-		slices.ContainsFunc(img.Brokers, func(broker *image.Broker) bool { return !img.PublishesSettings(broker.ID) })
 }
 
 // clusterSecret returns the stored secret, or "".

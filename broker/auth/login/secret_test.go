@@ -35,30 +35,4 @@ func TestSaltsOfUnknownUsersDeriveFromAStoredSecret(t *testing.T) {
 	if _, due := MissingSecret(&bare, map[string]Config{"L": {Mechanisms: []string{"OAUTHBEARER"}}}); due {
 		t.Error("a secret is stored without passwords")
 	}
-	for level, want := range map[int16]bool{1: false, 2: true} {
-		mixed := bare
-		mixed.Voters = []image.Voter{{ID: 1}}
-		mixed.Brokers = []*image.Broker{{ID: 1, Features: []image.FeatureRange{{Max: level}}}}
-		if _, due := MissingSecret(&mixed, listeners); due != want {
-			t.Errorf("with a broker that knows level %d: due is %v", level, due)
-		}
-	}
-}
-
-func TestADowngradedBrokerAndTheOthersAgreeOnSalts(t *testing.T) {
-	mixed := *image.Empty()
-	mixed.ClusterID[0], mixed.Voters = 1, []image.Voter{{ID: 1}}
-	mixed.Brokers = []*image.Broker{
-		{ID: 1, Features: []image.FeatureRange{{Max: 2}}}, {ID: 2, Features: []image.FeatureRange{{Max: 1}}},
-	}
-	saltAt := func(img *image.Image) []byte {
-		u := newUsers(nil)
-		u.apply(img, image.Delta{})
-		credential, _ := u.credential(access.CredentialID{User: "nobody", Mechanism: access.ScramSHA256})
-		return credential.Salt
-	}
-	// The older release does not read the secret.
-	if !bytes.Equal(saltAt(&mixed), saltAt(mixed.WithBrokerConfig(SecretResource, map[string]string{secretKey: "s"}))) {
-		t.Error("only unknown users get different salts from the two brokers, which reveals them")
-	}
 }

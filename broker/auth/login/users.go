@@ -31,7 +31,7 @@ func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) 
 	defer u.mu.Unlock()
 	// An unknown user's fake salt must be the same on every node and across restarts. Fall back to the cluster id, which
 	// older releases use as the seed, although all authenticated users know it.
-	if stored := img.BrokerConfig(SecretResource)[secretKey]; stored != "" && !hasOlderBroker(img) {
+	if stored := img.BrokerConfig(SecretResource)[secretKey]; stored != "" {
 		u.secret = stored
 	} else if !img.ClusterID.IsZero() {
 		u.secret = img.ClusterID.String()

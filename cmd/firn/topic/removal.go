@@ -185,19 +185,11 @@ func (u undoOutlook) text(how string) string {
 
 // undoCheck lazily reads and caches the cluster state that decides whether an undo is possible.
 type undoCheck struct {
-	level func() (int16, error)
 	limit func() (string, bool) // returns the brokers' default of firn.undo.ms, or false if it cannot be read
 }
 
 func newUndoCheck(client *cli.Session) undoCheck {
 	return undoCheck{
-		level: sync.OnceValues(func() (int16, error) {
-			level, _, err := client.FeatureLevel(client)
-			if errors.Is(err, cli.ErrNoFeatureLevel) {
-				return 0, nil
-			}
-			return level, err
-		}),
 		limit: sync.OnceValues(func() (string, bool) { return anyBrokerSetting(client, settings.DefaultUndoMs) }),
 	}
 }
@@ -206,7 +198,6 @@ func (u undoCheck) possible(topic string, overrides map[string]string) undoOutlo
 	if !settings.IsTiered(overrides) {
 		return undoImpossible
 	}
-	level, err := u.level()
 	known := true
 	undo := settings.UndoOf(topic, overrides, func(name string) (value string, explicit bool) {
 		if name != settings.DefaultUndoMs {
@@ -214,9 +205,9 @@ func (u undoCheck) possible(topic string, overrides map[string]string) undoOutlo
 		}
 		value, known = u.limit()
 		return value, known
-	}, level)
+	})
 	switch {
-	case err != nil || !known:
+	case !known:
 		return undoUnknown
 	case undo.On():
 		return undoPossible

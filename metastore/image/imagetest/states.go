@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -19,8 +20,8 @@ type State struct {
 	enter func(*image.Image, *image.Topic) *image.Image
 }
 
-// States returns all states that a test can put a topic in. They include pseudo-states that set the feature level to
-// one that introduces a rule, or to the level just below.
+// States returns all states that a test can put a topic in. They include pseudo-states for the replay of old Raft
+// entries, which set the feature level to one that introduced a rule, or to the level just below.
 func States() []State {
 	link := func(name, kind string, change func(*image.TopicLink)) State {
 		return State{name, kind, func(img *image.Image, topic *image.Topic) *image.Image {
@@ -79,7 +80,7 @@ func In(states ...State) *image.Image {
 		ID: kafka.TopicID{1}, Name: "t", Configs: map[string]string{"remote.storage.enable": "true"},
 		Partitions: []*image.Partition{{Leader: 1, Replicas: one, ISR: one, Tier: &image.TierState{Segments: 1}}},
 	}
-	img := image.Empty().WithFeatureLevel(command.Feature, command.Level9).WithBroker(&image.Broker{ID: 1}).
+	img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest).WithBroker(&image.Broker{ID: 1}).
 		WithLink(&image.Link{Name: "l"})
 	for _, state := range states {
 		img = state.enter(img, topic)
