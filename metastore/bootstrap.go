@@ -40,6 +40,7 @@ func (s *Store) form(ctx context.Context) error {
 		self := s.greeting().status(s.options.NodeID, s.Directory())
 		self.AutoJoin = s.options.Cluster.AutoJoin
 		responses := s.askVoters(ctx)
+		self.Lowest = s.options.Cluster.LowestLevel
 		decision := quorum.Form(self, responses)
 		switch {
 		case ctx.Err() != nil:

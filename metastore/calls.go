@@ -39,6 +39,9 @@ func (s *Store) handleCall(ctx context.Context, from peer.Identity, kind byte, r
 		if len(request) == 0 {
 			return nil, errors.New("empty RPC request")
 		}
+		if s.outdated() {
+			s.members.hear(from)
+		}
 		index, outcome := s.handleRPC(ctx, from.Node, request[0], request[1:])
 		return encodeOutcome(index, outcome)
 	}
@@ -54,6 +57,9 @@ func (s *Store) proposeFor(ctx context.Context, data []byte) (uint64, applied) {
 	if !s.leads.Load() {
 		// This includes a newly elected leader that has not yet initialized the cluster's elapsed-time clock.
 		return 0, applied{err: ErrNotLeader}
+	}
+	if s.outdated() {
+		return 0, applied{err: errOutdated}
 	}
 	outcome := s.append(ctx, cmd)
 	return outcome.index, outcome

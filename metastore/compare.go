@@ -2,6 +2,7 @@ package metastore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/state"
@@ -128,15 +128,14 @@ func (s *Store) reportDigests() {
 			if err == nil {
 				err = s.commit(s.running, command.ReportDigests{Index: frozen.index, Node: s.options.NodeID, Digests: digests}).err
 			}
-			if err != nil && s.running.Err() == nil {
+			if err != nil && s.running.Err() == nil && !errors.Is(err, errOutdated) {
 				s.options.Logger.Warn("failed to report the digests of the metadata", "index", frozen.index, "err", err)
 			}
 		}
 	}
 }
 
-// Compare compares the metadata of all nodes at one index. It returns nil, and does nothing, on a single node and below
-// feature level 9.
+// Compare compares the metadata of all nodes at one index. It returns nil, and does nothing, on a single node.
 func (s *Store) Compare(ctx context.Context) (*command.Comparison, error) {
 	var nodes []kafka.BrokerID
 	if running := s.raft.Load(); running != nil {
@@ -144,7 +143,7 @@ func (s *Store) Compare(ctx context.Context) (*command.Comparison, error) {
 			nodes = append(nodes, server.ID)
 		}
 	}
-	if len(nodes) < 2 || !s.Latest().Supports(feature.MetadataDigests) {
+	if len(nodes) < 2 {
 		return nil, nil
 	}
 	requested := s.commit(ctx, command.RequestDigests{})

@@ -33,6 +33,9 @@ type Cluster struct {
 	Features []command.FeatureRange
 	// InitialLevel is the highest feature level at which a new cluster with this node may start.
 	InitialLevel int16
+	// LowestLevel is the feature level below which this node creates no cluster, and commits only the quorum's own
+	// membership and the commands of Store.Prepare.
+	LowestLevel int16
 	// Owner is the cluster that the log directories belong to, or zero if they are new.
 	Owner kafka.UUID
 	// AutoJoin is true if the node adds itself as a voter instead of waiting to be added.

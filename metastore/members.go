@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
@@ -45,6 +44,7 @@ type members struct {
 	since   time.Time  // when this node began to lead
 	reason  string     // why a node cannot join the quorum
 	reports map[kafka.UUID]report
+	called  map[peer.Identity]time.Time // see hear
 	// unregistered holds the unregistered brokers that may still replicate the log.
 	unregistered map[kafka.BrokerID]bool
 }
@@ -63,7 +63,7 @@ type report struct {
 func newMembers(s *Store) *members {
 	return &members{
 		store: s, reported: make(chan struct{}, 1), reports: map[kafka.UUID]report{},
-		unregistered: map[kafka.BrokerID]bool{},
+		called: map[peer.Identity]time.Time{}, unregistered: map[kafka.BrokerID]bool{},
 	}
 }
 
@@ -73,11 +73,12 @@ func (m *members) begin() {
 	defer m.mu.Unlock()
 	m.since = time.Now()
 	clear(m.reports)
+	clear(m.called)
 }
 
 // report records a node's report and returns the response.
 func (m *members) report(from peer.Identity, message reportMessage) reportResponse {
-	if err := m.readable(from.Node, message.features); err != nil {
+	if err := controller.CheckFeatures(m.store.Latest(), from.Node, message.features); err != nil {
 		return reportResponse{elapsedMs: m.store.ElapsedMs(), rejection: err.Error()}
 	}
 	last := message.lastIndex
@@ -103,18 +104,6 @@ func (m *members) report(from peer.Identity, message reportMessage) reportRespon
 		said.rejection = m.reason
 	}
 	return said
-}
-
-// readable returns an error unless a node supports the cluster's feature levels. Feature level 0 counts as 1, to which
-// the cluster moves as soon as a node joins.
-func (m *members) readable(node kafka.BrokerID, features []command.FeatureRange) error {
-	img := m.store.Latest()
-	for _, own := range m.store.options.Cluster.Features {
-		if img.FeatureLevel(own.Name) == 0 {
-			img = img.WithFeatureLevel(own.Name, min(own.Max, feature.Cluster))
-		}
-	}
-	return controller.CheckFeatures(img, node, features)
 }
 
 func (m *members) follows(directory kafka.UUID) bool {

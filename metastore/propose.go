@@ -45,7 +45,11 @@ type flight struct {
 // After ErrUnknownOutcome, which is also returned if ctx ends while the command is in flight, the command may or may
 // not be applied. After any other error of Propose itself, it is not applied.
 func (s *Store) Propose(ctx context.Context, cmd command.Command) (any, error) {
-	outcome := s.commit(ctx, cmd)
+	return s.awaitTold(ctx, cmd, s.commit(ctx, cmd))
+}
+
+// awaitTold returns the result of a command once the watchers have been notified of it.
+func (s *Store) awaitTold(ctx context.Context, cmd command.Command, outcome applied) (any, error) {
 	if outcome.index == 0 || errors.Is(outcome.err, ErrUnknownOutcome) {
 		return outcome.result, outcome.err
 	}
@@ -68,6 +72,13 @@ func (v ControllerView) Propose(ctx context.Context, cmd command.Command) (any, 
 
 // commit proposes a command and waits until the leader has applied it.
 func (s *Store) commit(ctx context.Context, cmd command.Command) applied {
+	if s.outdated() {
+		return applied{err: fmt.Errorf("propose %s: %w", cmd.Type(), errOutdated)}
+	}
+	return s.commitAtAnyLevel(ctx, cmd)
+}
+
+func (s *Store) commitAtAnyLevel(ctx context.Context, cmd command.Command) applied {
 	start := time.Now()
 	level := s.Latest().FeatureLevel(command.Feature)
 	if err := command.CheckLevel(cmd, level); err != nil {

@@ -116,14 +116,22 @@ func (s *Store) Reign() (term uint64, err error) {
 func (s *Store) Waits() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.reason
+	if s.reason != "" && s.waitsAlso != "" {
+		return s.reason + "; " + s.waitsAlso
+	}
+	return s.reason + s.waitsAlso
+}
+
+// SetWaits sets a further reason that Waits returns, or removes it if reason is "".
+func (s *Store) SetWaits(reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waitsAlso = reason
 }
 
 func (s *Store) notReady(err error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.reason != "" {
-		return fmt.Errorf("wait for the metadata: %s: %w", s.reason, err)
+	if reason := s.Waits(); reason != "" {
+		return fmt.Errorf("wait for the metadata: %s: %w", reason, err)
 	}
 	return fmt.Errorf("wait for the metadata: %w", err)
 }

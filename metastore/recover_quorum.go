@@ -206,6 +206,15 @@ func (r *Recovery) Apply(cmd command.Command) error {
 	})
 }
 
+// Prepare is like Apply, but is for the commands that upgrade the metadata. They leave the image's index unchanged,
+// which must still say how far this node had come.
+func (r *Recovery) Prepare(cmd command.Command) error {
+	index := r.image.Index
+	err := r.Apply(cmd)
+	r.image = r.image.With(func(next *image.Image) { next.Index = index })
+	return err
+}
+
 // Commit makes this node the only voter, reachable at address. The metadata keeps its configured voters, so new nodes
 // with their ids become voters. If Commit is interrupted, the recovery must be repeated before the node can start.
 func (r *Recovery) Commit(address string) error {

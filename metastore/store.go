@@ -107,6 +107,7 @@ type Store struct {
 	mu         sync.Mutex                // guards the fields below
 	found      map[string]kafka.BrokerID // node ids found at addresses configured without an id
 	reason     string                    // what this node waits for
+	waitsAlso  string                    // see SetWaits
 	waitsSince time.Time
 	logged     string // the reason that was logged last
 	loggedAt   time.Time

@@ -150,9 +150,7 @@ func (n *Node) open(ctx context.Context, options base.Options, deps Dependencies
 	if options.Channels, err = n.openChannels(options, deps); err != nil {
 		return err
 	}
-	if !options.Config.Alone() {
-		options.Waiting = func(meta *metastore.Store) func() { return serveWhileWaiting(ctx, options, deps, meta) }
-	}
+	options.Waiting = func(meta *metastore.Store) func() { return serveWhileWaiting(ctx, options, deps, meta) }
 	options.MayFound = mayFound(options.Config, deps)
 	var membership *membership
 	opened := make(chan struct{})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/admin"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/lifecycle"
@@ -16,6 +17,10 @@ import (
 func serveWhileWaiting(ctx context.Context, options base.Options, deps Dependencies, meta *metastore.Store,
 ) (end func()) {
 	cfg := options.Config
+	// The only voter waits for nobody, except for the other brokers during an upgrade.
+	if img := meta.Image(); cfg.Alone() && (img.Supports(feature.Lowest) || len(img.Brokers) < 2) {
+		return func() {}
+	}
 	listener, err := deps.Network.Listen(ctx, cfg.HTTPListener)
 	if err != nil {
 		deps.Logger.Warn("failed to open the HTTP listener during startup; the node's status cannot be queried until it is "+

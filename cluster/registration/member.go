@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore"
@@ -270,7 +269,7 @@ func (m *Member) Leave(ctx context.Context) error { return m.leave(ctx, controll
 func (m *Member) Left(ctx context.Context) error { return m.leave(ctx, controller.Stopped) }
 
 func (m *Member) leave(ctx context.Context, phase controller.Phase) error {
-	if img := m.options.Image(); len(img.Brokers) < 2 || !img.Supports(feature.Cluster) {
+	if len(m.options.Image().Brokers) < 2 {
 		return nil
 	}
 	m.phase.Store(int32(phase))

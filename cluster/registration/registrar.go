@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
@@ -219,11 +218,6 @@ func (r *Registrar) balance(img *image.Image) []command.Command {
 // electing leaders. On a newly elected controller, it first starts the broker sessions and queues every partition for
 // examination.
 func (r *Registrar) pendingCommands(img *image.Image) []command.Command {
-	if len(img.Voters) > 0 && !img.Supports(feature.Cluster) {
-		// The node is no longer a single node. Raise the feature level only as far as necessary, so that older releases can
-		// join.
-		return []command.Command{command.SetFeatureLevel{Name: Feature, Level: feature.Cluster}}
-	}
 	if due := controller.RecallReplicas(img, r.options.InternalTopics); len(due) > 0 {
 		r.unsettle(everything()) // a metadata delta does not show that a topic needs more replicas
 		return due
@@ -391,8 +385,7 @@ func (r *Registrar) ask(ctx context.Context, from kafka.BrokerID, decide func(*i
 func (r *Registrar) Register(ctx context.Context, registration controller.Registration) (int64, error) {
 	registration.UpToDate = registration.ID == r.options.NodeID
 	result, err := r.ask(ctx, registration.ID, func(img *image.Image) (command.Command, error) {
-		single := img.Alone() && registration.UpToDate && !r.options.Clustered
-		if single || !img.Supports(feature.Cluster) {
+		if img.Alone() && registration.UpToDate && !r.options.Clustered {
 			return registration.Alone(), nil
 		}
 		cmd, err := controller.Admit(img, r.sessions, r.now(), registration)

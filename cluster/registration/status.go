@@ -12,7 +12,7 @@ import (
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// SendStatus reports a broker's status to the controller, and requires feature.BrokerStatus. quorum should be a
+// SendStatus reports a broker's status to the controller. quorum should be a
 // metastore.ControllerView, which does not wait for this node to apply the resulting metadata change: an unhealthy node
 // may never do so.
 func SendStatus(ctx context.Context, quorum Quorum, status *controller.Status) (controller.Verdict, error) {

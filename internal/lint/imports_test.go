@@ -232,9 +232,15 @@ var imports = []importRow{
 		never: pebbleAndRaft + " " + buckets + " net os",
 	},
 	{
+		packages: "node/upgrade", may: "metastore metastore/command metastore/image",
+		testsMay: "metastore/quorum metastore/state", // with several real metastores
+		never:    pebbleAndRaft + " " + buckets + " net os",
+	},
+	{
 		packages: "node/base",
-		may:      "node/channel node/config node/lifecycle metastore/... broker/auth/... broker/storage broker/replica",
-		never:    buckets + " net os", // a node that only keeps metadata has it, too
+		may: "node/channel node/config node/lifecycle node/upgrade metastore/... broker/auth/... broker/storage " +
+			"broker/replica",
+		never: buckets + " net os", // a node that only keeps metadata has it, too
 	},
 	{
 		packages: "cluster/registration",

@@ -28,6 +28,8 @@ type Status struct {
 	Level int16
 	// AutoJoin is set if the node will add itself to the voters after joining. It is not sent to other nodes.
 	AutoJoin bool
+	// Lowest is the lowest feature level at which the node creates a cluster. It is not sent to other nodes.
+	Lowest int16
 }
 
 // Response is the result of requesting a configured voter's Status.
@@ -89,6 +91,10 @@ func Form(self Status, responses []Response) Decision {
 		if !sameIDs(self.Listed, status.Listed) {
 			return wait("node %d is configured with the voters %s, but node %d with %s: give all nodes the same list",
 				self.ID, idList(self.Listed), status.ID, idList(status.Listed))
+		}
+		if status.Level < self.Lowest {
+			return wait("node %d offers only feature level %d, but a new cluster needs level %d: upgrade that node, or "+
+				"remove its firn.initial.version", status.ID, status.Level, self.Lowest)
 		}
 	}
 	if founder := slices.Min(self.Listed); founder != self.ID {

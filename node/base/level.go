@@ -1,37 +1,48 @@
 package base
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 
+	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/buildinfo"
-	"github.com/firnlog/firn/metastore/command"
+	"github.com/firnlog/firn/internal/feature"
 )
 
 // KnownLevel returns the highest feature level that this binary supports.
 func (o Options) KnownLevel() int16 {
-	for _, feature := range o.Features {
-		if feature.Name == command.Feature {
-			return feature.Max
+	for _, supported := range o.Features {
+		if supported.Name == feature.Name {
+			return supported.Max
 		}
 	}
-	return 0
+	return feature.Lowest
 }
 
+// checkInitialLevel rejects a firn.initial.version at which no cluster can start. The setting has no effect on a node
+// that has metadata, or in a restore, so a value that is left from an older release causes only a warning there.
 func (o Options) checkInitialLevel() error {
-	if level, known := o.Config.InitialLevel, o.KnownLevel(); level > known {
-		return fmt.Errorf("firn.initial.version is %d, but release %s supports feature levels 0 to %d: lower or remove "+
-			"the setting", level, buildinfo.Release, known)
+	level, known := o.Config.InitialLevel, o.KnownLevel()
+	if level < 0 || level >= feature.Lowest && level <= known {
+		return nil
 	}
-	return nil
+	_, err := storage.ReadMetaProperties(o.FS, o.Config.MetadataDir)
+	if level < feature.Lowest && (o.Restoring || !errors.Is(err, fs.ErrNotExist)) {
+		o.Logger.Warn("ignoring firn.initial.version, at which no cluster can start any more; remove it", "level", level)
+		return nil
+	}
+	return fmt.Errorf("firn.initial.version is %d, but release %s creates clusters at feature levels %d to %d: change or "+
+		"remove the setting", level, buildinfo.Release, feature.Lowest, known)
 }
 
-// initialLevel returns the highest feature level at which a new cluster with this node may start. It returns 0 during a
-// restore, which takes the level from its checkpoint.
+// initialLevel returns the highest feature level at which a new cluster with this node may start. A restore starts at
+// the lowest, and then takes the level from its checkpoint.
 func (o Options) initialLevel() int16 {
 	switch {
 	case o.Restoring:
-		return 0
-	case o.Config.InitialLevel < 0:
+		return feature.Lowest
+	case o.Config.InitialLevel < feature.Lowest:
 		return o.KnownLevel()
 	}
 	return o.Config.InitialLevel

@@ -29,6 +29,7 @@ import (
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/config"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/node/upgrade"
 )
 
 // Options hold the configuration and dependencies of a node's first stage.
@@ -86,7 +87,7 @@ type Metadata struct {
 const LockName = ".lock"
 
 // OpenMetadata locks the metadata directory, opens its two databases and waits until all acknowledged commands are
-// applied. With an empty directory, the node creates or joins a cluster.
+// applied. With an empty directory, the node creates or joins a cluster. The metadata then has at least feature.Lowest.
 func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) (*Metadata, error) {
 	if err := options.reject(); err != nil {
 		return nil, err
@@ -139,10 +140,6 @@ func OpenMetadata(ctx context.Context, parts *lifecycle.Parts, options Options) 
 	if err := m.await(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.checkAuthorizer(); err != nil {
-		return nil, err
-	}
-	m.current.Store(true)
 	if err := m.claim(ctx); err != nil {
 		return nil, err
 	}
@@ -189,11 +186,22 @@ func (m *Metadata) currentImage() *image.Image {
 	return m.Meta.Image()
 }
 
+// await waits until the metadata is up to date, and upgrades it if an older release has created it.
 func (m *Metadata) await(ctx context.Context) error {
 	if m.Waiting != nil {
 		defer m.Waiting(m.Meta)()
 	}
-	return m.Meta.WaitReady(ctx)
+	if err := m.Meta.WaitReady(ctx); err != nil {
+		return err
+	}
+	if err := m.checkAuthorizer(); err != nil {
+		return err
+	}
+	m.current.Store(true)
+	if m.Meta.Image().ClusterID.IsZero() {
+		return nil // claim creates the cluster
+	}
+	return upgrade.Run(ctx, m.Meta, m.Config.Quorum.SessionTimeout, m.Logger)
 }
 
 // createBoth creates the two databases concurrently, because each mostly waits for the disk.
@@ -242,10 +250,7 @@ func (m *Metadata) claim(ctx context.Context) error {
 		}
 		var begin errgroup.Group // concurrent proposals share one log write
 		for _, cmd := range metastore.FirstCommands(id, m.initialLevel()) {
-			begin.Go(func() error {
-				_, err := m.Meta.Propose(ctx, cmd)
-				return err
-			})
+			begin.Go(func() error { return m.Meta.Prepare(ctx, cmd) })
 		}
 		if err := begin.Wait(); err != nil {
 			return fmt.Errorf("create a cluster: %w", err)

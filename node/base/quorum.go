@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore"
 	"github.com/firnlog/firn/metastore/quorum"
@@ -25,7 +26,7 @@ func (o Options) cluster(ctx context.Context, guard func(listener string) channe
 	cluster := &metastore.Cluster{
 		Network: o.Channels.ToControllers(o.Network, o.Config), Voters: o.voters(listener), Features: o.Features,
 		DiskTimeout: o.Config.Log.DiskTimeout, EarlyElections: o.Config.Quorum.EarlyFailOver,
-		InitialLevel: o.initialLevel(), AutoJoin: o.Config.JoinsVoters(),
+		InitialLevel: o.initialLevel(), LowestLevel: feature.Lowest, AutoJoin: o.Config.JoinsVoters(),
 	}
 	meta, err := storage.ReadMetaProperties(o.FS, o.Config.MetadataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -13,9 +13,11 @@ import (
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/channel"
 	"github.com/firnlog/firn/node/lifecycle"
+	"github.com/firnlog/firn/node/upgrade"
 )
 
-// OpenRecovery opens the metadata of a stopped node for a quorum recovery.
+// OpenRecovery opens the metadata of a stopped node for a quorum recovery, and upgrades it. Like the recovery's other
+// changes, the upgrade is written only by Commit. Otherwise the node's next start repeats it.
 func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery, error) {
 	m, cfg := &Metadata{Options: options}, &options.Config
 	meta, err := storage.ReadMetaProperties(options.FS, cfg.MetadataDir)
@@ -53,6 +55,9 @@ func OpenRecovery(parts *lifecycle.Parts, options Options) (*metastore.Recovery,
 		return nil, err
 	}
 	parts.OnClose("the metadata store", recovery.Close)
+	if err := upgrade.Apply(recovery.Image(), options.Logger, recovery.Prepare); err != nil {
+		return nil, fmt.Errorf("upgrade the metadata: %w", err)
+	}
 	return recovery, nil
 }
 
