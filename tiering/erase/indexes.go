@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
@@ -17,9 +16,6 @@ import (
 // deleteOrphanIndexes deletes the topic's indexes whose segments are in no manifest, since they may have the hash of an
 // erased key. It does not depend on firn.index, which may have been removed since they were written.
 func (c controllerRole) deleteOrphanIndexes(ctx context.Context, e *image.Erasure) error {
-	if !c.options.Metadata.Image().Supports(feature.Index) {
-		return nil
-	}
 	find := func(ctx context.Context, tp kafka.TopicIDPartition) ([]string, error) {
 		return c.findOrphanIndexes(ctx, e, tp)
 	}
@@ -67,15 +63,9 @@ func (c controllerRole) findOrphanIndexes(ctx context.Context, e *image.Erasure,
 	if len(indexed) == 0 {
 		return nil, nil
 	}
-	var listed map[segment.Key]bool
-	img, err := c.current(ctx)
-	if err == nil && img.Retains(tp.ID) {
-		listed, err = c.listed(ctx, tp)
-	}
-	for _, key := range indexed {
-		if !listed[key] {
-			orphans = append(orphans, key.IndexKey())
-		}
+	unlisted, _, err := c.unreferenced(ctx, tp, indexed)
+	for _, u := range unlisted {
+		orphans = append(orphans, u.Key.IndexKey())
 	}
 	return orphans, err
 }

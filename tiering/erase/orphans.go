@@ -12,9 +12,9 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/watchdog"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/erase/keylist"
+	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/segment"
@@ -165,18 +165,18 @@ func (c controllerRole) deleteObjects(ctx context.Context, e *image.Erasure, doo
 	return pinned
 }
 
-// findOrphans returns a partition's objects that are in no manifest and may hold erased records. It reads the bucket,
-// then the reservations, then the manifest, so that a concurrent upload is seen as either reserved or committed.
+// findOrphans returns a partition's objects that are in no manifest and may hold erased records.
 func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp kafka.TopicIDPartition) (
 	objects []orphan, err error,
 ) {
 	ctx, cancel := watchdog.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	own := c.options.Metadata.Image().ClusterID
+	own, sizes := c.options.Metadata.Image().ClusterID, map[segment.Key]int64{}
+	var keys []segment.Key
 	for _, cluster := range e.Origins {
 		err := c.options.Bucket.List(ctx, segment.Prefix(cluster, tp), "", func(object objectstore.ObjectInfo) error {
 			if key, err := segment.ParseKey(object.Key); err == nil && mayHaveCovered(e, key, own) {
-				objects = append(objects, orphan{Stored: rewrite.Stored{Key: key, Bytes: object.Size}})
+				keys, sizes[key] = append(keys, key), object.Size
 			}
 			return nil
 		})
@@ -184,40 +184,41 @@ func (c controllerRole) findOrphans(ctx context.Context, e *image.Erasure, tp ka
 			return nil, fmt.Errorf("list the objects of partition %d: %w", tp.Partition, err)
 		}
 	}
-	img, err := c.current(ctx)
-	if err != nil || len(objects) == 0 || !img.Retains(tp.ID) {
-		return objects, err
-	}
-	reserved, err := c.options.Reserved(tp)
+	unlisted, reserved, err := c.unreferenced(ctx, tp, keys)
 	if err != nil {
 		return nil, err
 	}
-	listed, err := c.listed(ctx, tp)
-	objects = slices.DeleteFunc(objects, func(o orphan) bool { return listed[o.Key] })
-	uploads := map[kafka.UUID]bool{}
-	for key := range listed {
-		uploads[key.UploadID] = true
+	for _, u := range unlisted {
+		objects = append(objects, orphan{
+			Stored: rewrite.Stored{Key: u.Key, Bytes: sizes[u.Key]}, kept: u.Kept,
+			reserved: slices.Contains(reserved, u.Key.UploadID),
+		})
 	}
-	for i := range objects {
-		objects[i].reserved = slices.Contains(reserved, objects[i].Key.UploadID)
-		objects[i].kept = uploads[command.Complement(objects[i].Key.UploadID)]
-	}
-	return objects, err
+	return objects, nil
 }
 
-// listed returns the keys of a partition's remote segments.
-func (c controllerRole) listed(ctx context.Context, tp kafka.TopicIDPartition) (map[segment.Key]bool, error) {
+// unreferenced returns those of the keys that are not among a partition's remote segments, and its reserved upload ids.
+// Nothing refers to the objects of a topic that is gone for good.
+func (c controllerRole) unreferenced(ctx context.Context, tp kafka.TopicIDPartition, keys []segment.Key) (
+	unlisted []manifest.Unlisted, reserved []kafka.UUID, err error,
+) {
+	img, err := c.current(ctx)
+	if err != nil || len(keys) == 0 {
+		return nil, nil, err
+	}
+	if !img.Retains(tp.ID) {
+		for _, key := range keys {
+			unlisted = append(unlisted, manifest.Unlisted{Key: key})
+		}
+		return unlisted, nil, nil
+	}
+	if reserved, err = c.options.Reserved(tp); err != nil {
+		return nil, nil, err
+	}
 	c.options.Tier.Manifests().Forget(tp)
 	tree, err := c.options.Tier.Manifests().Get(ctx, tp)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		unlisted, err = tree.Unreferenced(ctx, keys, tree.Start, math.MaxInt64)
 	}
-	keys := map[segment.Key]bool{}
-	for entry, err := range tree.ScanSegments(ctx, tree.Start, math.MaxInt64) {
-		if err != nil {
-			return nil, err
-		}
-		keys[tree.Key(entry)] = true
-	}
-	return keys, nil
+	return unlisted, reserved, err
 }

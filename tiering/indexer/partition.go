@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"time"
@@ -224,21 +225,20 @@ func (x *Indexer) list(ctx context.Context, tp kafka.TopicIDPartition) (map[segm
 }
 
 // deleteOrphans deletes those of the listed indexes whose segments are not in the manifest. If the bucket denies that,
-// indexing goes on, and verification reports them.
+// indexing continues, and verification reports them.
 func (x *Indexer) deleteOrphans(ctx context.Context, p *partition, listed map[segment.Key]int64) error {
 	const deleteBatch = 100 // small enough for a directory to finish well within stallTimeout
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(listed)), func(key segment.Key) bool {
+		return p.find(key.BaseOffset, key.UploadID) != nil
+	})
+	from, to := manifest.Span(keys)
+	unlisted, err := p.tree.Unreferenced(ctx, keys, max(from, p.tree.Start), to) // their segments may be hidden
+	if err != nil {
+		return err
+	}
 	var orphans []string
-	for key := range listed {
-		if p.find(key.BaseOffset, key.UploadID) != nil {
-			continue
-		}
-		item, err := p.tree.Lookup(ctx, key) // the segment may be hidden
-		if err != nil {
-			return err
-		}
-		if item == nil {
-			orphans = append(orphans, key.IndexKey())
-		}
+	for _, u := range unlisted {
+		orphans = append(orphans, u.Key.IndexKey())
 	}
 	slices.Sort(orphans)
 	for some := range slices.Chunk(orphans, deleteBatch) {

@@ -351,19 +351,22 @@ func (p *partition) unreferenced(ctx context.Context, keys []segment.Key) (unkno
 	if keys, err = p.withoutGarbage(keys); err != nil {
 		return nil, err
 	}
-	for _, key := range keys {
-		if slices.Contains(reserved, key.UploadID) {
-			continue
-		}
-		known, err := p.options.Manifests.Has(ctx, key)
-		if errors.Is(err, objectstore.ErrArchived) { // the manifest object that may list it has its own finding
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if !known {
-			unknown = append(unknown, key)
+	keys = slices.DeleteFunc(keys, func(key segment.Key) bool { return slices.Contains(reserved, key.UploadID) })
+	p.options.Manifests.Forget(p.tp)
+	tree, err := p.options.Manifests.Get(ctx, p.tp)
+	if errors.Is(err, kafka.NotLeaderOrFollower) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	from, to := manifest.Span(keys)
+	unlisted, err := tree.Unreferenced(ctx, keys, from, to)
+	if err != nil && !manifest.IsUnreadable(err) { // an unreadable manifest object has its own finding
+		return nil, err
+	}
+	for _, u := range unlisted {
+		if !u.Kept {
+			unknown = append(unknown, u.Key)
 		}
 	}
 	if len(unknown) == 0 {
