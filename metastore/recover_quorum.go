@@ -72,6 +72,8 @@ type Recovery struct {
 	// Note is opaque data of the caller. Commit keeps it on disk while it runs, so that OpenRecovery can load it again
 	// after an interruption.
 	Note []byte
+	// StoredLevel is the feature level at the end of the metadata log, before any upgrade.
+	StoredLevel int16
 
 	store         *Store
 	end           Position // the end of the metadata log
@@ -94,7 +96,7 @@ func OpenRecovery(options Options) (*Recovery, error) {
 	if err := r.read(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
-	r.index = max(r.end.Index, r.image.Index) + indexJump
+	r.index, r.StoredLevel = max(r.end.Index, r.image.Index)+indexJump, r.image.FeatureLevel(command.Feature)
 	return r, nil
 }
 

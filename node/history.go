@@ -8,12 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 	"github.com/firnlog/firn/node/base"
 	"github.com/firnlog/firn/node/config"
@@ -73,7 +71,6 @@ func openHistory(ctx context.Context, parts *lifecycle.Parts, b *base.Base, m *m
 		Logger: b.Logger, Registerer: b.Registerer, BrokerID: b.Config.NodeID, ClusterID: cluster,
 		Bucket: unguarded, Metadata: b.Meta, Quorum: b.Meta, Ownership: h.guard, Uncollected: b.Meta.Uncollected,
 		SavedOffsets: b.Meta.SavedOffsets, Inheritance: b.Meta.Inheritance,
-		Level:    func(img *image.Image) int16 { return img.FeatureLevel(registration.Feature) },
 		Internal: kafka.IsInternalTopic, Shared: h.proof.Shared, Interval: tier.CheckpointInterval, NewID: kafka.NewUUID,
 		Now: b.Now, Static: brokerSettings(&b.Config), Hosts: listenerHosts(b), Serving: h.serving.Load,
 		MinShards: deps.Thresholds.MinCheckpointShards, HurryFirstRecord: tier.RefuseOccupied,

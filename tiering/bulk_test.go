@@ -43,7 +43,6 @@ func (b *broker) checkpoint() {
 	writer := checkpoint.NewWriter(checkpoint.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: testBroker, ClusterID: testCluster, Bucket: b.bucket,
 		Metadata: b.meta, Quorum: b.meta, Interval: time.Hour,
-		Level: func(*image.Image) int16 { return 0 },
 		NewID: func() (id kafka.UUID) {
 			_, _ = rand.Read(id[:])
 			return id

@@ -5,12 +5,11 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// How far what is remote is cleaned lies with the local log of a node that is alone. Once the metadata can hold it, it is
-// there, for whoever leads next; a later note of the metadata's stays.
+// A log from feature level 0 has the compaction progress of its remote segments. It moves to the metadata, for the next
+// leader, unless the metadata has its own.
 func TestTheNoteOfTheCleanerMovesIntoTheMetadata(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := start(t, newDisks(t), usual())
@@ -19,14 +18,8 @@ func TestTheNoteOfTheCleanerMovesIntoTheMetadata(t *testing.T) {
 			b.seal()
 		}
 		b.sleep(time.Minute)
-		b.clean(cleanBy(1<<20, time.Hour), nil)
-		noted := b.log().Cleaned(storage.RemoteCopy)
-		b.sleep(time.Minute)
-		if tier := b.tierState(); tier.Cleaned != (image.Cleaned{}) || noted.Offset != tier.End || tier.End != 20 {
-			t.Fatalf("a node alone has noted %+v, and its metadata %+v", noted, tier)
-		}
-
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: 1})
+		noted := storage.Cleaned{Offset: 20, Left: storage.Leftovers{FirstDue: 7, LastDue: 9}}
+		must(t, b.log().SetCleaned(storage.RemoteCopy, noted))
 		b.sleep(time.Minute)
 		want := image.Cleaned{
 			Offset: 20, FirstDue: noted.Left.FirstDue, LastDue: noted.Left.LastDue, Held: noted.Left.Held,

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/compaction"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
@@ -19,6 +20,7 @@ import (
 type cleanedTier struct {
 	*rewrite.Log
 	local    *storage.Log
+	tier     func() image.TierState
 	settings compaction.Settings
 	perform  func(name string, deed func() error) error
 }
@@ -31,8 +33,12 @@ func (l *cleanedTier) State() (compaction.LogState, error) {
 	if err != nil {
 		return compaction.LogState{}, err
 	}
+	cleaned, known := rewrite.CleanedIn(new(l.tier()))
+	if !known {
+		cleaned = l.local.Cleaned(storage.RemoteCopy)
+	}
 	state := compaction.LogState{
-		Cleaned: l.local.Cleaned(storage.RemoteCopy), CleanedElsewhere: l.local.Cleaned(storage.LocalCopy).Offset,
+		Cleaned: cleaned, CleanedElsewhere: l.local.Cleaned(storage.LocalCopy).Offset,
 		Settings: l.settings,
 	}
 	for _, entry := range entries {
@@ -68,7 +74,7 @@ func (l *cleanedTier) Replace(firstBase, endBase int64) (compaction.Sink, error)
 
 // SetCleaned implements compaction.Log.
 func (l *cleanedTier) SetCleaned(cleaned storage.Cleaned) error {
-	return l.perform("set cleaned", func() error { return l.local.SetCleaned(storage.RemoteCopy, cleaned) })
+	return l.perform("set cleaned", func() error { return l.Log.SetCleaned(cleaned) })
 }
 
 // LastRecordsOfProducers implements compaction.Log.
@@ -88,7 +94,7 @@ func cleanBy(segmentBytes int64, deleteRetention time.Duration) compaction.Setti
 func (b *broker) clean(settings compaction.Settings, step func(name string) error) compaction.Status {
 	b.t.Helper()
 	remote := get[*rewrite.Log](b.t)(b.rewriter(step).Log(eventsID))
-	log := &cleanedTier{Log: remote, local: b.log(), settings: settings, perform: (&setup{step: step}).perform}
+	log := &cleanedTier{tier: b.tierState, Log: remote, local: b.log(), settings: settings, perform: (&setup{step: step}).perform}
 	cleaner := compaction.New(compaction.Options{
 		Logger: slog.New(slog.DiscardHandler),
 		Config: compaction.Config{

@@ -7,9 +7,7 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/rewrite"
 	"github.com/firnlog/firn/tiering/segment"
@@ -141,7 +139,6 @@ func TestARewriteThatWasOvertaken(t *testing.T) {
 func TestRewriteRecordsHowFarTheCompactionMayHaveRead(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b, _ := sunk(t, 12)
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: feature.RemoteCompactedEnd})
 		must(t, b.rewrite(5, 20, nil))
 		if got, end := b.tailAt(5).CompactedEnd, b.tree().End; got != end {
 			t.Errorf("the compacted end is %d, and the remote segments end at %d", got, end)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/bulk"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
@@ -21,9 +19,9 @@ import (
 )
 
 // withCorruptBatch seals five segments of three batches of two records. One of the first segment is corrupt.
-func withCorruptBatch(t *testing.T, level int16, corrupt int) (b *broker, batches [][]byte) {
-	s := usual()
-	s.level, s.config.Shape = level, manifest.Shape{Head: 3, Leaf: 2, Node: 2}
+func withCorruptBatch(t *testing.T, corrupt int) (b *broker, batches [][]byte) {
+	s := withDefaults(usual())
+	s.config.Shape = manifest.Shape{Head: 3, Leaf: 2, Node: 2}
 	b = start(t, newDisks(t), s)
 	b.bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Refuse()})
 	for i := range 15 {
@@ -82,7 +80,7 @@ func (b *broker) expectLoss(batches [][]byte, corrupt int) {
 func TestOnlyTheCorruptBatchIsLostAndEveryReaderHearsOfIt(t *testing.T) {
 	for corrupt := range 3 {
 		inBubble(t, func(t *testing.T) {
-			b, batches := withCorruptBatch(t, command.Level9, corrupt)
+			b, batches := withCorruptBatch(t, corrupt)
 			if got := b.tierState(); got.End != 30 {
 				t.Fatalf("%+v, %q", got, b.failures())
 			}
@@ -98,16 +96,4 @@ func TestOnlyTheCorruptBatchIsLostAndEveryReaderHearsOfIt(t *testing.T) {
 			b.close()
 		})
 	}
-}
-
-func TestACorruptSegmentBelowLevel9NamesItsOffsetsAndTheRemedy(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		b, _ := withCorruptBatch(t, command.Level8, 1)
-		failures := b.failures()
-		if last := failures[len(failures)-1]; b.tierState().End != 0 || !strings.Contains(last, "[0, 6)") ||
-			!strings.Contains(last, command.RaiseCommand(command.Level9)) {
-			t.Errorf("%+v: %s", b.tierState(), last)
-		}
-		b.close()
-	})
 }

@@ -335,8 +335,9 @@ func TestAFailedReadOfALocalFileIsGotOver(t *testing.T) {
 
 func TestADamagedSegmentIsNeitherServedNorCopied(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		d := newDisks(t)
-		b := start(t, d, brief())
+		d, s := newDisks(t), brief()
+		s.others = []kafka.BrokerID{testBroker + 1} // it may have an intact copy
+		b := start(t, d, s)
 		b.pause()
 		b.produce(3, 0)
 		b.seal()

@@ -75,7 +75,6 @@ func TestUploadsContinueIfTheSegmentWithTheLeaderEpochsIsLost(t *testing.T) {
 func TestTheLastUploadOfADeletedTopicReadsTheLeaderEpochsOfTheBucket(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b, want := movedBack(t)
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level8})
 		b.bucket.SetRules(objectstoretest.Rule{When: objectstoretest.On(objectstore.OpGet), Then: objectstoretest.Refuse()})
 		b.propose(command.DeleteTopic{ID: testTopic, DeletedAt: 1, MinWaitMs: 1 << 30, MaxWaitMs: 1 << 30})
 		expect := func(when string, done bool, end int64) {

@@ -72,7 +72,7 @@ type setup struct {
 	recalls bool                // the test runs RunRecalls
 	files   func(vfs.FS) vfs.FS // wraps the log's file system; nil does not
 	static  func(name string) (string, bool)
-	level   int16                                       // the feature level of a new cluster
+	others  []kafka.BrokerID                            // further replicas, which never run
 	mixed   bool                                        // only every second object is packed
 	scratch func(vfs.FS) vfs.FS                         // wraps the file system for packing; nil does not
 	bucket  func(objectstore.Bucket) objectstore.Bucket // wraps the bucket; nil does not
@@ -90,8 +90,15 @@ func usual() setup {
 			Grace: 15 * time.Minute, FetchMemoryBytes: 128 << 20,
 			ReadAheadBytes: -1,
 		},
-		topic: map[string]string{"remote.storage.enable": "true"},
+		// Tests of undo and packing enable them.
+		topic: map[string]string{"remote.storage.enable": "true", settings.UndoMs: "0", settings.RemotePack: "false"},
 	}
+}
+
+// withDefaults returns a setup whose topic has undo and packing, as by default.
+func withDefaults(s setup) setup {
+	delete(s.topic, settings.UndoMs)
+	return packed(s)
 }
 
 // broker is a tier with all it stands on: real logs and a real metastore on file systems in memory, a bucket in memory.
@@ -170,8 +177,8 @@ func start(t testing.TB, d *disks, s setup) *broker {
 	b.run(ctx, b.meta.Run)
 	must(t, b.meta.WaitReady(ctx))
 	b.propose(command.InitCluster{ClusterID: testCluster})
-	if s.level > b.meta.Image().FeatureLevel(command.Feature) {
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: s.level})
+	if !b.meta.Image().Supports(command.Level11) {
+		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
 	}
 	b.openLogs(ctx, logger)
 	b.packer = b.newPacker()
@@ -199,6 +206,9 @@ func start(t testing.TB, d *disks, s setup) *broker {
 	isNew := len(b.meta.Image().Brokers) == 0
 	b.propose(command.RegisterBroker{ID: testBroker, Directories: []kafka.UUID{b.logs.Directories()[0].ID}})
 	if isNew {
+		for _, other := range s.others {
+			b.propose(command.RegisterBroker{ID: other})
+		}
 		b.createTopic(testTopic, events.Topic, 1)
 	}
 	b.settle()
@@ -263,7 +273,8 @@ func (b *broker) createTopic(id kafka.TopicID, name string, partitions int) {
 	topic := command.NewTopic{ID: id, Name: name, Configs: b.setup.topic}
 	for range partitions {
 		topic.Partitions = append(topic.Partitions, command.NewPartition{
-			Replicas: []kafka.BrokerID{testBroker}, Directories: []kafka.UUID{b.logs.Directories()[0].ID},
+			Replicas:    append([]kafka.BrokerID{testBroker}, b.setup.others...),
+			Directories: append([]kafka.UUID{b.logs.Directories()[0].ID}, make([]kafka.UUID, len(b.setup.others))...),
 		})
 	}
 	for _, result := range b.propose(command.CreateTopics{Topics: []command.NewTopic{topic}}).([]command.TopicResult) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -206,9 +205,6 @@ func (d undoDuties) KeepsRemote(ctx context.Context, tp kafka.TopicIDPartition, 
 // Tend implements upload.Undo.
 func (d undoDuties) Tend(ctx context.Context, tp kafka.TopicIDPartition, epoch kafka.LeaderEpoch, compacted bool,
 ) error {
-	if img := d.options.Metadata.Image(); !img.Supports(feature.Undo) {
-		return nil
-	}
 	p, err := d.led(tp)
 	if err != nil || p.epoch != epoch {
 		return nil // the upload task detects a missing log or lost leadership by itself

@@ -34,9 +34,9 @@ import (
 	"github.com/firnlog/firn/tiering/verify"
 )
 
-// packed returns a setup at feature level 3, without undo.
+// packed returns a setup whose uploads are packed.
 func packed(s setup) setup {
-	s.level, s.topic[settings.UndoMs] = command.Level3, "0"
+	delete(s.topic, settings.RemotePack)
 	return s
 }
 
@@ -135,12 +135,12 @@ func (b *broker) produceBytes(batches int, noise bool) {
 	}
 }
 
-func TestUploadsArePackedFromLevel3UnlessTheTopicSaysNo(t *testing.T) {
+func TestUploadsArePackedUnlessTheTopicSaysNo(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := start(t, newDisks(t), usual())
 		upload := func(noise bool) { b.produceBytes(2, noise); b.seal() }
 		upload(false)
-		b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level3})
+		b.setPack("true")
 		upload(false)
 		upload(true)
 		b.produceBytes(25, false) // chunks of both kinds, and more than a fetch reads at once

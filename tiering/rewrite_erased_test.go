@@ -29,9 +29,7 @@ func (emptying) Command(replace command.ReplaceRange) command.Command {
 
 // duringErasure starts a broker with three remote segments, an erasure, and a compaction that has read the first two.
 func duringErasure(t *testing.T) (*broker, *rewrite.Sink) {
-	s := usual()
-	s.level = command.Level9
-	b := start(t, newDisks(t), s)
+	b := start(t, newDisks(t), withDefaults(usual()))
 	for i := range int64(3) {
 		b.produce(50, 1000*i)
 		b.seal()

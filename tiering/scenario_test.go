@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -148,7 +149,8 @@ func (s *script) start(td *datadriven.TestData) string {
 		}
 	}
 	if td.Input != "" {
-		s.settings.topic = lines(td.Input)
+		delete(s.settings.topic, "remote.storage.enable")
+		maps.Copy(s.settings.topic, lines(td.Input))
 	}
 	return ""
 }

@@ -2,19 +2,15 @@ package tiering_test
 
 import (
 	"bytes"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 // overSlowLink starts a broker whose link to the bucket carries one byte per second.
-func overSlowLink(t *testing.T, level int16) *broker {
-	s := usual()
-	s.level = level
-	b := start(t, newDisks(t), s)
+func overSlowLink(t *testing.T) *broker {
+	b := start(t, newDisks(t), withDefaults(usual()))
 	b.bucket.SetRules(objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Over(objectstoretest.NewLink(1))})
 	return b
 }
@@ -22,7 +18,7 @@ func overSlowLink(t *testing.T, level int16) *broker {
 // The small segments are stored long before the first one, and their ids must stay reserved until its commit.
 func TestUploadsDownloadsAndRewritesOutlastTheirTimeoutsOnASlowLink(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		b := overSlowLink(t, command.Level9)
+		b := overSlowLink(t)
 		for _, records := range []int{100, 1, 1} {
 			b.produce(records, 0)
 			b.seal()
@@ -46,19 +42,6 @@ func TestUploadsDownloadsAndRewritesOutlastTheirTimeoutsOnASlowLink(t *testing.T
 			if b.sleep(time.Minute); polls == 120 {
 				t.Fatalf("after two hours: %v", err)
 			}
-		}
-		b.close()
-	})
-}
-
-func TestASlowUploadBelowLevel9NamesTheRemedy(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		b := overSlowLink(t, command.Level8)
-		b.produce(100, 0)
-		b.seal()
-		b.sleep(b.setup.config.UploadDeadline)
-		if got := b.failures(); len(got) != 1 || !strings.Contains(got[0], command.RaiseCommand(command.Level9)) {
-			t.Errorf("%q", got)
 		}
 		b.close()
 	})

@@ -45,7 +45,7 @@ type upkept struct {
 
 func startUpkept(t *testing.T, shape upkeepShape, store objectstoretest.Fault) *upkept {
 	s, d := usual(), newDisks(t)
-	s.level, s.topic[settings.UndoMs], s.topic[settings.RemotePack] = command.Level9, "0", "false"
+	s.topic[settings.UndoMs], s.topic[settings.RemotePack] = "0", "false"
 	s.config.Grace, s.config.Shape, d.bucket = time.Millisecond, shape.manifest, objectstore.NewVersionedMemory()
 	u := &upkept{broker: start(t, d, s), upkeepShape: shape, topic: testTopic}
 	if shape.partitions > 1 {

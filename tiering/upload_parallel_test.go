@@ -53,7 +53,7 @@ var backlogTopic = kafka.TopicID{0x71}
 
 func withSlowPuts(t *testing.T, concurrency int) (*broker, *slowPuts) {
 	s, puts := usual(), &slowPuts{flows: map[any]int{}}
-	s.level, s.config.Uploads.Concurrency, s.topic["firn.remote.pack"] = command.Level9, concurrency, "false"
+	s.config.Uploads.Concurrency, s.topic["firn.remote.pack"] = concurrency, "false"
 	s.bucket = func(bucket objectstore.Bucket) objectstore.Bucket {
 		puts.Bucket = bucket
 		return puts
@@ -115,7 +115,7 @@ func TestTheBacklogOfADeletedTopicIsUploadedInFewRoundTrips(t *testing.T) {
 func TestUploadsAheadOfASlowOneAreCommittedAfterIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := usual()
-		s.level, s.config.Uploads.Concurrency = command.Level9, 0
+		s.config.Uploads.Concurrency = 0
 		b := start(t, newDisks(t), s)
 		sealed(b, 30)
 		b.bucket.SetRules(objectstoretest.Rule{

@@ -12,6 +12,7 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -303,12 +304,16 @@ func TestATopicCreatedAgainIsAnotherOne(t *testing.T) {
 }
 
 // Segments are uploaded beside each other and committed in order. One that had to wait for another longer than its
-// reservation is uploaded again, under another name.
+// reservation, which could not be renewed, is uploaded again under another name.
 func TestAnUploadThatWaitedTooLongIsMadeAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		var steps names
 		s := usual()
-		s.step = steps.step
+		s.step = func(name string) error {
+			if name == (command.RenewUpload{}).Type().String() {
+				return kafka.RequestTimedOut
+			}
+			return nil
+		}
 		b := start(t, newDisks(t), s)
 		sealed(b, 2)
 		b.bucket.SetRules(objectstoretest.Rule{

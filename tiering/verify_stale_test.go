@@ -195,7 +195,6 @@ func TestAnObjectThatChangesItsStateDuringAVerificationIsNotUnknown(t *testing.T
 			inBubble(t, func(t *testing.T) {
 				b := startWithManifestObjects(t)
 				defer b.close()
-				b.propose(command.SetFeatureLevel{Name: command.Feature, Level: command.Level3})
 				tier, items, err := b.meta.Items(eventsID)
 				must(t, err)
 				for i := range 3 {

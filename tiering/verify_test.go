@@ -253,7 +253,15 @@ func TestWhatIsCopiedAnewIsNotCollectedWithWhatWasThere(t *testing.T) {
 		want := b.readAll(15)
 		old := ofKind(b.keys(), "/seg/")
 		must(t, b.log().MoveLogStart(15))
+		enable := func(value string) {
+			b.propose(command.AlterConfigs{
+				Resource: command.ResourceTopic, Name: events.Topic,
+				Ops: []command.ConfigOp{{Name: "remote.storage.enable", Value: &value}},
+			})
+		}
+		enable("false")
 		b.propose(command.EmptyTier{Partition: eventsID, LeaderEpoch: b.epoch(), Start: 15})
+		enable("true")
 		b.sleep(2 * time.Hour) // it is copied again, and the grace time is over
 		segments := ofKind(b.keys(), "/seg/")
 		if len(segments) != 9 || slices.ContainsFunc(segments, func(key string) bool { return slices.Contains(old, key) }) {

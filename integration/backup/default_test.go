@@ -13,8 +13,6 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -45,15 +43,11 @@ func expectBackup(c *testbed.Cluster, want bool) {
 	testbed.ExpectEqual(c.T, "a restore point is written", metric(c, "firn_backup_points_total") > before, want)
 }
 
-func TestBackupOfAnUpgradedClusterComesOnAndOutlastsARestore(t *testing.T) {
+func TestBackupByDefaultOutlastsARestore(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			withDefault(t, nodes, func(c *testbed.Cluster) {
-				c.BeginAt(command.Level10, c.Voters...)
-				expectBackup(c, false)
-				expectNotice(c, "from feature level 11", "`firn broker config -c firn.backup.interval.ms=5s`",
-					map[int]string{1: "$5 a month", 3: "$10 a month"}[nodes])
-				c.RaiseLevel(feature.BackupByDefault)
+				c.Begin(c.Voters...)
 				expectBackup(c, true)
 				loseAllDisks(c)
 				report := restore(c, firn.RestoreOptions{})
@@ -65,17 +59,18 @@ func TestBackupOfAnUpgradedClusterComesOnAndOutlastsARestore(t *testing.T) {
 	}
 }
 
-func TestBackupFromALostSettingsFileIsReportedAsDiscontinued(t *testing.T) {
+func TestBackupFromALostSettingsFileComesOnByDefault(t *testing.T) {
 	withDefault(t, 1, func(c *testbed.Cluster) {
 		c.Settings = append(c.Settings, intervalSetting+"=5000")
-		c.BeginAt(command.Level10, 1) // its checkpoints do not record the interval
+		c.Begin(1)
 		create(c, "t", 1)
 		write(c, c.Client(), "t", 0, "a")
 		c.Sleep(aPoint)
 		loseAllDisks(c)
+		testbed.AgeCheckpoints(t, c.Bucket, 10) // such checkpoints do not record the interval
 		c.Settings = c.Settings[:len(c.Settings)-1]
-		testbed.ExpectEqual(c.T, "discontinued", restore(c, firn.RestoreOptions{}).Backup.Discontinued, true)
-		expectBackup(c, false)
+		testbed.ExpectEqual(c.T, "discontinued", restore(c, firn.RestoreOptions{}).Backup.Discontinued, false)
+		expectBackup(c, true)
 	})
 }
 
@@ -114,7 +109,6 @@ func TestBackupStaysOffInOtherClusters(t *testing.T) {
 			c.SetStore("", 1)
 			c.Begin(1)
 		},
-		"below level 10": func(c *testbed.Cluster) { c.BeginAt(command.Level9, 1) },
 		"set to 0": func(c *testbed.Cluster) {
 			c.Settings = append(c.Settings, intervalSetting+"=0")
 			c.Begin(1)
@@ -167,13 +161,6 @@ func TestBackupIsOnInANewCluster(t *testing.T) {
 			c.SetForAll(intervalSetting, "0")
 			c.Must(testbed.Try(c.Admin().AlterBrokerConfigsState(c.Ctx(), nil)).OrFail(c.T)[0].Err)
 		},
-		"that is upgraded and restored": func(c *testbed.Cluster) {
-			c.BeginAt(command.Level9, 1)
-			c.RaiseLevel(feature.BackupByDefault)
-			expectBackup(c, true)
-			loseAllDisks(c)
-			restore(c, firn.RestoreOptions{})
-		},
 		"after a 0 is removed from its file": func(c *testbed.Cluster) {
 			c.Member(1).Settings = []string{intervalSetting + "=0"}
 			c.Begin(1)
@@ -217,7 +204,7 @@ func TestBackupStartsOffInABucketThatLocksObjects(t *testing.T) {
 		lockBucket(c)
 		c.Begin(c.Voters...)
 		expectBackup(c, false)
-		expectNotice(c, "Object Lock")
+		expectNotice(c, "Object Lock", "`firn broker config -c firn.backup.interval.ms=5s`", "$10 a month")
 		c.SetForAll(intervalSetting, "5000")
 		expectBackup(c, true)
 	})

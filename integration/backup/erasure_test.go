@@ -14,7 +14,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 	offline "github.com/firnlog/firn/node/restore"
@@ -168,20 +167,6 @@ func TestErasureContinuesAfterARestore(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestErasureBelowTheBackupsFeatureLevelLeavesNoCopyInAPredecessor(t *testing.T) {
-	whileErasing(t, 1, func(e *erasing) {
-		old := e.ClusterID()
-		loseAllDisks(e.Cluster)
-		e.Member(1).Settings = append(e.Member(1).Settings, "firn.tier.other.clusters="+old.Hex())
-		e.BeginAt(feature.Backup-1, 1)
-		e.Stop(1)
-		restore(e.Cluster, firn.RestoreOptions{Cluster: old, Topics: []string{"t"}})
-		e.ExpectLevel(feature.Backup - 1)
-		e.order()
-		e.expectNoCopy()
-	})
 }
 
 // The discarded objects have metadata log indexes that the adopting cluster has not reached yet.

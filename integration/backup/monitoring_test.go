@@ -181,7 +181,9 @@ func TestHealthSuggestsTheBackupUntilItIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := testbed.NewWorld(t)
 		w.DefaultBackup = true
-		h := w.NewHost("n1", objectstore.NewMemory(), "firn.object.store="+testbed.SharedStore, "firn.initial.version=10")
+		locked := objectstore.NewVersionedMemory()
+		locked.SetLocked(true) // so that the backup is off by default
+		h := w.NewHost("n1", locked, "firn.object.store="+testbed.SharedStore)
 		h.Start()
 		for _, step := range []struct {
 			change kadm.AlterConfig
@@ -196,17 +198,6 @@ func TestHealthSuggestsTheBackupUntilItIsSet(t *testing.T) {
 				t.Errorf("after %+v, health finds %s", step.change, found)
 			}
 		}
-	})
-}
-
-func TestHealthSaysThatTheBackupNeedsItsFeatureLevel(t *testing.T) {
-	testbed.InCluster(t, 1, 1, []string{"firn.backup.interval.ms=5000"}, func(c *testbed.Cluster) {
-		c.BeginAt(9, 1)
-		c.ExpectHealth(1, "backup_needs_level", "feature_level")
-		c.RaiseLevel(10)
-		c.ExpectHealth(1, "feature_level")
-		c.RaiseLevel(testbed.NewestLevel)
-		c.ExpectHealth(1)
 	})
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 )
 
@@ -29,8 +28,8 @@ const (
 
 func milliseconds(d time.Duration) string { return fmt.Sprint(d.Milliseconds()) }
 
-// withImports runs a scenario on the brokers 1 to 3, at a feature level, with a topic t that keeps everything.
-func withImports(t *testing.T, level int16, replicas []int, topic map[string]string, body func(c *testbed.Cluster)) {
+// withImports runs a scenario on the brokers 1 to 3, with a topic t that keeps everything.
+func withImports(t *testing.T, replicas []int, topic map[string]string, body func(c *testbed.Cluster)) {
 	settings := []string{
 		"log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=1000", "firn.tier.roll.ms=2000",
 		"firn.tier.checkpoint.interval.ms=2000", "transaction.state.log.num.partitions=1",
@@ -39,7 +38,7 @@ func withImports(t *testing.T, level int16, replicas []int, topic map[string]str
 	}
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
-		c.BeginAt(level, 1, 2, 3, 4)
+		c.Begin(1, 2, 3, 4)
 		c.CreateOn(replicas, "t", topic)
 		body(c)
 	})
@@ -113,7 +112,7 @@ func joinWithoutRecords(c *testbed.Cluster, producer *kgo.Client) {
 
 // The partition's leader is once the transaction coordinator, and once another broker.
 func TestImportedMarkersTakeTheTimeOfTheirRecordsHoweverTheTransactionEnds(t *testing.T) {
-	withImports(t, feature.ImportMarkerTimes, []int{1, 2, 3}, nil, func(c *testbed.Cluster) {
+	withImports(t, []int{1, 2, 3}, nil, func(c *testbed.Cluster) {
 		coordinator := func() int { return c.LeaderOf(kafka.TransactionStateTopic, 0) }
 		producer := importer(c, importID)
 		commitAged(c, producer, 900*day, "committed")
@@ -162,7 +161,7 @@ func TestImportedMarkersTakeTheTimeOfTheirRecordsHoweverTheTransactionEnds(t *te
 
 func TestImportedMarkersAreNeverAheadOfTheBroker(t *testing.T) {
 	topic := map[string]string{"message.timestamp.after.max.ms": milliseconds(100 * day)}
-	withImports(t, feature.ImportMarkerTimes, []int{1}, topic, func(c *testbed.Cluster) {
+	withImports(t, []int{1}, topic, func(c *testbed.Cluster) {
 		producer := importer(c, importID)
 		commitAged(c, producer, -50*day, "future")
 		c.Configure(4, "t", "message.timestamp.type=LogAppendTime")
@@ -174,7 +173,7 @@ func TestImportedMarkersAreNeverAheadOfTheBroker(t *testing.T) {
 
 // An import that fails before its first record leaves a marker in an empty log.
 func TestImportedMarkersWithoutRecordsKeepNothing(t *testing.T) {
-	withImports(t, feature.ImportMarkerTimes, []int{1}, nil, func(c *testbed.Cluster) {
+	withImports(t, []int{1}, nil, func(c *testbed.Cluster) {
 		c.CommitOffsets("group", "t", 0)
 		producer := importer(c, importID)
 		joinWithoutRecords(c, producer)
@@ -195,7 +194,7 @@ func TestImportedRecordsExpireByTheirTime(t *testing.T) {
 	for name, tiered := range map[string]bool{"untiered": false, "tiered": true} {
 		t.Run(name, func(t *testing.T) {
 			topic := map[string]string{"remote.storage.enable": fmt.Sprint(tiered)}
-			withImports(t, feature.ImportMarkerTimes, []int{1, 2}, topic, func(c *testbed.Cluster) {
+			withImports(t, []int{1, 2}, topic, func(c *testbed.Cluster) {
 				producer := importer(c, importID)
 				commitAged(c, producer, 900*day, "a b")
 				openAged(c, producer, 800*day, "aborted")
@@ -222,37 +221,26 @@ func TestImportedRecordsExpireByTheirTime(t *testing.T) {
 	}
 }
 
-// Markers keep the broker's time below the feature level, and for every other transactional id.
+// Markers keep the broker's time for every other transactional id.
 func TestImportedMarkersDoNotExpireOtherRecords(t *testing.T) {
-	for name, test := range map[string]struct {
-		id    string
-		level int16
-	}{
-		"an application":  {"app-" + importID, feature.ImportMarkerTimes},
-		"an older import": {importID, feature.ImportMarkerTimes - 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withImports(t, test.level, []int{1}, nil, func(c *testbed.Cluster) {
-				producer := importer(c, test.id)
-				commitAged(c, producer, 900*day, "first")
-				commitAged(c, producer, 800*day, "later")
-				expectMarkerAges(c, 1, 0, 0)
-				c.RaiseLevel(feature.ImportMarkerTimes)
-				commitAged(c, importer(c, importID), 700*day, "new")
-				retain(c, 7*day)
-				c.Restart(1)
-				c.Sleep(10 * time.Second)
-				c.ExpectCommittedWords("after retention", "later new")
-			})
-		})
-	}
+	withImports(t, []int{1}, nil, func(c *testbed.Cluster) {
+		producer := importer(c, "app-"+importID)
+		commitAged(c, producer, 900*day, "first")
+		commitAged(c, producer, 800*day, "later")
+		expectMarkerAges(c, 1, 0, 0)
+		commitAged(c, importer(c, importID), 700*day, "new")
+		retain(c, 7*day)
+		c.Restart(1)
+		c.Sleep(10 * time.Second)
+		c.ExpectCommittedWords("after retention", "later new")
+	})
 }
 
 // The records are far older than producer.id.expiration.ms, and retention deletes them at once. Every replica must
 // still know the producer's sequence number, also after a restart.
 func TestImportedRecordsKeepTheirProducerState(t *testing.T) {
 	topic := map[string]string{"retention.ms": milliseconds(day)}
-	withImports(t, feature.ImportMarkerTimes, []int{1, 2, 3}, topic, func(c *testbed.Cluster) {
+	withImports(t, []int{1, 2, 3}, topic, func(c *testbed.Cluster) {
 		producer := importer(c, importID)
 		for sequence, fault := range []func(){
 			func() {}, func() { c.Restart(1, 2, 3) }, func() { c.Restart(c.LeaderOf("t", 0)) },
@@ -277,7 +265,7 @@ func TestImportedRecordsAreCompactedByTheirTime(t *testing.T) {
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "1", "delete.retention.ms": "120000",
 		"min.compaction.lag.ms": milliseconds(30 * day), "max.compaction.lag.ms": milliseconds(60 * day),
 	}
-	withImports(t, feature.ImportMarkerTimes, []int{1}, topic, func(c *testbed.Cluster) {
+	withImports(t, []int{1}, topic, func(c *testbed.Cluster) {
 		producer := importer(c, importID)
 		commitAged(c, producer, 900*day, "a=1 b=1")
 		openAged(c, producer, 800*day, "c=aborted")

@@ -3,7 +3,6 @@
 package erasure
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/settings"
 )
 
@@ -43,47 +41,15 @@ func expectFormer(c *testbed.Cluster, want ...string) {
 	}
 }
 
-func TestTablesInAFormerWarehouseAreReportedBelowLevel11(t *testing.T) {
-	withTable(t, func(c *testbed.Cluster, logs *testbed.LogLines) {
-		for _, step := range []struct {
-			path  string
-			warns bool
-		}{{"/lake/", false}, {"/lake/second", true}, {"/lake/second", true}} {
-			setWarehouse(c, step.path)
-			c.Restart(1)
-			c.Sleep(10 * time.Second)
-			if _, warnings := logs.Take(); strings.Contains(fmt.Sprint(warnings), "warehouse has changed") != step.warns {
-				c.Errorf("%+v: %q", step, warnings)
-			}
-		}
-		eraseOneRecord(c)
-		awaitErasure(c, "earlier tables named web.t")
-		c.AwaitRows("second.web.t", 19)
-
-		c.RaiseLevel(feature.TableLocations) // the broker still knows its first warehouse
-		c.Sleep(10 * time.Second)
-		_, estimate := c.HTTP(1, "POST", view.PathErasureDryRun+"/t?format=offsets", "0:8\n")
-		testbed.ExpectWords(t, estimate, inLake+", if it exists")
-	}, "firn.initial.version=10")
-}
-
 func TestTablesInAFormerWarehouseLoseErasedRows(t *testing.T) {
-	for _, level := range []int{10, feature.TableLocations} { // at level 10, the table is older than its record
-		withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
-			if level < feature.TableLocations {
-				c.Configure(1, "t", "firn.export.interval.ms=86400000")
-				c.Sleep(10 * time.Second)
-				c.RaiseLevel(feature.TableLocations)
-				c.Sleep(10 * time.Second)
-			}
-			setWarehouse(c, "/lake/second")
-			c.Restart(1)
-			eraseOneRecord(c)
-			expectFormer(c)
-			c.AwaitRows("web.t", 19)
-			testbed.ExpectWords(t, c.Findings(1), "warning tables_former_warehouse: The table of topic t", relocate)
-		}, fmt.Sprint("firn.initial.version=", level))
-	}
+	withTable(t, func(c *testbed.Cluster, _ *testbed.LogLines) {
+		setWarehouse(c, "/lake/second")
+		c.Restart(1)
+		eraseOneRecord(c)
+		expectFormer(c)
+		c.AwaitRows("web.t", 19)
+		testbed.ExpectWords(t, c.Findings(1), "warning tables_former_warehouse: The table of topic t", relocate)
+	})
 }
 
 func TestTablesThatWereRelocatedOrRenamedAreNamedInTheReceipt(t *testing.T) {

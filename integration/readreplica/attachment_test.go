@@ -97,8 +97,6 @@ func TestAPatternAndAPrefixChooseTheTopics(t *testing.T) {
 
 		_, err = w.source.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
 		w.Rejected(err, kafka.InvalidRequest, "cannot attach itself")
-		_, err = w.replica("firn.initial.version=5").attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})
-		w.Rejected(err, kafka.UnsupportedVersion, "--raise 6")
 		w.newNeighbour("second").start()
 		settle()
 		_, err = r.attachments().Attach(w.Ctx(), attach.Request{URL: sourceURL})

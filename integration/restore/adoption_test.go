@@ -182,7 +182,7 @@ func TestOwnershipPreventsUploadsToOneBrokersCopy(t *testing.T) {
 }
 
 func TestOwnershipRewritesLostCheckpointAfterInterruptedRestore(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Crash(machine.LoseAllUnsynced, 4)
 		c.Wipe(4)
 		m := c.Members[4]
@@ -211,7 +211,7 @@ func TestOwnershipRewritesLostCheckpointAfterInterruptedRestore(t *testing.T) {
 }
 
 func TestAdoptSurvivesLostResponse(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Stop(4)
 		testbed.Must(t, c.Bucket.Delete(c.Ctx(), c.Objects("")...))
 		c.Adopt(4, restore.AdoptOptions{Execute: true})
@@ -230,7 +230,7 @@ func TestAdoptSurvivesLostResponse(t *testing.T) {
 }
 
 func TestAdoptAcceptsCompleteCopyOfAdoptedStore(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Stop(4)
 		testbed.Must(t, c.Bucket.Delete(c.Ctx(), c.Objects("")...))
 		c.Adopt(4, restore.AdoptOptions{Execute: true})
@@ -307,7 +307,7 @@ func TestOwnershipAfterRecoveryWithTieringDisabled(t *testing.T) {
 }
 
 func TestOwnershipLossEndsSlowUpload(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		slow := objectstoretest.Rule{When: testbed.SegmentPuts(), Then: objectstoretest.Over(objectstoretest.NewLink(1))}
 		c.Members[4].Bucket.SetRules(slow)
 		write(c, "b=2")
@@ -322,7 +322,7 @@ func TestOwnershipLossEndsSlowUpload(t *testing.T) {
 }
 
 func TestAdoptLetsOldDiskSnapshotWinOnce(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		snapshot := outdatedDisks(c)
 		unchanged, segments := expectUnchanged(c), testbed.CountObjects(t, c.Bucket, testbed.SegmentObject)
 		report := c.Adopt(4, restore.AdoptOptions{})
@@ -368,7 +368,7 @@ func TestAdoptByOutdatedNodeOfHealthyClusterChangesNothing(t *testing.T) {
 }
 
 func TestAdoptListsOffsetsThatDifferInBucket(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		snapshot := c.Members[4].Disks.Clone(machine.LoseNothing, c.Random)
 		upload(c, "b=2")
 		c.Sleep(2 * time.Minute)

@@ -72,7 +72,7 @@ func expectPolled(c *testbed.Cluster, reader *kgo.Client, want []*kgo.Record) {
 	testbed.ExpectSame(c.T, got, want)
 }
 
-// Stored offsets and firn undo topic --accept-loss: from level 9, new records skip the lost offsets, and a fetch in
+// Stored offsets and firn undo topic --accept-loss: new records skip the lost offsets, and a fetch in
 // that gap waits for them.
 func TestOffsetGapAfterLossyUndoDeliversEveryNewRecord(t *testing.T) {
 	withGap(t, func(c *testbed.Cluster, kept []*kgo.Record, ceiling int64) {

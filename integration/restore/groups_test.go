@@ -151,7 +151,7 @@ func TestRewindMovesGroupsToWhereAllPartitionsAreComplete(t *testing.T) {
 
 // The application's topics are in the bucket. Another topic loses an older record, which rewinds all groups.
 func TestRewindNamesGroupsWhoseChangelogIsAhead(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		client := c.Client()
 		c.CreateTopic("other", 1, map[string]string{"remote.storage.enable": "true", "firn.remote.roll.ms": "3600000"})
 		c.Produce(client, testbed.Numbered("other", 0, 0, 1, 10)...)

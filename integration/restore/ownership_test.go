@@ -13,7 +13,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/restore"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -22,24 +21,15 @@ import (
 )
 
 // withOwner runs a scenario on node 4 alone, with the default checkpoint interval. Topic t has a=1 in the bucket only.
-func withOwner(t *testing.T, level int16, body func(c *testbed.Cluster)) {
+func withOwner(t *testing.T, body func(c *testbed.Cluster)) {
 	testbed.InCluster(t, 1, 0, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
-		c.BeginAt(level, 4)
+		c.Begin(4)
 		c.CreateOn([]int{4}, "t", map[string]string{"retention.ms": "-1", "local.retention.ms": "1000"})
 		upload(c, "a=1")
 		c.Sleep(2 * time.Minute)
 		body(c)
 	})
-}
-
-// atBothLevels runs a scenario without and with generations.
-func atBothLevels(t *testing.T, body func(t *testing.T, c *testbed.Cluster)) {
-	for _, level := range []int16{command.Level8, command.Level9} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			withOwner(t, level, func(c *testbed.Cluster) { body(c.T, c) })
-		})
-	}
 }
 
 // write appends a record to topic t.
@@ -98,7 +88,7 @@ func outdatedDisks(c *testbed.Cluster) *machine.Disks {
 }
 
 func TestOwnershipRejectsSingleNodeWithAnotherStore(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Stop(4)
 		for _, store := range []string{"", "", "s3://other", "s3://other"} {
 			c.SetStore(store, 4)
@@ -116,7 +106,7 @@ func TestOwnershipRejectsSingleNodeWithAnotherStore(t *testing.T) {
 
 // The copy has the newest checkpoint, but not the segment that was uploaded after it.
 func TestOwnershipAcceptsOnlyCompleteCopyOfStore(t *testing.T) {
-	atBothLevels(t, func(_ *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Restart(4)
 		c.Sleep(time.Second)
 		c.Members[4].Disks.Bucket = c.Bucket.Clone()
@@ -133,7 +123,7 @@ func TestOwnershipAcceptsOnlyCompleteCopyOfStore(t *testing.T) {
 
 // Each start adds entries to the old metadata log, which so passes the index of the newest checkpoint.
 func TestOwnershipRejectsOldDiskSnapshotOnEveryStart(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		outdatedDisks(c)
 		unchanged := expectUnchanged(c)
 		for range 40 {
@@ -153,7 +143,7 @@ func TestOwnershipRejectsOldDiskSnapshotOnEveryStart(t *testing.T) {
 }
 
 func TestOwnershipStopsOldDiskSnapshotAfterOutage(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		outdatedDisks(c)
 		unchanged := expectUnchanged(c)
 		c.BreakBucket(new(objectstoretest.Refuse()))
@@ -171,7 +161,7 @@ func TestOwnershipStopsOldDiskSnapshotAfterOutage(t *testing.T) {
 }
 
 func TestOwnershipRewritesLostCheckpoint(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		logs := c.KeepLogs()
 		c.Restart(4)
 		c.Sleep(time.Minute)
@@ -247,7 +237,7 @@ func takeOverNode4(c *testbed.Cluster) {
 }
 
 func TestOwnershipLossAllowsStartButNoBucketWrites(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		old := c.ClusterID()
 		takeOverNode4(c)
 		c.Voters = []int{4}
@@ -314,7 +304,7 @@ func TestOwnershipScratchDirectoryDeclaresStoreLost(t *testing.T) {
 
 // No checkpoint is written between the snapshot and the crash.
 func TestOwnershipRejectsSnapshotThatLacksOneUpload(t *testing.T) {
-	atBothLevels(t, func(t *testing.T, c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		c.Restart(4)
 		c.Sleep(time.Second)
 		snapshot := c.Members[4].Disks.Clone(machine.LoseNothing, c.Random)

@@ -17,7 +17,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/tiering/checkpoint"
 )
 
 // A DENY survives the removal of other ACLs, a crash and a restore.
@@ -123,10 +122,9 @@ func TestRestoreKeepsOffsetExpiry(t *testing.T) {
 	})
 }
 
-// Settings of a single broker act again once there is a broker with its id. A node at level 0 writes what the
-// first release reads, before and after.
+// Settings of a single broker act again once there is a broker with its id.
 func TestRestoreKeepsPerBrokerSettings(t *testing.T) {
-	testbed.InScenario(t, 89, append([]string{"firn.initial.version=0"}, testbed.SmallInternalTopics...), func(s *testbed.Scenario) {
+	testbed.InScenario(t, 89, testbed.SmallInternalTopics, func(s *testbed.Scenario) {
 		s.CreateTopic("events", 1, testbed.Tiered(nil))
 		value := "4444444"
 		metadata := testbed.Try(s.Admin().BrokerMetadata(s.Ctx())).OrFail(t)
@@ -139,8 +137,5 @@ func TestRestoreKeepsPerBrokerSettings(t *testing.T) {
 		s.LoseDisks()
 		s.Restore(firn.RestoreOptions{})
 		expectSetting(s, "events", "retention.bytes", value)
-		if written := testbed.Try(checkpoint.Read(s.Ctx(), s.Bucket, clusterIDOf(s))).OrFail(t); written.Root.FeatureLevel != 0 {
-			t.Errorf("the restored node is at feature level %d", written.Root.FeatureLevel)
-		}
 	})
 }

@@ -72,7 +72,7 @@ func loseOldestSegment(c *testbed.Cluster) string {
 }
 
 func TestRestoreDryRunReportsMissingOlderSegment(t *testing.T) {
-	withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+	withOwner(t, func(c *testbed.Cluster) {
 		lost := loseOldestSegment(c)
 		report := c.Restore(4, firn.RestoreOptions{DryRun: true})
 		p := report.Topics[0].Partitions[0]
@@ -93,7 +93,7 @@ func TestRestoreOrNewURLTriggersVerification(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withOwner(t, testbed.NewestLevel, func(c *testbed.Cluster) {
+			withOwner(t, func(c *testbed.Cluster) {
 				restart := func(between func(*testbed.Cluster)) view.RestorePreview {
 					c.Stop(4)
 					between(c)

@@ -336,24 +336,23 @@ func TestDrillRefusesTheStoreOfAClusterThatResponds(t *testing.T) {
 }
 
 func TestRestoreIgnoresAnotherClusterAtTheSameAddress(t *testing.T) {
-	for _, level := range []string{"6", "10"} { // the lower one does not compare the cluster id
-		inDrill(t, nil, func(d *drill) {
-			d.production.Stop()
-			d.NewHost("production", objectstore.NewMemory(), "firn.initial.version="+level).Start()
-			_, log, err := d.restore(d.scratch, firn.RestoreOptions{})
-			d.Must(err)
-			d.Equal("warned", strings.Contains(log, "may still be running"), false)
-		})
-	}
+	inDrill(t, nil, func(d *drill) {
+		d.production.Stop()
+		d.NewHost("production", objectstore.NewMemory()).Start()
+		_, log, err := d.restore(d.scratch, firn.RestoreOptions{})
+		d.Must(err)
+		d.Equal("warned", strings.Contains(log, "may still be running"), false)
+	})
 }
 
-func TestRestoreBelowLevel10WarnsAndIsFinal(t *testing.T) {
-	inDrill(t, []string{"firn.initial.version=9"}, func(d *drill) {
+func TestRestoreOfACheckpointWithoutAddressesWarnsAndCanBeTakenBack(t *testing.T) {
+	inDrill(t, nil, func(d *drill) {
 		d.production.Stop()
+		testbed.AgeCheckpoints(t, d.production.Bucket, 9)
 		successor, log, err := d.restore(d.scratch, firn.RestoreOptions{})
 		d.Must(err)
 		d.Equal("warned", strings.Contains(log, "no addresses"), true)
-		d.fails(d.takeBack(successor, true), "does not show whether")
+		d.Must(d.takeBack(successor, true))
 	})
 }
 

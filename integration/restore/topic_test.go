@@ -17,6 +17,7 @@ import (
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -187,7 +188,8 @@ func oldRecords(t *testing.T, settings []string, body func(s *testbed.Scenario, 
 
 // Restore and retention in the lost nodes' files: it is kept, or the report names the topics at risk.
 func TestRestoreFromOlderCheckpointReportsRetentionAndRemovesNothing(t *testing.T) {
-	oldRecords(t, []string{"firn.initial.version=8"}, func(s *testbed.Scenario, _ kafka.UUID, end int64) {
+	oldRecords(t, nil, func(s *testbed.Scenario, _ kafka.UUID, end int64) {
+		testbed.AgeCheckpoints(t, s.Disks.Bucket, 8)
 		slow := objectstoretest.NewFaulty(s.Disks.Bucket, nil, objectstoretest.Rule{ // so that there is time for retention
 			When: objectstoretest.On(objectstore.OpPut), Then: objectstoretest.Delay(50 * time.Millisecond),
 		})
@@ -195,7 +197,7 @@ func TestRestoreFromOlderCheckpointReportsRetentionAndRemovesNothing(t *testing.
 		if len(report.Limits) != 1 || !slices.Equal(report.Limits[0].Expiring, []string{"events"}) {
 			t.Fatalf("%+v", report.Limits)
 		}
-		if p := endOf(t, report, "events"); report.OffsetsReused != "feature_level" || p.NextOffset != end || p.ReportedAt != "" {
+		if p := endOf(t, report, "events"); report.OffsetsReused != "" || p.NextOffset != end+checkpoint.MaxMargin || p.ReportedAt != "" {
 			t.Errorf("%q, %+v", report.OffsetsReused, p)
 		}
 		s.Settings = append(slices.Clone(testbed.SmallInternalTopics), report.Limits[0].Name+"="+report.Limits[0].Safe)

@@ -191,8 +191,9 @@ func TestPackAndStorageClassApplyToLastUploads(t *testing.T) {
 
 func TestPackSecondRunFinishesPartitionsOfFailedLeader(t *testing.T) {
 	testbed.InCluster(t, 1, 3, []string{noMerges}, func(c *testbed.Cluster) {
-		c.BeginAt(2, 1, 2, 3)
-		c.CreateReplicated("t", 3, "remote.storage.enable=true", "internal.segment.bytes=20000", "local.retention.ms=1")
+		c.Begin(1, 2, 3)
+		c.CreateReplicated("t", 3, "remote.storage.enable=true", "internal.segment.bytes=20000", "local.retention.ms=1",
+			"firn.remote.pack=false")
 		var sent [3][]*kgo.Record
 		for partition := range int32(3) {
 			sent[partition] = sendPlain(c.Clients, testbed.Numbered("t", partition, 0, 1000, 100))
@@ -212,7 +213,7 @@ func TestPackSecondRunFinishesPartitionsOfFailedLeader(t *testing.T) {
 			return run
 		}
 		start("", http.StatusConflict)
-		c.RaiseLevel(3)
+		c.Configure(1, "t", "firn.remote.pack=true")
 		start("?rate=2000", http.StatusOK) // ten seconds for an object
 		c.Sleep(25 * time.Second)
 		c.Crash(machine.LoseAllUnsynced, 3)

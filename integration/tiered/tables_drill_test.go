@@ -16,9 +16,9 @@ import (
 )
 
 // withProduction runs node 1, whose topic t has 20 records in the table web.t and in a checkpoint.
-func withProduction(t *testing.T, level int, body func(*testbed.Cluster)) {
+func withProduction(t *testing.T, body func(*testbed.Cluster)) {
 	configs := []string{
-		fmt.Sprint("firn.initial.version=", level), "firn.tier.roll.ms=2000", "firn.tier.checkpoint.interval.ms=2000",
+		"firn.tier.roll.ms=2000", "firn.tier.checkpoint.interval.ms=2000",
 		"firn.tier.gc.grace.ms=10000", "firn.tier.upload.deadline.ms=10000",
 	}
 	testbed.InCluster(t, 1, 1, configs, func(c *testbed.Cluster) {
@@ -35,7 +35,7 @@ func withProduction(t *testing.T, level int, body func(*testbed.Cluster)) {
 
 // The copy's cluster has the warehouse of the original, as it does if it uses the same settings.
 func TestTablesOfADrillStayPausedUntilTheyAreResumed(t *testing.T) {
-	withProduction(t, 10, func(c *testbed.Cluster) {
+	withProduction(t, func(c *testbed.Cluster) {
 		original, copied := c.Bucket, c.Bucket.Clone()
 		onCopy := func(do func()) {
 			c.Bucket, c.Voters, c.Brokers = copied, []int{5}, []string{testbed.Address(5)}
@@ -46,7 +46,7 @@ func TestTablesOfADrillStayPausedUntilTheyAreResumed(t *testing.T) {
 			c.RejectsRestore(5, firn.RestoreOptions{}, "is still running")
 			report := c.Restore(5, firn.RestoreOptions{Drill: new(true)})
 			testbed.ExpectEqual(t, "paused", fmt.Sprintf("%+v", report.Paused),
-				"&{Exports:true Tables:[web.t] OlderReleasesExport:true Links:[]}")
+				"&{Exports:true Tables:[web.t] Links:[]}")
 			c.Begin(5, 6)
 			c.ProduceBatches("t", 0, 20, 10)
 			if status, body := c.HTTP(5, "POST", view.PathErase+"/t?format=offsets", "0:7\n"); status != 200 {
@@ -83,7 +83,7 @@ func TestTablesArePausedByAForcedRestoreOfAClusterThatMayRun(t *testing.T) {
 			c.Errorf("drill %v and paused %+v, want %v and %v", report.Drill, report.Paused, drill, paused)
 		}
 	}
-	withProduction(t, 10, func(c *testbed.Cluster) {
+	withProduction(t, func(c *testbed.Cluster) {
 		expect(c, firn.RestoreOptions{}, false, false)
 		expect(c, firn.RestoreOptions{Force: true}, true, true)
 		expect(c, firn.RestoreOptions{Force: true, Drill: new(false)}, false, false)
@@ -94,7 +94,9 @@ func TestTablesArePausedByAForcedRestoreOfAClusterThatMayRun(t *testing.T) {
 		c.Wipe(5)
 		expect(c, firn.RestoreOptions{}, false, true) // the drill's own checkpoint has the setting
 	})
-	withProduction(t, 9, func(c *testbed.Cluster) { // its checkpoints have no addresses to ask
+	withProduction(t, func(c *testbed.Cluster) {
+		c.Stop(1)
+		testbed.AgeCheckpoints(t, c.Bucket, 9) // such checkpoints have no addresses to ask
 		expect(c, firn.RestoreOptions{Force: true}, true, true)
 	})
 }

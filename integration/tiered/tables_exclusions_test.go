@@ -18,7 +18,7 @@ func TestTablesLeaveOutExcludedFields(t *testing.T) {
 	testbed.InCluster(t, 1, 1, nil, func(c *testbed.Cluster) {
 		const hidden, shown = "S3CR3T", "V1S1BL"
 		logs := c.KeepLogs()
-		c.BeginAt(10, 1)
+		c.Begin(1)
 		c.CreateTopic("t", 1, map[string]string{"firn.export.interval.ms": "1000"})
 		rejects := func(words string) {
 			change := []kadm.AlterConfig{{Name: "firn.export.exclude", Value: new("email")}}
@@ -30,8 +30,6 @@ func TestTablesLeaveOutExcludedFields(t *testing.T) {
 		produce := func(value string) {
 			testbed.Must(t, c.Client().ProduceSync(c.Ctx(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
 		}
-		rejects("level 11")
-		c.RaiseLevel(11)
 		c.Configure(1, "t", "firn.export.table=web.raw")
 		rejects("requires firn.export.schema=infer")
 

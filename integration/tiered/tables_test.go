@@ -189,7 +189,6 @@ func TestTablesReadFromOtherBrokersOverTLSAndSASL(t *testing.T) {
 
 func TestTablesAreRejectedWhereTheyCannotWork(t *testing.T) {
 	for words, prepare := range map[string]func(*testbed.Cluster){
-		"--raise 4": func(c *testbed.Cluster) { c.Settings = []string{"firn.initial.version=3"} },
 		"embedded":  func(c *testbed.Cluster) { c.Exports.Off = true },
 		"warehouse": func(c *testbed.Cluster) { c.Member(1).Store, c.Member(2).Store = "", "" },
 	} {

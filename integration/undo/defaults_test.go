@@ -11,39 +11,25 @@ import (
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
 )
 
-// alone runs a scenario on the single node 4, which starts at a feature level.
-func alone(t *testing.T, level int16, settings []string, body func(c *testbed.Cluster)) {
+// alone runs a scenario on the single node 4.
+func alone(t *testing.T, settings []string, body func(c *testbed.Cluster)) {
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
-		c.BeginAt(level, 4)
+		c.Begin(4)
 		body(c)
 	})
 }
 
-func TestASingleNodeHasNoUndoUntilItsLevelIsRaised(t *testing.T) {
-	alone(t, 0, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
-		fill := func() []*kgo.Record {
-			c.CreateOn([]int{4}, "t", testbed.Tiered(nil))
-			sent := c.ProduceBatches("t", 0, 0, 300)
-			c.Within(time.Minute, "the records are uploaded", func() bool { return c.TierOfT().End == 300 })
-			testbed.Must(t, c.DeleteBelow(200))
-			c.Sleep(time.Second)
-			return sent
-		}
-		if fill(); c.TierOfT().Start != 200 {
-			t.Errorf("at level 0 the tier state is %+v", c.TierOfT())
-		}
-		if c.DeleteTopic("t"); len(c.DeletedTopics()) > 0 {
-			t.Errorf("at level 0 the list has %+v", c.DeletedTopics())
-		}
-		c.ExpectHealth(4, "feature_level")
-
-		c.RaiseLevel(testbed.NewestLevel)
+func TestASingleNodeHasUndo(t *testing.T) {
+	alone(t, []string{"firn.tier.roll.ms=2000"}, func(c *testbed.Cluster) {
+		c.CreateOn([]int{4}, "t", testbed.Tiered(nil))
+		sent := c.ProduceBatches("t", 0, 0, 300)
+		c.Within(time.Minute, "the records are uploaded", func() bool { return c.TierOfT().End == 300 })
+		testbed.Must(t, c.DeleteBelow(200))
+		c.Sleep(time.Second)
 		c.ExpectHealth(4)
-		sent := fill()
 		c.DeleteTopic("t")
 		if p := c.UndoTopic("t", "").Deleted.Partitions[0]; p.Start != 200 || p.State != view.UndoComplete {
 			t.Errorf("the partition is %+v", p)
@@ -55,7 +41,7 @@ func TestASingleNodeHasNoUndoUntilItsLevelIsRaised(t *testing.T) {
 }
 
 func TestARetentionThatARestartShortensCanBeUndone(t *testing.T) {
-	alone(t, command.Level3, nil, func(c *testbed.Cluster) {
+	alone(t, nil, func(c *testbed.Cluster) {
 		c.CreateOn([]int{4}, "t", map[string]string{"remote.storage.enable": "true"})
 		sent := c.ProduceBatches("t", 0, 0, 300)
 		c.Settings = []string{"log.retention.ms=1000"}
@@ -76,7 +62,7 @@ func TestTheBucketIsEmptyTwentyMinutesAfterADueTimeThatNoSettingMoves(t *testing
 	} {
 		t.Run(name, func(t *testing.T) {
 			defaults := []string{"firn.tier.gc.grace.ms=900000", "log.retention.check.interval.ms=300000", "firn.tier.roll.ms=60000"}
-			alone(t, command.Level3, defaults, func(c *testbed.Cluster) {
+			alone(t, defaults, func(c *testbed.Cluster) {
 				c.CreateOn([]int{4}, "t", testbed.Tiered(nil))
 				c.Produce(c.Client(), &kgo.Record{Topic: "t", Value: []byte("v"), Timestamp: time.Now().Add(-10 * time.Hour)})
 				c.Sleep(7 * time.Minute)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/admin/view"
+	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
 	"github.com/firnlog/firn/internal/kafka"
@@ -156,26 +157,26 @@ func TestAQuorumRecoveryKeepsAFeatureLevelThatOnlyACheckpointHas(t *testing.T) {
 	settings := []string{"firn.tier.checkpoint.interval.ms=2000", "firn.tier.gc.grace.ms=600000", "firn.tier.roll.ms=2000"}
 	testbed.InCluster(t, 1, 0, settings, func(c *testbed.Cluster) {
 		c.Voters, c.Brokers = []int{1}, []string{testbed.Address(1)}
-		c.BeginAt(command.Level2, 1, 4)
+		c.BeginAt(command.Level11, 1, 4)
 		c.CreateOn([]int{1}, "t", testbed.Tiered(nil))
 		sent := c.ProduceBatches("t", 0, 0, 100)
 		c.Sleep(10 * time.Second)
 		c.Stop(4)
-		c.RaiseLevel(command.Level6)
+		c.RaiseLevel(command.Level12)
 		testbed.Must(t, c.DeleteBelow(50))
 		c.Sleep(10 * time.Second)
 		c.Crash(machine.LoseAllUnsynced, 1)
 		c.Wipe(1)
 		c.Voters, c.Brokers = []int{4}, []string{testbed.Address(4)}
 		options, features := firn.RecoverOptions{Execute: true, Lost: []kafka.BrokerID{1}}, c.Member(4).Features
-		c.Member(4).Features = testbed.LevelOneRelease()
+		c.Member(4).Features = registration.FeaturesUpTo(command.Level11)
 		if _, err := c.Recover(4, options); err == nil || !strings.Contains(err.Error(), "newer release") {
 			t.Fatalf("a recovery with an older release: %v", err)
 		}
 		c.Member(4).Features = features
 		testbed.Try(c.Recover(4, options)).OrFail(t)
 		c.Begin(4)
-		c.ExpectLevel(command.Level6)
+		c.ExpectLevel(command.Level12)
 		testbed.ExpectEqual(t, "log start offset", c.OffsetAt("t", 0, testbed.Earliest), 50)
 		testbed.Try(c.UndoRecords()).OrFail(t)
 		testbed.ExpectSame(t, c.Read("t", 0, 0), sent)

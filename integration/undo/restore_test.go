@@ -12,8 +12,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/integration/testbed"
-	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 	"github.com/firnlog/firn/tiering/restore"
 )
@@ -40,9 +38,8 @@ func TestTheArchivedObjectsOfADeletedTopicDoNotStopARestore(t *testing.T) {
 	})
 }
 
-// Hidden records, packed objects and firn restore --topic into a node below level 3: it is rejected before it takes
-// over the old cluster.
-func TestATopicIsRestoredIntoANodeOnlyAfterItsLevelIsRaised(t *testing.T) {
+// Hidden records, packed objects and firn restore --topic: the records stay hidden, and an undo brings them back.
+func TestATopicIsRestoredIntoANodeWithItsHiddenRecords(t *testing.T) {
 	for _, pack := range []string{"false", "true"} {
 		t.Run("packed: "+pack, func(t *testing.T) {
 			testbed.WithHistory(t, []string{"firn.remote.pack=" + pack}, func(c *testbed.Cluster, sent []*kgo.Record) {
@@ -52,17 +49,9 @@ func TestATopicIsRestoredIntoANodeOnlyAfterItsLevelIsRaised(t *testing.T) {
 				c.Crash(machine.LoseAllUnsynced, 1, 2, 3, 4)
 				c.Wipe(1, 2, 3, 4)
 				c.Member(4).Settings = append(c.Member(4).Settings, "firn.tier.other.clusters="+lost.Hex())
-				c.BeginAt(command.Level2, 4)
-				c.Stop(4)
-				options := firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}}
-				c.RejectsRestore(4, options, command.RaiseCommand(command.Level3))
-				if testbed.Try(checkpoint.Owner(c.Ctx(), c.Bucket, lost)).OrFail(t) != lost {
-					t.Fatal("the rejected restore has taken over the old cluster")
-				}
 				c.Begin(4)
-				c.RaiseLevel(command.Level3)
 				c.Stop(4)
-				c.Restore(4, options)
+				c.Restore(4, firn.RestoreOptions{Cluster: lost, Topics: []string{"t"}})
 				c.Begin(4)
 				if start := c.OffsetAt("t", 0, testbed.Earliest); start != 150 {
 					t.Errorf("the log starts at offset %d, want 150", start)

@@ -291,7 +291,7 @@ var imports = []importRow{
 		packages: "node/restore",
 		may: "node node/base node/config node/lifecycle broker/storage metastore metastore/command metastore/image " +
 			"metastore/state node/channel tiering/backup tiering/checkpoint tiering/convert tiering/marker " +
-			"tiering/objectstore tiering/owner tiering/restore",
+			"tiering/objectstore tiering/owner tiering/restore node/upgrade",
 		never: pebbleAndRaft + " " + buckets + " os",
 	},
 	{

@@ -40,8 +40,8 @@ type RestoredBackup struct {
 	// the bucket.
 	PassedPoints int      `json:"passed_points"`
 	Damaged      []string `json:"damaged_objects"`
-	// Discontinued is true if the new cluster will have no backup, because neither the restored settings nor this
-	// node's static settings have firn.backup.interval.ms. It is false if topics are added to an existing node.
+	// Discontinued is true if the new cluster will have no backup, because it inherits firn.backup.interval.ms=0 from
+	// the old cluster's configuration files. It is false if topics are added to an existing node.
 	Discontinued bool `json:"discontinued"`
 }
 
@@ -68,8 +68,7 @@ func (r *restoration) reportBackup() *RestoredBackup {
 		DynamicDefault: r.plan.Checkpoint.BrokerConfigs, Static: r.files.Config.Settings.Lookup,
 	}
 	_, isSet := layers.Lookup(settings.BackupIntervalMs)
-	inherited, _ := r.plan.Layers().Lookup(settings.BackupIntervalMs)
-	report.Discontinued = !isSet && inherited == "0" && !r.addsTopics()
+	report.Discontinued = !isSet && r.plan.Checkpoint.StaticConfigs[settings.BackupIntervalMs] == "0" && !r.addsTopics()
 	if b.Point != nil {
 		report.PointAt, report.PointAgeMs = timeText(b.Point.At), ageMs(b.Point.At)
 	}

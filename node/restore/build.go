@@ -10,8 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/buildinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore"
@@ -61,16 +59,10 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	if err := r.checkTarget(b.Meta.Image()); err != nil {
 		return err
 	}
-	if err := r.checkLevel(b.Meta.Image()); err != nil {
-		return err
-	}
-	if err := r.checkErasures(b.Meta.Image()); err != nil {
-		return err
-	}
 	for _, step := range []func() error{
 		func() error { return r.checkOwnBucket(ctx, b) },
 		func() error { return r.claim(ctx) },
-		func() error { return r.recordChoice(ctx, b.Meta.Image()) },
+		func() error { return r.recordChoice(ctx) },
 		func() error { return r.convertBackup(ctx, b.Meta.Image()) },
 		func() error { return r.markTopics() },
 		func() error { return r.markUnstarted(b) },
@@ -120,8 +112,9 @@ func (r *restoration) buildOn(ctx context.Context, parts *lifecycle.Parts, files
 	return r.restoreInheritance(ctx, b)
 }
 
+// markUnstarted makes a new node record its first start in the bucket, until which --take-back can undo the restore.
 func (r *restoration) markUnstarted(b *base.Base) error {
-	if !r.recordsStart() {
+	if r.existing {
 		return nil
 	}
 	return node.MarkUnstarted(b)
@@ -129,27 +122,23 @@ func (r *restoration) markUnstarted(b *base.Base) error {
 
 // fitPlan adapts the plan to the target node. It sets the offset ceilings, which keep new records from reusing lost
 // offsets, and adjusts settings so that the target's defaults delete no restored records. In a dry run b is nil, and an
-// existing node is assumed to have the old cluster's feature level and no dynamic settings.
+// existing node is assumed to have no dynamic settings.
 func (r *restoration) fitPlan(b *base.Base) {
 	cfg := &r.files.Config
 	target := plan.Target{
 		NodeID: strconv.Itoa(int(cfg.NodeID)), Layers: settings.BrokerLayers{Static: cfg.Settings.Lookup},
 		Existing: r.addsTopics(),
 	}
-	level, known := r.levels()
-	level = min(level, known)
 	if r.existing && b != nil {
-		level, target.Layers = b.Meta.Image().FeatureLevel(command.Feature), b.Layers(b.Meta.Image())
+		target.Layers = b.Layers(b.Meta.Image())
 	}
-	switch {
-	case r.options.ReuseOffsets || breakage.RestoreReusesOffsets:
+	if r.options.ReuseOffsets || breakage.RestoreReusesOffsets {
 		r.reuse = ReuseRequested
-	case level < feature.OffsetCeilings:
-		r.reuse = ReuseBelowLevel
-	default:
-		if r.plan.SetCeilings(); r.options.OffsetGap > 0 {
-			r.plan.LimitGaps(r.options.OffsetGap)
-		}
+	} else if r.plan.SetCeilings(); r.options.OffsetGap > 0 {
+		r.plan.LimitGaps(r.options.OffsetGap)
+	}
+	if names := keepPaused(r.plan); len(names) > 0 {
+		r.files.Logger.Warn("restoring topics with unlimited retention: "+keptPausedText, "topics", names)
 	}
 	r.limits = r.plan.ProtectHistory(target, r.files.Now().UnixMilli())
 }
@@ -190,11 +179,7 @@ func (r *restoration) checkTarget(img *image.Image) error {
 	return nil
 }
 
-// levels returns the feature level of the old cluster, and the highest level that this binary supports.
-func (r *restoration) levels() (level, known int16) {
-	return levelOf(r.plan.Checkpoint.FeatureLevel, r.plan.Topics), knownLevel(r.files.Features)
-}
-
+// knownLevel returns the highest feature level that this binary supports.
 func knownLevel(features []command.FeatureRange) int16 {
 	for _, f := range features {
 		if f.Name == command.Feature {
@@ -202,35 +187,4 @@ func knownLevel(features []command.FeatureRange) int16 {
 		}
 	}
 	return 0
-}
-
-// levelOf returns the feature level recorded in a checkpoint, raised to feature.Packing if any topic has packed
-// objects. They show that the level was raised after the checkpoint.
-func levelOf(checkpointed int16, topics []plan.Topic) int16 {
-	for i := range topics {
-		for j := range topics[i].Partitions {
-			if command.HasPacked(topics[i].Partitions[j].Items) {
-				return max(checkpointed, feature.Packing)
-			}
-		}
-	}
-	return checkpointed
-}
-
-// checkLevel returns an error if the old cluster had reached feature.Undo, but this binary or the existing target node
-// has not. Such a restore would expose hidden records, or could not handle packed objects.
-func (r *restoration) checkLevel(target *image.Image) error {
-	level, known := r.levels()
-	switch {
-	case level < feature.Undo:
-		return nil
-	case known < feature.Undo:
-		return fmt.Errorf("the cluster in the bucket is at feature level %d, but release %s offers only level %d: "+
-			"restore it with a newer release", level, buildinfo.Release, known)
-	case r.existing && !target.Supports(feature.Undo):
-		return fmt.Errorf("the cluster in the bucket is at feature level %d, but this node is at level %d: start "+
-			"the node, run `%s` and stop it again, or restore into other directories", level,
-			target.FeatureLevel(command.Feature), command.RaiseCommand(feature.Undo))
-	}
-	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -108,14 +107,6 @@ func (r *restoration) replan(ctx context.Context) error {
 	return err
 }
 
-// recordsStart reports whether the restored node records its first start in the bucket, until which the restore can be
-// undone with --take-back. That requires a restore into new directories, and feature level 10, because an older release
-// could otherwise start the node without recording it.
-func (r *restoration) recordsStart() bool {
-	level, known := r.levels()
-	return !r.existing && min(level, known) >= feature.GuardedRestore
-}
-
 // writeClaim records in the bucket that the new cluster owns the old cluster's objects. If it replaces the claim of
 // another, unfinished restore, it checks afterwards that the other restore has written no checkpoint. The other restore
 // writes its checkpoint first and checks its claim afterwards, in confirmClaim, so at most one of the two succeeds.
@@ -123,7 +114,7 @@ func (r *restoration) writeClaim(ctx context.Context) error {
 	old, now := r.plan.Cluster, time.Now()
 	replaced := cmp.Or(r.interrupted, r.options.TakeOver)
 	r.firstClaim = replaced.IsZero()
-	if r.firstClaim && r.recordsStart() {
+	if r.firstClaim && !r.existing {
 		return checkpoint.TakeRevocably(ctx, r.bucket, old, r.cluster, now)
 	}
 	if r.firstClaim {

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/firnlog/firn/internal/brokerinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -24,8 +23,6 @@ type RestorePaused struct {
 	// the old cluster had set firn.export.paused. Tables then lists the tables that topics name.
 	Exports bool     `json:"exports"`
 	Tables  []string `json:"tables"`
-	// OlderReleasesExport is true if Exports is, and the feature level admits releases that ignore the pause.
-	OlderReleasesExport bool `json:"older_releases_export"`
 	// Links lists the cluster links that are not promoted. Every restore pauses them.
 	Links []string `json:"links"`
 }
@@ -134,6 +131,5 @@ func (r *restoration) reportPaused() *RestorePaused {
 	}
 	slices.Sort(tables)
 	paused.Tables = slices.DeleteFunc(slices.Compact(tables), func(table string) bool { return table == "" })
-	paused.OlderReleasesExport = min(r.levels()) < feature.PausedExports
 	return paused
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/node/base"
 	plan "github.com/firnlog/firn/tiering/restore"
@@ -14,9 +13,6 @@ import (
 // restoreInheritance hands the old cluster's predecessors and final deletions to the new one. It must run after the
 // topics and erasures are restored; see command.Inherit.
 func (r *restoration) restoreInheritance(ctx context.Context, b *base.Base) error {
-	if !b.Meta.Image().Supports(feature.Inheritance) {
-		return nil
-	}
 	owned, err := r.plan.InheritedBy(ctx, r.bucket, r.cluster)
 	if err != nil {
 		return err
@@ -25,9 +21,6 @@ func (r *restoration) restoreInheritance(ctx context.Context, b *base.Base) erro
 }
 
 func takeInheritance(t *target) error {
-	if !t.image().Supports(feature.Inheritance) {
-		return nil
-	}
 	commands := []command.Command{command.Inherit{Predecessors: t.from.Inheritance.Predecessors}}
 	for some := range slices.Chunk(t.from.Inheritance.Deletions, maxRestored) {
 		if !breakage.RestoreForgetsDeletions {

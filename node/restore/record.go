@@ -3,8 +3,6 @@ package restore
 import (
 	"context"
 
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/metastore/image"
 	plan "github.com/firnlog/firn/tiering/restore"
 )
 
@@ -24,11 +22,7 @@ func (r *restoration) recallChoice(ctx context.Context) error {
 
 // recordChoice writes the record of the restore, after the claim. A restore that adds topics to a node keeps the record
 // of an earlier one.
-func (r *restoration) recordChoice(ctx context.Context, target *image.Image) error {
-	if level, known := r.levels(); r.existing && !target.Supports(feature.RestoreRecord) ||
-		!r.existing && min(level, known) < feature.RestoreRecord {
-		return nil
-	}
+func (r *restoration) recordChoice(ctx context.Context) error {
 	earlier, err := plan.ReadRecord(ctx, r.bucket, r.plan.Cluster, r.cluster)
 	if err != nil {
 		return err
@@ -47,9 +41,6 @@ func (r *restoration) recordChoice(ctx context.Context, target *image.Image) err
 // recordResult completes the record. It must run before the first checkpoint, after which a later restore may select
 // the new cluster in place of the old one.
 func (r *restoration) recordResult(ctx context.Context) error {
-	if r.record == nil {
-		return nil
-	}
 	if !r.existing {
 		r.record.Result = nil
 	}

@@ -327,7 +327,7 @@ func (c *recovery) readBucket(
 // release offers.
 func (c *recovery) take(known int16) error {
 	c.target = target{
-		from: &c.found.Plan, level: levelOf(c.found.Checkpoint.FeatureLevel, c.found.Topics), replaces: true,
+		from: &c.found.Plan, level: c.found.Checkpoint.FeatureLevel, replaces: true,
 		brokers: c.left.PlacementBrokers(c.lost), image: c.left.Image, propose: c.propose,
 	}
 	if c.level > max(known, c.survived.FeatureLevel(command.Feature)) {
@@ -338,6 +338,9 @@ func (c *recovery) take(known int16) error {
 	c.warnOfForgottenProducers()
 	if c.found.Newer {
 		c.report.CheckpointAt = timeText(c.found.Checkpoint.WrittenAt)
+		if names := keepPaused(&c.found.Plan); len(names) > 0 {
+			c.report.warn("These topics get unlimited retention, because %s: %s.", keptPausedText, strings.Join(names, ", "))
+		}
 	}
 	for _, row := range kinds() {
 		var err error

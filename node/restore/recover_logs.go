@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -99,17 +98,13 @@ func (c *recovery) logEnds(id kafka.TopicID) []int64 {
 	return ends
 }
 
-func (c *recovery) hasCeilings() bool {
-	return c.image().Supports(feature.OffsetCeilings)
-}
-
 // setCeilings sets the ceiling, the lowest offset for new records, of every tiered partition that may have lost
-// records, so that the lost offsets are not reused. It sets none below feature.OffsetCeilings.
+// records, so that the lost offsets are not reused.
 func (c *recovery) setCeilings() error {
 	committed, protected := c.highestCommitted(), map[kafka.TopicIDPartition]bool{}
 	for i := range c.found.Topics {
 		topic := &c.found.Topics[i]
-		for j := 0; j < len(topic.Partitions) && c.hasCeilings(); j++ {
+		for j := range topic.Partitions {
 			p, state := &topic.Partitions[j], c.logs[topic.ID][j]
 			tp, ceiling := kafka.TopicIDPartition{ID: topic.ID, Partition: int32(j)}, p.PendingCeiling
 			if state != logComplete && settings.IsTiered(topic.Configs) {

@@ -13,12 +13,10 @@ import (
 
 // takeOffsets caps the surviving committed offsets at the remaining end of each log, except in linked topics. If a
 // group's __consumer_offsets partition is lost or behind, the group gets the offsets that it lacks from the checkpoint.
-// Both changes are stored in the same metadata that the undo of a topic deletion uses, so below feature.Undo,
-// takeOffsets only adds warnings.
+// Both changes are stored in the same metadata that the undo of a topic deletion uses.
 func (c *recovery) takeOffsets() error {
-	stored := c.image().Supports(feature.Undo)
 	ends, byTopic := map[kafka.TopicID][]int64{}, map[kafka.TopicID][]command.SavedGroup{}
-	for i := 0; i < len(c.found.Topics) && stored; i++ {
+	for i := range c.found.Topics {
 		if topic := &c.found.Topics[i]; !c.found.Linked(topic.ID) {
 			ends[topic.ID] = c.logEnds(topic.ID)
 			if err := c.capOffsets(topic, slices.Clone(ends[topic.ID])); err != nil {
@@ -30,16 +28,12 @@ func (c *recovery) takeOffsets() error {
 	for _, group := range c.found.Groups {
 		switch state := c.offsetsLog(group.Name); {
 		case state == logBehind:
-			if behind = true; stored {
-				c.collectOffsets(byTopic, group, ends)
-			}
+			behind = true
+			c.collectOffsets(byTopic, group, ends)
 		case state != logGone:
 		case len(group.Shares) > 0:
 			c.report.warn("Only lost nodes had the state of share group %s. It starts again by "+
 				"share.auto.offset.reset: set its offsets before its members start.", group.Name)
-		case len(group.Offsets) > 0 && !stored:
-			c.report.warn("Only lost nodes had the committed offsets of group %s. It starts again by "+
-				"auto.offset.reset: set its offsets before its members start.", group.Name)
 		case c.collectOffsets(byTopic, group, ends):
 			c.report.Groups = append(c.report.Groups, group.Name)
 		}
@@ -60,16 +54,16 @@ func (c *recovery) takeOffsets() error {
 // capOffsets caps the committed offsets of a topic at ends, which is indexed by partition and may be modified.
 //
 // If the lost nodes deleted and undeleted the topic and lost records in doing so, a later leader epoch may have
-// different records at the committed offsets. These are then also capped at the start of that epoch. Below feature
-// level 9, where an undo may reuse offsets, this is done for every surviving topic, because a checkpoint does not
-// reveal that the survivor missed both the deletion and the undo.
+// different records at the committed offsets. These are then also capped at the start of that epoch. If the survivor
+// stopped below feature level 9, where an undo could reuse offsets, this is done for every surviving topic, because a
+// checkpoint does not reveal that it missed both the deletion and the undo.
 func (c *recovery) capOffsets(topic *plan.Topic, ends []int64) error {
 	now, _ := c.image().TopicInfoByID(topic.ID)
 	before, known := c.survived.TopicByID(topic.ID)
 	if deleted, found := c.survived.Deleted(topic.ID); found {
 		before, known = deleted.Topic, true
 	}
-	if known && (now.FirstEpoch != before.FirstEpoch || !c.survived.Supports(feature.OffsetCeilings)) {
+	if known && (now.FirstEpoch != before.FirstEpoch || c.left.StoredLevel < feature.OffsetCeilings) {
 		for i := range min(len(before.Partitions), len(topic.Partitions)) {
 			ends[i] = topic.Partitions[i].Epochs.Clamp(before.Partitions[i].Epoch, ends[i])
 		}

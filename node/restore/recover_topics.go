@@ -102,7 +102,7 @@ func (c *recovery) takeHistory(topic *plan.Topic, partition int32, known bool) e
 func (c *recovery) takeDeleted() error {
 	for i := range c.found.Deleted {
 		topic, uploads := &c.found.Deleted[i].Topic, c.found.Deleted[i].Deletion.Uploads
-		for j := 0; j < min(len(uploads), len(topic.Partitions)) && c.hasCeilings(); j++ {
+		for j := range min(len(uploads), len(topic.Partitions)) {
 			p := &topic.Partitions[j]
 			if p.Ceiling = p.PendingCeiling; !uploads[j].Done || uploads[j].Unsure {
 				p.Ceiling = p.NextCeiling(0)

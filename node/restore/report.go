@@ -64,8 +64,7 @@ type RestoreReport struct {
 	// cluster.
 	DeletedTopics []RestoredTopic `json:"deleted_topics"`
 
-	// OffsetsReused is the reason why new records reuse the offsets of lost ones: "requested", or "feature_level" if the
-	// cluster is below feature level 9. It is "" if offsets are not reused.
+	// OffsetsReused is the reason why new records reuse the offsets of lost ones: ReuseRequested, or "" if they do not.
 	OffsetsReused string `json:"offsets_reused"`
 	// OffsetGapWarning describes the risk of offset reuse if any partition skips fewer offsets than it would by default.
 	// OffsetGap is the smallest such gap.
@@ -105,11 +104,8 @@ type RestoreReason struct {
 	Topics []string `json:"topics"`
 }
 
-// The values of RestoreReport.OffsetsReused.
-const (
-	ReuseRequested  = "requested"
-	ReuseBelowLevel = "feature_level"
-)
+// ReuseRequested is the value of RestoreReport.OffsetsReused after RestoreOptions.ReuseOffsets.
+const ReuseRequested = "requested"
 
 // RestoreLimit describes a broker default, such as the retention time, under which the restored node may delete records
 // that the old cluster kept.

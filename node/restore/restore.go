@@ -133,7 +133,7 @@ type restoration struct {
 	checker *plan.Checker // shared by all plans, so that no object is checked twice
 	keep    *plan.Choice  // the checkpoint and restore point that further plans use; nil until one is chosen
 	times   []RestoreTime // set only in a dry run
-	record  *plan.Record  // nil below feature level 11
+	record  *plan.Record  // set after the claim
 	// converted is the backup plan that this restore has converted to remote segments, kept for the report. It is nil if
 	// nothing was converted.
 	converted *plan.Backup

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -20,7 +19,7 @@ import (
 func (r *restoration) restoreSettings(ctx context.Context, b *base.Base) error {
 	t := restoreTarget(ctx, b, r.plan)
 	if !r.existing {
-		t.level = min(r.levels())
+		t.level = min(r.plan.Checkpoint.FeatureLevel, knownLevel(r.files.Features))
 		return t.restore(settingsStep)
 	}
 	err := takeProducerIDs(t)
@@ -112,7 +111,7 @@ func withThrottles(configs, survived map[string]string) map[string]string {
 // them. Without them, a group could read aborted records, and would have no dead-letter topic.
 func shareSettings(target *image.Image, groups []checkpoint.Group) (commands []command.Command) {
 	for _, group := range groups {
-		if len(group.Shares) == 0 || !target.Supports(feature.ShareGroups) {
+		if len(group.Shares) == 0 {
 			continue
 		}
 		missing := maps.Clone(group.Configs)

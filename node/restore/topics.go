@@ -7,7 +7,6 @@ import (
 
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -50,8 +49,7 @@ func (r *restoration) restoreTopic(ctx context.Context, b *base.Base, topic *pla
 		for i := first; i < min(first+maxRestored, len(topic.Partitions)); i++ {
 			directory := directories[i%len(directories)]
 			partition := restoredPartition(b.Config.NodeID, directory, &topic.Partitions[i])
-			removed := topic.Partitions[i].Removed
-			if len(removed) > 0 && b.Meta.Image().Supports(feature.RemovalsInPoints) {
+			if removed := topic.Partitions[i].Removed; len(removed) > 0 {
 				partition.Items = removed
 			}
 			if part.Partitions = append(part.Partitions, partition); partition.Tiered {
@@ -156,9 +154,8 @@ func (r *restoration) createTopic(ctx context.Context, b *base.Base, topic *plan
 // skipUnknownSchemaIDs advances the schema registry's last id further than a recovery normally does, if a checkpoint
 // was unreadable. The ids that were assigned up to that checkpoint are unknown, and must not be reused.
 func (c *recovery) skipUnknownSchemaIDs() error {
-	img := c.left.Image()
-	topic, found := img.SchemasTopic(kafka.UUID{})
-	if !found || !c.found.SkippedCheckpoint() || !img.Supports(feature.SchemaRegistry) {
+	topic, found := c.left.Image().SchemasTopic(kafka.UUID{})
+	if !found || !c.found.SkippedCheckpoint() {
 		return nil
 	}
 	return c.propose(command.AlterConfigs{

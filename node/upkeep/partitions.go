@@ -107,8 +107,7 @@ func (p *Partitions) Copies(tp kafka.TopicPartition) []compaction.Log {
 		return []compaction.Log{local}
 	}
 	return []compaction.Log{local, &compactedTier{
-		Log: remote, local: log, partition: partition, cleaned: local.remoteCleaned,
-		noteLocally: !rewrite.KeepsCleaned(p.Image()), deferred: local.deferred,
+		Log: remote, local: log, partition: partition, cleaned: local.remoteCleaned, deferred: local.deferred,
 	}}
 }
 

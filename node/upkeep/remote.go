@@ -11,11 +11,10 @@ import (
 // compactedTier implements compaction.Log for a partition's remote segments.
 type compactedTier struct {
 	*rewrite.Log
-	local       *storage.Log
-	partition   *replica.Partition
-	cleaned     storage.Cleaned
-	noteLocally bool // if true, compaction progress is stored with the local log instead of in the metadata
-	deferred    bool
+	local     *storage.Log
+	partition *replica.Partition
+	cleaned   storage.Cleaned
+	deferred  bool
 }
 
 var (
@@ -72,14 +71,6 @@ func (l *compactedTier) Replace(firstBase, endBase int64) (compaction.Sink, erro
 		return nil, err
 	}
 	return sink, nil
-}
-
-// SetCleaned implements compaction.Log. If progress is stored locally and the log is lost, compaction is repeated.
-func (l *compactedTier) SetCleaned(cleaned storage.Cleaned) error {
-	if !l.noteLocally {
-		return l.Log.SetCleaned(cleaned)
-	}
-	return l.local.SetCleaned(storage.RemoteCopy, cleaned)
 }
 
 // LastRecordsOfProducers implements compaction.Log.

@@ -3,9 +3,7 @@ package attach
 import (
 	"context"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/rpc"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -101,10 +99,6 @@ func (c Client) Status(ctx context.Context) ([]Status, error) {
 }
 
 func (c Client) call(ctx context.Context, request call) ([]Status, error) {
-	level := c.Controller.Image().FeatureLevel(command.Feature)
-	if err := command.NeedLevel("a read replica", feature.ReadReplicas, level); err != nil {
-		return nil, err
-	}
 	data, err := c.Controller.Ask(ctx, rpc.Attachments, method.Encode(request))
 	result := method.Decode(rpc.Result[[]byte]{Response: data, Err: err})
 	return result.Response, result.Err

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -78,9 +77,6 @@ func (p *pass) changedTopics(img *image.Image, brokers []kafka.BrokerID) (change
 		next := command.AttachedTopic{
 			ID: topic.ID, Name: p.attachment.LocalName(topic.Name), Configs: settings.CopiedFromSource(topic.Configs),
 			Origins: p.origins(topic), Partitions: int32(len(topic.Partitions)),
-		}
-		if !img.Supports(feature.Index) {
-			delete(next.Configs, settings.Index)
 		}
 		before, exists := img.TopicInfoByID(topic.ID)
 		if exists && before.PartitionCount >= next.Partitions && slices.Equal(before.Origins, next.Origins) &&

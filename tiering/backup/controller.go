@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
@@ -40,7 +39,7 @@ type assigned struct {
 	Epoch     kafka.LeaderEpoch
 	Tiered    bool  // whether the partition has a tier state
 	RemoteEnd int64 // the remote end, or the log start offset if that is higher
-	// RemovedBelow is the tier state's start offset, which does not pass hidden records. It is 0 below feature level 11.
+	// RemovedBelow is the tier state's start offset, which does not pass hidden records.
 	RemovedBelow int64
 }
 
@@ -248,10 +247,7 @@ func (c *controller) assign(img *image.Image) []assigned {
 				Leader: p.Leader, Epoch: p.Epoch, Tiered: p.Tier != nil,
 			}
 			if p.Tier != nil {
-				one.RemoteEnd = max(p.Tier.Start, p.Tier.End)
-			}
-			if p.Tier != nil && img.Supports(feature.RemovalsInPoints) {
-				one.RemovedBelow = p.Tier.Start
+				one.RemoteEnd, one.RemovedBelow = max(p.Tier.Start, p.Tier.End), p.Tier.Start
 			}
 			next = append(next, one)
 		}

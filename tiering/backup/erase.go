@@ -17,9 +17,6 @@ import (
 // log index. Newer objects contain no records that were in remote segments at that index. It returns a description of
 // what it is waiting for, or "" when done. Call it on the controller.
 func (s *Service) Erase(ctx context.Context, index uint64) (waitsFor string, err error) {
-	if !s.mayHaveObjects() {
-		return "", nil
-	}
 	// While the backup is off, treat every backup object as old, because none is needed.
 	off := s.interval.Load() == 0
 	ctx, cancel := watchdog.WithTimeout(ctx, sweepTimeout)

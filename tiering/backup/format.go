@@ -20,7 +20,7 @@ import (
 // encoding of package command. See docs/internals/format.md.
 const (
 	formatVersion = 1
-	// extendedVersion is that of a restore point with the fields of feature level 11, which follow all others.
+	// extendedVersion is that of a restore point with caps or removed records, which follow all other fields.
 	extendedVersion = 2
 )
 

@@ -23,7 +23,7 @@ type Point struct {
 	Objects    []Object   // ordered so that each partition's offsets ascend
 	// Uncovered lists the topics that existed but that the backup did not cover, in ascending order.
 	Uncovered []kafka.TopicID
-	// Caps is sorted by topic id, and empty below feature level 11. The backup of __consumer_offsets may not have the
+	// Caps is sorted by topic id, and empty in a version 1 point. The backup of __consumer_offsets may not have the
 	// capped offsets yet, so a restore applies them again.
 	Caps []Cap
 }
@@ -78,7 +78,7 @@ type Entry struct {
 	Stable   int64 // for kind Records: the last stable offset, or the remote end if that is higher
 	Start    int64 // for kind Records: the log start offset that clients saw
 	// RemovedBelow is the offset below which records were removed for good. Those from there to Start were only hidden. It
-	// is 0 below feature level 11.
+	// is 0 in a version 1 point.
 	RemovedBelow int64
 	// Problem is the reason why the partition is not up to date in this restore point, or "". If it is set, At is the time
 	// of the last restore point in which the partition was up to date, or 0.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 )
@@ -318,9 +317,6 @@ func (r *round) point() *Point {
 
 // addCaps adds the caps of the topics that the round knows.
 func (r *round) addCaps(p *Point) error {
-	if !r.assignedAt.Supports(feature.CapsInPoints) {
-		return nil
-	}
 	return r.options.Metadata.EachUndoEnds(func(id kafka.TopicID, atMs int64, offsets []int64) {
 		if topic, found := r.assignedAt.TopicInfoByID(id); found {
 			p.Caps = append(p.Caps, Cap{Topic: topic.Name, TopicID: id, AtMs: atMs, Offsets: offsets})

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
@@ -143,24 +142,9 @@ func New(options Options) *Service {
 	return s
 }
 
-func hasLevel(img *image.Image) bool { return img.Supports(feature.Backup) }
-
-// mayHaveObjects reports whether the cluster may own backup objects. Below the backup's feature level, it can have
-// inherited them with restored topics.
-func (s *Service) mayHaveObjects() bool {
-	if hasLevel(s.options.Metadata.Image()) {
-		return true
-	}
-	bucket, err := s.options.Metadata.BucketRecord()
-	return err != nil || len(bucket.Predecessors) > 0
-}
-
 // Apply handles a metadata change without blocking.
 func (s *Service) Apply(img *image.Image, delta image.Delta) {
-	var interval time.Duration
-	if hasLevel(img) {
-		interval = s.options.Interval(img)
-	}
+	interval := s.options.Interval(img)
 	before := time.Duration(s.interval.Swap(int64(interval)))
 	if before != interval {
 		s.options.Gate.set(interval > 0)

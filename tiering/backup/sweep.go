@@ -48,7 +48,7 @@ func (s *sweeper) run(ctx context.Context) {
 	interval := min(max(s.options.Grace/3, minSweepInterval), maxSweepInterval)
 	for wait := firstSweepAfter; retry.SleepUntil(ctx, wait, s.sweepNow) == nil; {
 		busy := false
-		if s.options.Metadata.Image().Controller == s.options.NodeID && s.mayHaveObjects() {
+		if s.options.Metadata.Image().Controller == s.options.NodeID {
 			var err error
 			if busy, err = s.sweep(ctx); err != nil && ctx.Err() == nil {
 				busy = true

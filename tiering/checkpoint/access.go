@@ -69,7 +69,7 @@ func (r *Root) hasAccess() bool {
 
 // unguarded returns how many of the oldest checkpoints predate the cluster's ACLs, credentials and quotas, or 0 if the
 // newest checkpoint contains none. These old checkpoints are deleted as soon as enough newer ones exist. Otherwise a
-// release that cannot read the newer checkpoints would restore an old one, without access control.
+// restore that cannot read the newer checkpoints would use an old one, without access control.
 func (w *Writer) unguarded() int {
 	if !w.newest().hasAccess() {
 		return 0

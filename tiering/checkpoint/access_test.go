@@ -8,7 +8,6 @@ import (
 	"github.com/firnlog/firn/internal/access"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 func numberedACL(n int) access.ACL {
@@ -62,24 +61,24 @@ func TestNoCheckpointWithoutRightsStaysBehindThoseWithThem(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		expect := func(want string) {
 			t.Helper()
-			var versions []uint8
+			var guarded []bool
 			for _, key := range w.keys(rootPrefix(ours)) {
-				trailer, err := segment.ParseTrailer(object(t, w.bucket, key))
+				root, err := parseRoot(object(t, w.bucket, key))
 				must(t, err)
-				versions = append(versions, trailer.Version)
+				guarded = append(guarded, root.hasAccess())
 			}
-			if fmt.Sprintf("%d", versions) != want {
-				t.Errorf("the checkpoints have the versions %v, want %s", versions, want)
+			if fmt.Sprint(guarded) != want {
+				t.Errorf("the checkpoints have ACLs: %v, want %s", guarded, want)
 			}
 		}
 		w.createTopic(0x20, "events", 1)
 		w.begin()
-		expect("[2]")
+		expect("[false]")
 		w.editACLs(1, (*image.Image).WithACL)
-		expect("[4 4]")
+		expect("[true true]")
 		w.pass(3 * w.interval)
 		w.editACLs(1, withoutACL)
-		expect("[4 4 2]")
+		expect("[true true false]")
 		if read := w.read(); !read.Access.Empty() || len(read.Topics) != 1 {
 			t.Errorf("%+v", read)
 		}

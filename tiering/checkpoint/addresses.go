@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -45,8 +44,8 @@ func readAddresses(c *command.Cursor) []Address {
 }
 
 // addresses returns Root.Addresses for the next checkpoint. It includes fenced brokers, because they may come back.
-func (w *Writer) addresses(img *image.Image, level int16) (all []Address) {
-	if level < feature.GuardedRestore || w.options.Hosts == nil {
+func (w *Writer) addresses(img *image.Image) (all []Address) {
+	if w.options.Hosts == nil {
 		return nil
 	}
 	if !w.options.Serving() {

@@ -18,7 +18,7 @@ func TestTheShardOfAttachmentsKeepsItsEncoding(t *testing.T) {
 			Origins: []kafka.UUID{{1}, {3}}, Partitions: 4, LeaderEpoch: 5,
 		}},
 	}}}
-	got := checkGoldenShard(t, "attachments.golden", command.Level6, want)
+	got := checkGoldenShard(t, "attachments.golden", want)
 	if diff := cmp.Diff(want.attachments, got.attachments, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
 	}

@@ -20,7 +20,7 @@ type Checkpoint struct {
 	Attachments []Attachment
 	Links       Links
 	Erasures    []*image.Erasure
-	// Inheritance lists the predecessors and the topics whose deletion is final. It is empty below feature level 11.
+	// Inheritance lists the predecessors and the topics whose deletion is final. It is empty before version 8.
 	Inheritance command.Inherit
 	// Damaged lists the newer checkpoints that were skipped as unreadable, each with the reason.
 	Damaged []string
@@ -72,10 +72,10 @@ type Root struct {
 	// FeatureLevel is the cluster's level of command.Feature, which determines the stored formats.
 	FeatureLevel int16
 	// StaticConfigs holds the effective static values of the broker settings that control data deletion, keyed by broker
-	// setting name. It is nil if the checkpoint does not record them, for example below feature level 9.
-	// From feature.BackupByDefault, it also has settings.BackupIntervalMs if a node's configuration file sets it.
+	// setting name. It is nil if the checkpoint does not record them, as before version 6.
+	// From version 8, it also has settings.BackupIntervalMs if a node's configuration file sets it.
 	StaticConfigs map[string]string
-	// Addresses lists the listeners of the registered brokers. It is empty below feature level 10, and in a checkpoint
+	// Addresses lists the listeners of the registered brokers. It is empty before version 7, and in a checkpoint
 	// written by a restore.
 	Addresses []Address
 
@@ -145,7 +145,7 @@ type Partition struct {
 	StartsAtGap bool
 }
 
-// Watermark is the last reported high watermark of a tiered partition. Checkpoints record it from feature level 9 on,
+// Watermark is the last reported high watermark of a tiered partition. Checkpoints record it from version 6 on,
 // so that a restore does not reuse offsets.
 type Watermark struct {
 	Known  bool

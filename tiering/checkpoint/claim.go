@@ -20,7 +20,7 @@ type claimObject struct {
 	Cluster   string `json:"cluster"`
 	Successor string `json:"successor"`
 	WrittenAt int64  `json:"written_at"`
-	Revocable bool   `json:"revocable,omitempty"` // see TakeRevocably; requires feature level 10
+	Revocable bool   `json:"revocable,omitempty"` // see TakeRevocably
 }
 
 const (

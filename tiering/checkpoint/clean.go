@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/tiering/objectstore"
 )
@@ -93,27 +92,17 @@ const (
 	sweepOverlap = time.Hour
 )
 
-// timedID overwrites the first half of an id with a timestamp. Such ids sort by time, and after nearly all random ids.
+// timedID overwrites the first half of an id with a timestamp. Such ids sort by time, and after nearly all random ids,
+// which the shards of roots before version 7 have. So a sweep can skip the shards that it has already listed.
 func timedID(id kafka.UUID, at time.Time) kafka.UUID {
 	binary.BigEndian.PutUint64(id[:], 0xffff<<48|uint64(at.UnixMilli()))
 	return id
 }
 
-// newShardID returns an id for a new shard. From feature level 10, ids sort by time, so that a sweep can skip the
-// shards that it has already listed.
-func (w *Writer) newShardID() kafka.UUID {
-	if w.level() < feature.TimedShardIDs {
-		return w.options.NewID()
-	}
-	return timedID(w.options.NewID(), w.options.Now())
-}
-
-// sweep finds shards that no checkpoint references, and queues them for deletion. At feature level 0 they are left over
-// from an unfinished checkpoint. From level 1 on, a group coordinator may still report such a shard, so it is queued
-// only if it is still unreferenced after strayFor.
+// sweep finds shards that no checkpoint references, and queues them for deletion. A group coordinator may still report
+// such a shard, so it is queued only if it is still unreferenced after strayFor.
 func (w *Writer) sweep(ctx context.Context) error {
-	shared := w.level() > 0
-	if !w.sweptAt.IsZero() && (!shared || time.Since(w.sweptAt) < strayFor) {
+	if !w.sweptAt.IsZero() && time.Since(w.sweptAt) < strayFor {
 		return nil
 	}
 	found, err := w.listShards(ctx)
@@ -124,7 +113,7 @@ func (w *Writer) sweep(ctx context.Context) error {
 	used := named(w.roots)
 	maps.DeleteFunc(found, func(id kafka.UUID, _ bool) bool { return used[id] })
 	for _, id := range slices.SortedFunc(maps.Keys(found), compareIDs) {
-		if w.strays[id] || !shared {
+		if w.strays[id] {
 			w.orphans = append(w.orphans, (&shardRef{id: id}).key(w.options.ClusterID))
 			delete(found, id)
 		}
@@ -137,7 +126,7 @@ func (w *Writer) sweep(ctx context.Context) error {
 // previous sweep already saw.
 func (w *Writer) listShards(ctx context.Context) (map[kafka.UUID]bool, error) {
 	prefix, after, ids := shardPrefix(w.options.ClusterID), "", map[kafka.UUID]bool{}
-	if !w.sweptAt.IsZero() && w.level() >= feature.TimedShardIDs {
+	if !w.sweptAt.IsZero() {
 		after = prefix + timedID(kafka.UUID{}, w.options.Now().Add(-time.Since(w.sweptAt)-sweepOverlap)).Hex()
 	}
 	listing, cancel := context.WithTimeout(ctx, sweepTimeout)

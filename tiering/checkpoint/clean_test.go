@@ -6,13 +6,12 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
 
 func TestPeriodicListingsPassOverOnlyRecentDeleteMarkers(t *testing.T) {
-	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+	withRandomIDs(t, func(t *testing.T, w *world) {
 		bucket := &objectstoretest.Markers{Bucket: w.bucket}
 		w.prepare = func(writer *Writer) { writer.options.Bucket, writer.options.NewID = bucket, kafka.NewUUID }
 		w.interval = time.Hour
@@ -24,7 +23,7 @@ func TestPeriodicListingsPassOverOnlyRecentDeleteMarkers(t *testing.T) {
 		for hour := range int64(6 * 24) {
 			w.commit(topic, 0, entry(10+10*hour, 20+10*hour, 0))
 			if w.pass(time.Hour); hour == 30 {
-				strays[1] = (&shardRef{id: w.writer.newShardID()}).key(ours)
+				strays[1] = (&shardRef{id: timedID(kafka.NewUUID(), time.Now())}).key(ours)
 				put(t, bucket, strays[1], []byte("of a failed checkpoint"))
 			}
 			read, err := follower.Newest(t.Context(), bucket, ours)
@@ -47,7 +46,7 @@ func TestPeriodicListingsPassOverOnlyRecentDeleteMarkers(t *testing.T) {
 }
 
 func TestOldCheckpointsAreDeletedAlthoughTheListingOfShardsNeverEnds(t *testing.T) {
-	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+	withRandomIDs(t, func(t *testing.T, w *world) {
 		w.prepare = func(writer *Writer) {
 			writer.options.Bucket = objectstoretest.NewFaulty(w.bucket, nil, objectstoretest.Rule{
 				When: objectstoretest.And(objectstoretest.On(objectstore.OpList), objectstoretest.KeyContains(shardPath)),

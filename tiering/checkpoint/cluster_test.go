@@ -173,6 +173,7 @@ func TestReadersTakeTheCheckpointOfTheSuccessor(t *testing.T) {
 		w.begin()
 		successor := w.another(2, 2)
 		successor.meta.term, successor.meta.groups = 2, committed(2)
+		successor.coordinate(2)
 		defer successor.end()
 		w.meta.mu.Lock()
 		w.meta.term = 0

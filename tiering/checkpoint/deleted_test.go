@@ -20,7 +20,7 @@ func TestTheShardOfDeletedTopicsKeepsItsEncoding(t *testing.T) {
 		Uploads: []image.LastUpload{{Done: true, Aborted: 2}, {Unsure: true}},
 		Groups:  []command.SavedGroup{{Name: "g", Offsets: []command.SavedOffset{{Partition: 1, Offset: 2, Metadata: "m"}}}},
 	}}}
-	got := checkGoldenShard(t, "deleted.golden", command.Level3, want)
+	got := checkGoldenShard(t, "deleted.golden", want)
 	if diff := cmp.Diff(want.deleted, got.deleted); diff != "" {
 		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
 	}
@@ -29,11 +29,11 @@ func TestTheShardOfDeletedTopicsKeepsItsEncoding(t *testing.T) {
 	}
 }
 
-// checkGoldenShard compares a shard's encoding at a feature level with its golden file, and returns the decoded shard.
-func checkGoldenShard(t *testing.T, name string, level int16, want *shard) *shard {
+// checkGoldenShard compares a shard's encoding with its golden file, and returns the decoded shard. The files have
+// version 5, since which the layout of these shards has not changed.
+func checkGoldenShard(t *testing.T, name string, want *shard) *shard {
 	t.Helper()
-	version := versionAt(level)
-	object := seal(segment.KindShard, version, want.append(nil, ours, version))
+	object := seal(segment.KindShard, versionOfLevel3, want.append(nil, ours))
 	golden.Check(t, filepath.Join("testdata", name), hex.EncodeToString(object)+"\n")
 	got, err := parseShard(object, ours, want.shardID)
 	must(t, err)

@@ -37,7 +37,7 @@ func TestShardsAreWrittenAndReadInParallel(t *testing.T) {
 func TestNoRootIsWrittenIfOneShardFails(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.createTopic(0x20, "events", 500)
-		last := (&shardRef{id: kafka.UUID{0xee, 15: topicShards}}).key(ours)
+		last := (&shardRef{id: timedID(kafka.UUID{15: topicShards}, time.Now())}).key(ours)
 		w.fail(func(call objectstoretest.Call) bool { return call.Key == last })
 		w.begin()
 		if slices.ContainsFunc(w.puts, func(key string) bool { return strings.HasSuffix(key, rootSuffix) }) {

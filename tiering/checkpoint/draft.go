@@ -50,7 +50,7 @@ func (w *Writer) putShard(d *draft, s *shard) error {
 	if s.kind == shardOfAccess {
 		version = formatVersion
 	}
-	contents := s.append(nil, w.options.ClusterID, version)
+	contents := s.append(nil, w.options.ClusterID)
 	digest := digestOf(contents)
 	if before, existed := d.refs[s.shardID]; existed && before.digest == digest {
 		return nil

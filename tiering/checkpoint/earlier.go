@@ -103,6 +103,16 @@ func (c *Checkpoint) WithRecordsOf(older *Checkpoint) (merged *Checkpoint, lacks
 }
 
 // takeRecords replaces the topic's manifests with those of older, which may be nil.
+//
+// A copy of a bucket can have the newest checkpoint before it has the segments that this checkpoint lists. A restore
+// then starts from an older manifest, and RollForward extends that by the segments that a listing finds. For example,
+// the newest checkpoint has the offsets [100, 500), and the older one [0, 300). The partition gets [0, 300), and
+// LaterStart is 100, so that the records that were deleted in between do not return. Its watermark is at least 500, so
+// that the report shows the loss and new records do not reuse those offsets.
+//
+// If the newest checkpoint has [400, 500) instead, the older manifest has no surviving record, and the segments from
+// 300 on may be deleted already, so a listing could not continue from its end. beforeUploads then supplies an empty
+// manifest that ends at 400, from which RollForward finds the segments that have arrived.
 func (t *Topic) takeRecords(older *Topic) {
 	t.Partitions = slices.Clone(t.Partitions)
 	for i := range t.Partitions {

@@ -6,7 +6,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -20,7 +19,7 @@ func TestTheShardOfErasuresKeepsItsEncoding(t *testing.T) {
 		Nodes: []image.ErasureNode{{ID: 15, Broker: true, Confirmed: image.ErasureConfirming, ConfirmedAt: 16}},
 		Table: "a.b", TableErased: true, TableRows: 17, Unreached: []string{"u"}, FinishedAt: 18,
 	}}}
-	got := checkGoldenShard(t, "erasures.golden", command.Level6, want)
+	got := checkGoldenShard(t, "erasures.golden", want)
 	if diff := cmp.Diff(want.erasures, got.erasures); diff != "" {
 		t.Errorf("the shard reads back differently (-want +got):\n%s", diff)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/buildinfo"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -45,25 +46,22 @@ import (
 //	  kind 10, watermarks: list of (topic id, partition, leader epoch, offset, margin, reported at, gap start)
 //	  kind 11, inheritance: list of predecessors, list of final deletions (topic id, name, partitions, origins)
 //
-// Version 1 lacks the per-broker settings and the expiry times of offsets. Version 2 is written at feature level 0.
-// Version 3, from feature level 1, adds the feature level and the replication factors. A root may reference unchanged
-// shards of earlier versions.
+// Version 8 is written at feature level 11, and version 9 at level 12. Shards of kind 5 always have version 4, and
+// those of kind 10 version 6. Every version from 1 on is read, and a root may reference unchanged shards of earlier
+// versions.
 //
 // Topics and partitions are spread over the topic shards by the hash of their ids, so that a large topic does not make
-// one shard large. From feature level 10, the number of topic shards depends on the partition count (spread.go).
+// one shard large. The number of topic shards depends on the partition count (spread.go).
 //
 // Up to version 2, the shards of kind 2 hold all groups, spread by the hash of their names. From version 3 on, the
 // coordinator of each journal writes a shard of kind 3 with the journal's number, and one shard of kind 4, number 0,
 // holds the group settings. The shards of kind 2 stay until each journal has a shard of kind 3. Meanwhile they supply
 // the offsets for the journals that have no such shard yet, and their settings are ignored.
 //
-// Shards of kind 5 have version 4 at every feature level, and roots that reference one have at least version 4. Version
-// 4 has the same fields as version 3.
-//
-// Version 5, from feature level 3, adds the undo state. Version 6, from feature level 9, adds static settings, ceilings
-// and kind 10. No two roots share a shard of kind 10. Version 7, from feature level 10, adds the addresses.
-// Version 8, from feature level 11, adds kind 11. Version 9, from feature level 12, adds the hidden records that are
-// kept for a table to the undo state.
+// Version 2 adds the per-broker settings and the expiry times of offsets, version 3 the feature level and the
+// replication factors, version 4 kind 5, and version 5 the undo state. Version 6 adds static settings, ceilings and
+// kind 10. No two roots share a shard of kind 10. Version 7 adds the addresses, and version 8 kind 11. Version 9 adds
+// the hidden records that are kept for a table to the undo state.
 //
 // An empty shard of kind 1, 2, 5 to 9 or 11 is omitted. The object keys are:
 //
@@ -87,12 +85,9 @@ const (
 	shardOfInheritance  shardKind = 11
 )
 
-// The number of group shards and access shards. More shards mean fewer bytes to write after a few changes, but more
+// accessShards is the number of access shards. More shards mean fewer bytes to write after a few changes, but more
 // requests after many. Readers rely only on the root's list of shards.
-const (
-	groupShards  = 16
-	accessShards = 16
-)
+const accessShards = 16
 
 const (
 	oldestVersion    = 1 // the oldest version that can be read
@@ -140,27 +135,12 @@ func hash(parts ...[]byte) uint32 {
 	return h.Sum32()
 }
 
-func shardOfGroup(name string) shardID {
-	return shardID{shardOfGroups, hash([]byte(name)) % groupShards}
-}
-
 // versionAt returns the format version that is written at a feature level.
 func versionAt(level int16) int {
-	switch {
-	case level == 0:
-		return versionOfLevel0
-	case level >= command.Level12:
+	if level >= feature.HiddenForTables {
 		return versionOfLevel12
-	case level >= command.Level11:
-		return versionOfLevel11
-	case level >= command.Level10:
-		return versionOfLevel10
-	case level >= command.Level9:
-		return versionOfLevel9
-	case level >= command.Level3:
-		return versionOfLevel3
 	}
-	return versionOfLevel1
+	return versionOfLevel11
 }
 
 // seal appends the object trailer to contents.
@@ -215,14 +195,6 @@ func unseal(kind segment.Kind, object []byte) (contents []byte, version int, err
 	return contents, version, nil
 }
 
-// version returns the format version in which the root is written.
-func (r *Root) version() int {
-	if r.hasAccess() {
-		return max(formatVersion, versionAt(r.FeatureLevel))
-	}
-	return versionAt(r.FeatureLevel)
-}
-
 func (r *Root) append(dst []byte) []byte {
 	dst = append(dst, r.ClusterID[:]...)
 	dst = binary.AppendUvarint(dst, r.Index)
@@ -235,15 +207,9 @@ func (r *Root) append(dst []byte) []byte {
 		dst = command.AppendString(dst, broker)
 		dst = command.AppendConfigs(dst, r.SingleBrokerConfigs[broker])
 	}
-	if r.version() > versionOfLevel0 {
-		dst = binary.AppendVarint(dst, int64(r.FeatureLevel))
-	}
-	if r.version() >= versionOfLevel9 {
-		dst = command.AppendConfigs(dst, r.StaticConfigs)
-	}
-	if r.version() >= versionOfLevel10 {
-		dst = appendAddresses(dst, r.Addresses)
-	}
+	dst = binary.AppendVarint(dst, int64(r.FeatureLevel))
+	dst = command.AppendConfigs(dst, r.StaticConfigs)
+	dst = appendAddresses(dst, r.Addresses)
 	dst = binary.AppendUvarint(dst, uint64(len(r.shards)))
 	for i := range r.shards {
 		dst = r.shards[i].append(dst)

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -18,46 +17,6 @@ func journalsOf(img *image.Image) int32 {
 		return 0
 	}
 	return int32(len(topic.Partitions))
-}
-
-// writeGroups writes the group shards of feature level 0, where one broker coordinates all groups. Until all groups
-// are loaded, it keeps the previous checkpoint's shards.
-func (w *Writer) writeGroups(d *draft) error {
-	img := w.options.Metadata.Image()
-	groups := map[string]Group{}
-	for _, name := range img.GroupConfigNames() {
-		groups[name] = Group{Name: name, Configs: img.GroupConfig(name)}
-	}
-	visited := int32(0)
-	err := w.journals(func(journal Journal) error {
-		visited++
-		for _, group := range journal.Groups {
-			group.Configs = img.GroupConfig(group.Name)
-			groups[group.Name] = group
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("list the groups: %w", err)
-	}
-	if visited != journalsOf(img) {
-		return nil
-	}
-	shards := make([]shard, groupShards)
-	for number := range shards {
-		shards[number].shardID = shardID{shardOfGroups, uint32(number)}
-	}
-	for name, group := range groups {
-		s := &shards[shardOfGroup(name).number]
-		s.groups = append(s.groups, group)
-	}
-	for number := range shards {
-		sortGroups(shards[number].groups)
-		if err := w.putShard(d, &shards[number]); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // groupConfigs builds the shard that holds the settings of all groups.

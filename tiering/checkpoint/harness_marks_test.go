@@ -20,7 +20,7 @@ import (
 // events is partition 0 of the topic that every fleet has. Broker 2 leads it.
 var events = kafka.TopicIDPartition{ID: id(0x20)}
 
-// fleet is a cluster of three brokers at feature level 9 that share one copy of the metadata. Broker 1 is the first
+// fleet is a cluster of three brokers that share one copy of the metadata. Broker 1 is the first
 // controller. No two of them have a timer at the same instant.
 type fleet struct {
 	t       *testing.T
@@ -48,7 +48,7 @@ func inFleet(t *testing.T, body func(t *testing.T, f *fleet)) {
 			writers: map[kafka.BrokerID]*Writer{},
 		}
 		defer f.stop(1, 2, 3)
-		f.meta.image = f.meta.image.WithFeatureLevel("level", command.Level9).WithTopic(ledTopic(events.ID, "events", 1))
+		f.meta.image = f.meta.image.WithTopic(ledTopic(events.ID, "events", 1))
 		f.start(1, 2, 3)
 		body(t, f)
 	})

@@ -68,7 +68,8 @@ type fakeMetadata struct {
 func newFakeMetadata() *fakeMetadata {
 	journals := &image.Topic{ID: id(0x11), Name: kafka.GroupMetadataTopic, Partitions: []*image.Partition{{Leader: 1}}}
 	return &fakeMetadata{
-		image: image.Empty().With(func(next *image.Image) { next.Controller, next.ClusterID = 1, ours }).WithTopic(journals),
+		image: image.Empty().With(func(next *image.Image) { next.Controller, next.ClusterID = 1, ours }).WithTopic(journals).
+			WithFeatureLevel(command.Feature, command.Level11),
 		items: map[kafka.TopicIDPartition][]command.Item{},
 		term:  1,
 	}
@@ -177,7 +178,7 @@ func (w *world) begin() {
 		Logger: slog.New(slog.DiscardHandler), BrokerID: w.broker, ClusterID: ours, Bucket: bucket, Metadata: w.meta,
 		Quorum: w.meta, Ownership: unclaimed{bucket},
 		Uncollected: func() (uint64, error) { return w.meta.garbage, nil },
-		Internal:    kafka.IsInternalTopic, Interval: w.interval, Level: levelIn,
+		Internal:    kafka.IsInternalTopic, Interval: w.interval,
 		NewID: func() kafka.UUID { w.random++; return kafka.UUID{0xee, 15: w.random} },
 	})
 	if w.prepare != nil {
@@ -195,9 +196,7 @@ func (w *world) begin() {
 	synctest.Wait()
 }
 
-func levelIn(img *image.Image) int16 { return img.FeatureLevel("level") }
-
-// visitJournals gives the writer the journals of the broker: those that it leads, or all at feature level 0.
+// visitJournals gives the writer the journals that the broker leads.
 func (w *world) visitJournals(visit func(Journal) error) error {
 	img := w.meta.Image()
 	for _, journal := range w.meta.journals(w.broker, img) {
@@ -213,7 +212,7 @@ func (m *fakeMetadata) journals(broker kafka.BrokerID, img *image.Image) (journa
 	defer m.mu.Unlock()
 	topic, _ := img.Topic(kafka.GroupMetadataTopic)
 	for i, partition := range topic.Partitions {
-		if m.loading || partition.Leader != broker && levelIn(img) > 0 {
+		if m.loading || partition.Leader != broker {
 			continue
 		}
 		journal := Journal{Partition: int32(i), Epoch: partition.Epoch}

@@ -2,14 +2,12 @@ package checkpoint
 
 import (
 	"fmt"
-
-	"github.com/firnlog/firn/internal/feature"
 )
 
 // writeInheritance writes the shard with the predecessors and the final deletions, if they have changed. They may be
 // newer than the checkpoint's topics, so a topic can be listed as both deleted and final. A restore then keeps it.
 func (w *Writer) writeInheritance(d *draft) (err error) {
-	if d.level < feature.Inheritance || w.options.Inheritance == nil {
+	if w.options.Inheritance == nil {
 		return nil
 	}
 	s := &shard{shardID: shardID{kind: shardOfInheritance}}

@@ -14,7 +14,7 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// From feature level 1 on, committed offsets are stored in one shard per journal (partition of __consumer_offsets).
+// Committed offsets are stored in one shard per journal (partition of __consumer_offsets).
 // The coordinator writes the shard when offsets change, and keeps reporting it to the controller until a checkpoint
 // references it. The controller therefore persists no reports: its successor receives them again.
 
@@ -99,8 +99,10 @@ func (w *Writer) writeOffsets(ctx context.Context, d *draft, own bool) error {
 			return nil // keep the old-format group shards until every __consumer_offsets partition has its own shard
 		}
 	}
-	for number := range uint32(groupShards) {
-		d.drop(shardID{shardOfGroups, number})
+	for id := range d.refs {
+		if id.kind == shardOfGroups {
+			d.drop(id)
+		}
 	}
 	return nil
 }
@@ -141,7 +143,7 @@ func (w *Writer) accept(ctx context.Context, d *draft, img *image.Image) error {
 // checkpoint, and reports the shards to the controller. It checks for changes once per interval, but retries
 // undelivered reports sooner.
 func (w *Writer) reportOffsets(ctx context.Context) error {
-	if w.journals == nil || w.level() == 0 {
+	if w.journals == nil {
 		return nil
 	}
 	if begun := time.Now(); w.offsetsDue() {
@@ -171,7 +173,7 @@ func (w *Writer) writeJournals(ctx context.Context) ([]report, error) {
 	err = w.withPuts(ctx, func(puts *shardPuts) error {
 		return w.journals(func(journal Journal) (err error) {
 			s := shardOfJournal(journal, journals)
-			contents := s.append(nil, w.options.ClusterID, version)
+			contents := s.append(nil, w.options.ClusterID)
 			digest := digestOf(contents)
 			if listed[s.shardID].digest == digest {
 				delete(w.reported, s.shardID)

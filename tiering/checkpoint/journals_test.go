@@ -18,7 +18,7 @@ const (
 	odd  = "a"
 )
 
-// coordinate has journals led by some brokers, one each, from the next leader epoch on, at feature level 1.
+// coordinate has journals led by some brokers, one each, from the next leader epoch on.
 func (w *world) coordinate(leaders ...kafka.BrokerID) {
 	w.change(func(img *image.Image) (*image.Image, image.Delta) {
 		before, _ := img.Topic(kafka.GroupMetadataTopic)
@@ -27,7 +27,7 @@ func (w *world) coordinate(leaders ...kafka.BrokerID) {
 		for _, leader := range leaders {
 			next.Partitions = append(next.Partitions, &image.Partition{Leader: leader, Epoch: before.Partitions[0].Epoch + 1})
 		}
-		return img.WithTopic(&next).WithFeatureLevel("level", 1), image.Delta{}
+		return img.WithTopic(&next), image.Delta{}
 	})
 }
 
@@ -180,39 +180,6 @@ func TestACoordinatorIsCutOffForTwoDays(t *testing.T) {
 			id, err := parseHex(strings.TrimSuffix(strings.TrimPrefix(key, shardPrefix(ours)), shardSuffix))
 			if must(t, err); !used[id] {
 				t.Errorf("%s is left over", key)
-			}
-		}
-	})
-}
-
-// What one broker has written of all groups stays for the journals of which nothing is heard, and for those only.
-func TestAClusterGrowsWhileAJournalIsAway(t *testing.T) {
-	inBubble(t, func(t *testing.T, w *world) {
-		w.change(func(img *image.Image) (*image.Image, image.Delta) {
-			topic, _ := img.Topic(kafka.GroupMetadataTopic)
-			next := *topic
-			next.Partitions = []*image.Partition{{Leader: 1}, {Leader: 1}}
-			return img.WithTopic(&next), image.Delta{}
-		})
-		w.commitOffsets(1, odd, even, "d") // as even
-		w.setGroupConfig(odd, map[string]string{"x": "y"})
-		w.setGroupConfig("d", map[string]string{"x": "y"})
-		w.begin()
-		w.expectCommitted("a=1 a:x=y b=1 d=1 d:x=y")
-		w.coordinate(1, 2)
-		w.commitOffsets(2, even)
-		w.setGroupConfig("d", nil)
-		w.pass(w.interval)
-		w.expectCommitted("a=1 a:x=y b=2")
-		other := w.another(2, 1)
-		defer other.end()
-		w.followed(other)
-		other.begin() // without any group
-		w.pass(2 * w.interval)
-		w.expectCommitted("a:x=y b=2")
-		for _, ref := range w.writer.newest().shards {
-			if ref.kind == shardOfGroups {
-				t.Errorf("shard %d of all groups is left", ref.number)
 			}
 		}
 	})

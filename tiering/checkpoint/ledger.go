@@ -185,8 +185,7 @@ func (w *Writer) hear(from kafka.BrokerID, marks []mark) (*savedMarks, error) {
 	return w.ledger.savedIn(term), nil
 }
 
-// watermarksVersion is the first byte of the rpc.Checkpoint request with which a leader reports its high watermarks,
-// from feature level 9 on:
+// watermarksVersion is the first byte of the rpc.Checkpoint request with which a leader reports its high watermarks:
 //
 //	request:  version (1 byte), list of watermarks as in a shard
 //	response: list of (known (1 byte), offset, margin, pending ceiling) as in the newest checkpoint, in request

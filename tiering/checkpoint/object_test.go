@@ -8,16 +8,16 @@ import (
 
 // TestAnObjectTellsByItselfWhatItHolds: for whoever looks into a bucket and has one object of a checkpoint.
 func TestAnObjectTellsByItselfWhatItHolds(t *testing.T) {
-	object, err := ParseObject(seal(segment.KindCheckpoint, formatVersion, sampleRoot(1).append(nil)))
+	object, err := ParseObject(seal(segment.KindCheckpoint, versionOfLevel11, sampleRoot(11).append(nil)))
 	must(t, err)
 	shards := object.Root.Shards()
 	if object.Shard != nil || object.Root.Index != 77 || len(shards) != 1 || shards[0].Contents != "topics" ||
-		shards[0].Number != 3 || shards[0].Bytes != 500 || shards[0].Key != sampleRoot(1).shards[0].key(ours) {
+		shards[0].Number != 3 || shards[0].Bytes != 500 || shards[0].Key != sampleRoot(11).shards[0].key(ours) {
 		t.Errorf("the root: %+v with %+v", object.Root, shards)
 	}
 	var read []*Shard
-	for _, s := range sampleShards() {
-		object, err := ParseObject(seal(segment.KindShard, formatVersion, s.append(nil, ours, formatVersion)))
+	for i, s := range sampleShards() {
+		object, err := ParseObject(goldenObjects(t, versionOfLevel0)[1+i])
 		must(t, err)
 		if object.Root != nil || object.Shard.ClusterID != ours || object.Shard.Number != s.number {
 			t.Errorf("a shard: %+v", object)
@@ -36,12 +36,12 @@ func TestAnObjectTellsByItselfWhatItHolds(t *testing.T) {
 }
 
 func TestNoOtherObjectIsTakenForOneOfACheckpoint(t *testing.T) {
-	shard := seal(segment.KindShard, formatVersion, sampleShards()[0].append(nil, ours, formatVersion))
+	shard := seal(segment.KindShard, versionOfLevel11, sampleShards()[0].append(nil, ours))
 	for name, data := range map[string][]byte{
 		"nothing":          nil,
-		"a leaf":           seal(segment.KindLeaf, formatVersion, []byte("items")),
+		"a leaf":           seal(segment.KindLeaf, versionOfLevel11, []byte("items")),
 		"a torn shard":     shard[1:],
-		"an unknown shard": seal(segment.KindShard, formatVersion, append([]byte{9, 0}, make([]byte, 16)...)),
+		"an unknown shard": seal(segment.KindShard, versionOfLevel11, append([]byte{9, 0}, make([]byte, 16)...)),
 	} {
 		if object, err := ParseObject(data); err == nil {
 			t.Errorf("%s is read as %+v", name, object)

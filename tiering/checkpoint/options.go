@@ -75,8 +75,6 @@ type Options struct {
 	SavedOffsets func(topic kafka.TopicID) ([]command.SavedGroup, error)
 	// Inheritance returns the predecessors and the final deletions. It may be nil.
 	Inheritance func() (command.Inherit, error)
-	// Level returns the cluster's feature level, which selects the format version.
-	Level func(*image.Image) int16
 	// Static looks up the settings that this node was started with. It is nil on a node that is not a broker.
 	Static settings.BrokerLookup
 	// Hosts returns the host names for a listener that a single node registered with an empty host. If Hosts is nil,

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/rpc"
@@ -117,7 +116,7 @@ func (w *Writer) sampleLogs(all bool) (marks []mark) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	img := w.options.Metadata.Image()
-	if p.logs == nil || w.options.Level(img) < feature.Watermarks || !w.isShared(img) {
+	if p.logs == nil || !w.isShared(img) {
 		p.led = nil
 		return nil
 	}

@@ -58,7 +58,7 @@ func (n *node) write(bucket objectstore.Bucket, run func(func(context.Context) e
 	n.writer = NewWriter(Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: n.id, ClusterID: cluster, Bucket: bucket, Metadata: n.meta,
 		Quorum: n.meta, Uncollected: n.meta.Uncollected,
-		Level: levelIn, Interval: time.Hour, NewID: kafka.NewUUID,
+		Interval: time.Hour, NewID: kafka.NewUUID,
 	})
 	n.meta.Serve(rpc.Checkpoint, n.writer.HandleRequest)
 	n.meta.Watch(n.writer.Apply)

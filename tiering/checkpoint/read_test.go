@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,41 +98,59 @@ func TestTheFormatIsForEver(t *testing.T) {
 		Predecessors: []kafka.UUID{id(0x30)},
 		Deletions:    []command.FinalDeletion{{ID: id(0x40), Name: "gone", Partitions: 2, Origins: []kafka.UUID{id(0x30), ours}}},
 	}}}
-	for root, shards := range map[*Root][]*shard{
-		sampleRoot(0): sampleShards(), sampleRoot(1): since3, guarded: {sampleAccess()}, sampleRoot(3): hiding,
-		static: marked, addressed: marked, sampleRoot(11): inheriting, sampleRoot(12): keeping,
+	for version, want := range map[int]struct {
+		root   *Root
+		shards []*shard
+	}{
+		2: {sampleRoot(0), sampleShards()}, 3: {sampleRoot(1), since3}, 4: {guarded, []*shard{sampleAccess()}},
+		5: {sampleRoot(3), hiding}, 6: {static, marked}, 7: {addressed, marked}, 8: {sampleRoot(11), inheriting},
+		9: {sampleRoot(12), keeping},
 	} {
-		version := root.version()
-		objects := [][]byte{seal(segment.KindCheckpoint, version, root.append(nil))}
-		for _, s := range shards {
-			objects = append(objects, seal(segment.KindShard, version, s.append(nil, ours, version)))
+		// Objects whose layout has changed since their version are only read. All others are encoded again.
+		objects := goldenObjects(t, version)
+		expectObjects(t, objects, want.root, want.shards)
+		if version >= versionOfLevel10 {
+			objects[0] = seal(segment.KindCheckpoint, version, want.root.append(nil))
+		}
+		for i, s := range want.shards {
+			if s.kind > shardOfGroups || version >= versionOfLevel9 {
+				objects[1+i] = seal(segment.KindShard, version, s.append(nil, ours))
+			}
 		}
 		var text strings.Builder
 		for _, object := range objects {
 			text.WriteString(hex.EncodeToString(object) + "\n")
 		}
 		golden.Check(t, fmt.Sprintf("testdata/checkpoint-v%d.golden", version), text.String())
-		expectObjects(t, text.String(), root, shards)
 	}
+}
+
+// goldenObjects returns the root and the shards in the golden file of a format version.
+func goldenObjects(t testing.TB, version int) (objects [][]byte) {
+	t.Helper()
+	stored, err := os.ReadFile(fmt.Sprintf("testdata/checkpoint-v%d.golden", version))
+	must(t, err)
+	for line := range strings.FieldsSeq(string(stored)) {
+		object, err := hex.DecodeString(line)
+		must(t, err)
+		objects = append(objects, object)
+	}
+	return objects
 }
 
 // TestTheFirstVersionIsRead: it knew neither settings of single brokers nor when offsets expire.
 func TestTheFirstVersionIsRead(t *testing.T) {
-	stored, err := os.ReadFile(filepath.Join("testdata", "checkpoint-v1.golden"))
-	must(t, err)
 	root, shards := sampleRoot(0), sampleShards()
 	root.SingleBrokerConfigs = nil
 	groups := shards[1].groups
 	groups[0].Offsets = groups[0].Offsets[:1]
-	expectObjects(t, string(stored), root, shards)
+	expectObjects(t, goldenObjects(t, oldestVersion), root, shards)
 }
 
-// expectObjects reads a root and the shards behind it, a line each.
-func expectObjects(t *testing.T, lines string, wantRoot *Root, wantShards []*shard) {
+// expectObjects reads a root and the shards behind it.
+func expectObjects(t *testing.T, objects [][]byte, wantRoot *Root, wantShards []*shard) {
 	t.Helper()
-	for i, line := range strings.Fields(lines) {
-		data, err := hex.DecodeString(line)
-		must(t, err)
+	for i, data := range objects {
 		if i == 0 {
 			root, err := parseRoot(data)
 			must(t, err)
@@ -155,8 +172,8 @@ func expectObjects(t *testing.T, lines string, wantRoot *Root, wantShards []*sha
 // TestTheSpreadIsForEver: a record that moved to another shard would be in two, or in none.
 func TestTheSpreadIsForEver(t *testing.T) {
 	tp := kafka.TopicIDPartition{ID: id(0x20), Partition: 3}
-	got := []uint32{shardOfTopic(tp.ID, topicShards).number, shardOfPartition(tp, topicShards).number, shardOfGroup("group").number}
-	if diff := cmp.Diff([]uint32{53, 12, 12}, got); diff != "" {
+	got := []uint32{shardOfTopic(tp.ID, topicShards).number, shardOfPartition(tp, topicShards).number}
+	if diff := cmp.Diff([]uint32{53, 12}, got); diff != "" {
 		t.Errorf("shards (-want +got):\n%s", diff)
 	}
 }
@@ -229,19 +246,19 @@ func TestClustersAreFoundWithoutListingTheirObjects(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(sampleRoot(1).append(nil))
-	f.Add(sampleAccess().append(nil, ours, formatVersion))
-	for _, s := range append(sampleShards(), sampleOffsets()...) {
-		f.Add(s.append(nil, ours, formatVersion))
+	for version := oldestVersion; version <= versionOfLevel12; version++ {
+		for _, object := range goldenObjects(f, version) {
+			f.Add(object[:len(object)-segment.TrailerSize], uint8(version))
+		}
 	}
-	f.Fuzz(func(t *testing.T, contents []byte) {
-		if root, err := parseRoot(seal(segment.KindCheckpoint, formatVersion, contents[:len(contents):len(contents)])); err == nil {
-			if again, err := parseRoot(seal(segment.KindCheckpoint, root.version(), root.append(nil))); err != nil {
+	f.Fuzz(func(t *testing.T, contents []byte, version uint8) {
+		if root, err := parseRoot(seal(segment.KindCheckpoint, int(version), contents[:len(contents):len(contents)])); err == nil {
+			if again, err := parseRoot(seal(segment.KindCheckpoint, versionAt(root.FeatureLevel), root.append(nil))); err != nil {
 				t.Errorf("%+v cannot be read back: %v", again, err)
 			}
 		}
 		for _, id := range []shardID{{shardOfTopics, 3}, {shardOfGroups, 15}, {shardOfOffsets, 3}, {kind: shardOfGroupConfigs}, {shardOfAccess, 3}} {
-			s, err := parseShard(seal(segment.KindShard, formatVersion, contents[:len(contents):len(contents)]), ours, id)
+			s, err := parseShard(seal(segment.KindShard, int(version), contents[:len(contents):len(contents)]), ours, id)
 			if err == nil {
 				_ = (&Checkpoint{}).join([]*shard{s})
 			}
@@ -250,7 +267,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func TestSeveralCheckpointsAreReadWithOneRequestForEachShard(t *testing.T) {
-	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+	withRandomIDs(t, func(t *testing.T, w *world) {
 		topic := w.uploadedTopic(1, "a", 300)
 		w.begin()
 		for i := range int32(kept) {

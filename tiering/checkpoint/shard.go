@@ -60,17 +60,17 @@ func (s *shard) omitted() bool {
 	if s.kind == shardOfInheritance {
 		return len(s.inheritance.Predecessors)+len(s.inheritance.Deletions) == 0
 	}
-	return s.kind < shardOfOffsets && len(s.topics)+len(s.partitions)+len(s.groups) == 0
+	return s.kind == shardOfTopics && len(s.topics)+len(s.partitions) == 0
 }
 
-func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
+func (s *shard) append(dst []byte, cluster kafka.UUID) []byte {
 	dst = append(dst, byte(s.kind))
 	dst = binary.AppendUvarint(dst, uint64(s.number))
 	dst = append(dst, cluster[:]...)
 	switch s.kind {
 	case shardOfOffsets:
 		return s.appendShares(s.appendGroups(binary.AppendUvarint(dst, uint64(s.journals))))
-	case shardOfGroups, shardOfGroupConfigs:
+	case shardOfGroupConfigs:
 		return s.appendGroups(dst)
 	case shardOfAccess:
 		return s.access.append(dst)
@@ -94,19 +94,17 @@ func (s *shard) append(dst []byte, cluster kafka.UUID, version int) []byte {
 		dst = command.AppendConfigs(dst, record.topic.Configs)
 		dst = command.AppendUUIDs(dst, record.topic.Origins)
 		dst = binary.AppendUvarint(dst, uint64(record.partitions))
-		if version > versionOfLevel0 {
-			dst = binary.AppendVarint(dst, int64(record.topic.ReplicationFactor))
-		}
+		dst = binary.AppendVarint(dst, int64(record.topic.ReplicationFactor))
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.partitions)))
 	for _, record := range s.partitions {
 		dst = command.AppendPartition(dst, record.tp)
-		dst = record.partition.append(dst, version)
+		dst = record.partition.append(dst)
 	}
 	return dst
 }
 
-func (p *Partition) append(dst []byte, version int) []byte {
+func (p *Partition) append(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, int64(p.LeaderEpoch))
 	dst = command.AppendBool(dst, p.Tiered)
 	if !p.Tiered {
@@ -116,13 +114,8 @@ func (p *Partition) append(dst []byte, version int) []byte {
 		dst = binary.AppendVarint(dst, number)
 	}
 	dst = command.AppendItems(dst, p.Items)
-	if version >= versionOfLevel3 {
-		dst = command.AppendUndo(dst, command.Undo(p.Undo))
-	}
-	if version >= versionOfLevel9 {
-		dst = binary.AppendVarint(dst, p.Ceiling)
-	}
-	return dst
+	dst = command.AppendUndo(dst, command.Undo(p.Undo))
+	return binary.AppendVarint(dst, p.Ceiling)
 }
 
 func (s *shard) appendGroups(dst []byte) []byte {

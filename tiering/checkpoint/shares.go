@@ -7,8 +7,7 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// appendShares appends the states of share groups to a shard of offsets. Without any it appends nothing, so below
-// feature level 7 the shard has the format that older releases read.
+// appendShares appends the states of share groups to a shard of offsets. Without any, it appends nothing.
 func (s *shard) appendShares(dst []byte) []byte {
 	if !slices.ContainsFunc(s.groups, func(group Group) bool { return len(group.Shares) > 0 }) {
 		return dst

@@ -3,7 +3,6 @@ package checkpoint
 import (
 	"encoding/binary"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -11,7 +10,7 @@ import (
 // The number of topic shards is a power of two. It is not stored in the root: readers use the shards that the root
 // lists, and a writer re-examines all shards when it starts or changes the number.
 const (
-	// topicShards is the fixed number of topic shards below feature level 10, and the minimum from then on.
+	// topicShards is the minimum number of topic shards.
 	topicShards = 64
 	// maxTopicShards caps the number of topic shards. That limits the root, which every checkpoint rewrites, to about 700
 	// KB, and bounds the requests needed to read a checkpoint.
@@ -62,7 +61,7 @@ func (w *Writer) shardCountOf(root *Root) uint32 {
 }
 
 func (w *Writer) minShards() uint32 {
-	if w.options.MinShards == 0 || w.level() < feature.CheckpointResharding {
+	if w.options.MinShards == 0 {
 		return topicShards
 	}
 	return w.options.MinShards
@@ -70,10 +69,7 @@ func (w *Writer) minShards() uint32 {
 
 // resize chooses the number of shards for the next checkpoint, and adds everyShard to dirty if it has changed.
 func (w *Writer) resize(img *image.Image, dirty map[shardID]struct{}) {
-	count := uint32(topicShards)
-	if w.level() >= feature.CheckpointResharding {
-		count = shardCount(w.shardCount, w.minShards(), w.remotePartitions(img))
-	}
+	count := shardCount(w.shardCount, w.minShards(), w.remotePartitions(img))
 	if count != w.shardCount {
 		w.options.Logger.Info("changing the number of checkpoint shards", "from", w.shardCount, "to", count)
 		w.shardCount, dirty[everyShard] = count, struct{}{}

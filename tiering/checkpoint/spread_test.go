@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
@@ -32,18 +31,11 @@ func TestShardCount(t *testing.T) {
 	}
 }
 
-// atLevel is inBubble at a feature level, with enough ids for many shards.
-func atLevel(t *testing.T, level int16, body func(t *testing.T, w *world)) {
+// withRandomIDs is inBubble with enough ids for many shards.
+func withRandomIDs(t *testing.T, body func(t *testing.T, w *world)) {
 	inBubble(t, func(t *testing.T, w *world) {
-		w.setLevel(level)
 		w.prepare = func(writer *Writer) { writer.options.NewID = kafka.NewUUID }
 		body(t, w)
-	})
-}
-
-func (w *world) setLevel(level int16) {
-	w.change(func(img *image.Image) (*image.Image, image.Delta) {
-		return img.WithFeatureLevel("level", level), image.Delta{}
 	})
 }
 
@@ -93,14 +85,14 @@ func (w *world) shardsPut() (count int) {
 	return count
 }
 
-func TestShardsFollowThePartitionsFromLevel10(t *testing.T) {
-	atLevel(t, command.Level9, func(t *testing.T, w *world) {
-		small, medium, large := w.uploadedTopic(1, "a", 12), w.uploadedTopic(2, "b", 38), w.uploadedTopic(3, "c", 50)
+func TestShardsFollowThePartitions(t *testing.T) {
+	withRandomIDs(t, func(t *testing.T, w *world) {
+		small := w.uploadedTopic(1, "a", 12)
 		w.createTopic(4, "empty", 1000)
 		w.begin()
-		w.expectSpread(64, 1100)
+		w.expectSpread(64, 1012)
 
-		w.setLevel(command.Level10)
+		medium, large := w.uploadedTopic(2, "b", 38), w.uploadedTopic(3, "c", 50)
 		w.pass(w.interval)
 		w.expectSpread(256, 1100)
 
@@ -144,7 +136,7 @@ func TestAChangeOfTheShardCountSurvivesFailures(t *testing.T) {
 	} {
 		for _, then := range []string{"retry", "restart", "shrink"} {
 			t.Run(name+", "+then, func(t *testing.T) {
-				atLevel(t, command.Level10, func(t *testing.T, w *world) {
+				withRandomIDs(t, func(t *testing.T, w *world) {
 					w.uploadedTopic(1, "a", 25)
 					w.begin()
 					added := w.uploadedTopic(2, "b", 150)
@@ -171,7 +163,7 @@ func TestAChangeOfTheShardCountSurvivesFailures(t *testing.T) {
 }
 
 func TestALostShardIsSalvagedAndRepairedAfterAChangeOfTheShardCount(t *testing.T) {
-	atLevel(t, command.Level10, func(t *testing.T, w *world) {
+	withRandomIDs(t, func(t *testing.T, w *world) {
 		topic := w.uploadedTopic(1, "a", 25)
 		w.begin()
 		w.uploadedTopic(2, "b", 50)

@@ -1,17 +1,13 @@
 package checkpoint
 
 import (
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // staticConfigs returns Root.StaticConfigs for the next checkpoint. For retention it considers only brokers'
 // settings, since only brokers delete records. If none are known, it returns the last checkpoint's values.
-func (w *Writer) staticConfigs(img *image.Image, level int16) map[string]string {
-	if level < feature.CheckpointedSettings {
-		return nil
-	}
+func (w *Writer) staticConfigs(img *image.Image) map[string]string {
 	var brokers []settings.BrokerLookup
 	if w.options.Static != nil { // a single node does not store its settings in the metadata
 		brokers = append(brokers, w.options.Static)
@@ -26,10 +22,8 @@ func (w *Writer) staticConfigs(img *image.Image, level int16) map[string]string 
 		return w.newest().StaticConfigs
 	}
 	configs := settings.KeepingMost(brokers)
-	if level >= feature.BackupByDefault {
-		if value, explicit := img.Settings().StaticBackupInterval(w.options.Static); explicit {
-			configs[settings.BackupIntervalMs] = value
-		}
+	if value, explicit := img.Settings().StaticBackupInterval(w.options.Static); explicit {
+		configs[settings.BackupIntervalMs] = value
 	}
 	return configs
 }

@@ -26,13 +26,12 @@ type UndoCeilings struct {
 }
 
 // Of computes command.UndoDeletion.Ceilings for a deleted topic from its checkpointed high watermarks. It returns nil
-// if no partition may lack records, or the feature level does not support ceilings. If the newest checkpoint cannot be
-// read, it uses MaxMargin, because an undo must also work while the bucket is unavailable.
+// if no partition may lack records. If the newest checkpoint cannot be read, it uses MaxMargin, because an undo must
+// also work while the bucket is unavailable.
 func (u UndoCeilings) Of(ctx context.Context, img *image.Image, deleted *image.DeletedTopic,
 	groups []command.SavedGroup,
 ) []int64 {
-	if !img.Supports(feature.OffsetCeilings) ||
-		!slices.ContainsFunc(deleted.Uploads, image.LastUpload.MayLackRecords) {
+	if !slices.ContainsFunc(deleted.Uploads, image.LastUpload.MayLackRecords) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, undoReadTimeout)

@@ -63,28 +63,8 @@ func TestACeilingRisesWithEveryLossWhateverAGroupHasCommitted(t *testing.T) {
 
 func TestAnUndoWithoutAReadableCheckpointTakesTheLargestMargin(t *testing.T) {
 	ceilings := UndoCeilings{Bucket: objectstore.NewMemory(), Logger: slog.New(slog.DiscardHandler)}
-	for level, want := range map[int16][]int64{
-		command.Level8: nil, command.Level9: {0, 100 + MaxMargin, 100 + MaxMargin, 7000 + MaxMargin},
-	} {
-		img := image.Empty().WithFeatureLevel(command.Feature, level)
-		if got := ceilings.Of(t.Context(), img, lossyTopic(), nil); !slices.Equal(got, want) {
-			t.Errorf("at level %d, the ceilings are %v, want %v", level, got, want)
-		}
+	want := []int64{0, 100 + MaxMargin, 100 + MaxMargin, 7000 + MaxMargin}
+	if got := ceilings.Of(t.Context(), image.Empty(), lossyTopic(), nil); !slices.Equal(got, want) {
+		t.Errorf("the ceilings are %v, want %v", got, want)
 	}
-}
-
-func TestAnUndoTakesTheLargestMarginWhileTheNewestCheckpointHasNoWatermarks(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		f.stop(1, 2, 3)
-		f.cluster, f.meta.recorded = theirs, nil
-		f.meta.image = f.meta.image.WithFeatureLevel("level", command.Level8)
-		f.start(1, 2, 3)
-		f.pass(soon)
-		raised := image.Empty().WithFeatureLevel(command.Feature, command.Level9).
-			With(func(next *image.Image) { next.ClusterID = f.read().Root.ClusterID })
-		ceilings := UndoCeilings{Bucket: f.bucket, Logger: slog.New(slog.DiscardHandler)}
-		if got := ceilings.Of(t.Context(), raised, lossyTopic(), nil)[1]; got != 100+MaxMargin {
-			t.Errorf("the ceiling is %d, want %d", got, 100+MaxMargin)
-		}
-	})
 }

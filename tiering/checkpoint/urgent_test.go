@@ -48,7 +48,7 @@ func TestUrgentChangesAreInACheckpointAtOnce(t *testing.T) {
 }
 
 func TestAThousandACLsCauseFewCheckpoints(t *testing.T) {
-	inBubble(t, func(t *testing.T, w *world) { // at feature level 0
+	inBubble(t, func(t *testing.T, w *world) {
 		w.begin()
 		for n := range 1000 {
 			w.change(func(img *image.Image) (*image.Image, image.Delta) {

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -18,9 +17,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// From feature level 9, leaders report the watermarks of their tiered partitions (progress.go). The controller keeps
-// the last report of each partition (ledger.go), and writes all of them with every checkpoint. Its successor continues
-// from the newest checkpoint.
+// Leaders report the watermarks of their tiered partitions (progress.go). The controller keeps the last report of each
+// partition (ledger.go), and writes all of them with every checkpoint. Its successor continues from the newest
+// checkpoint.
 
 // maxMarks is the maximum number of watermarks in one shard or request, about 1.5 MiB when encoded.
 const maxMarks = 50_000
@@ -84,12 +83,9 @@ func tierOf(img *image.Image, tp kafka.TopicIDPartition) image.TierState {
 }
 
 // takeWatermarks returns the watermarks for the next checkpoint. due is true if they alone require a new checkpoint.
-func (w *Writer) takeWatermarks(img *image.Image, next *Root, intervalOver bool) (
+func (w *Writer) takeWatermarks(img *image.Image, intervalOver bool) (
 	marks map[kafka.TopicIDPartition]mark, due bool, err error,
 ) {
-	if next.FeatureLevel < feature.Watermarks {
-		return nil, false, nil
-	}
 	if own := w.sampleLogs(true); len(own) > 0 {
 		if _, err := w.hear(w.options.BrokerID, own); err != nil {
 			return nil, false, err
@@ -116,7 +112,7 @@ func (w *Writer) writeWatermarks(ctx context.Context, next *Root, marks map[kafk
 		s := &shard{shardID: shardID{kind: shardOfWatermarks}}
 		for some := range slices.Chunk(sorted, maxMarks) {
 			s.marks = some
-			contents := s.append(nil, w.options.ClusterID, versionOfLevel9)
+			contents := s.append(nil, w.options.ClusterID)
 			ref, err := puts.start(s.shardID, versionOfLevel9, contents, digestOf(contents))
 			if err != nil {
 				return err
@@ -131,9 +127,6 @@ func (w *Writer) writeWatermarks(ctx context.Context, next *Root, marks map[kafk
 
 // loadWatermarks initializes the ledger from the newest checkpoint whose watermark shards are intact.
 func (w *Writer) loadWatermarks(ctx context.Context) (err error) {
-	if w.level() < feature.Watermarks {
-		return nil
-	}
 	var stored []mark
 	for _, root := range slices.Backward(w.roots) {
 		if stored, err = readWatermarks(ctx, w.options.Bucket, root); err == nil {

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
-	"github.com/firnlog/firn/tiering/segment"
 )
 
 // soon is enough for a report and the checkpoint after it.
@@ -34,27 +32,6 @@ func TestAWatermarkReachesTheCheckpointWithoutOtherShards(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestBelowLevel9ACheckpointHasNothingNew(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		f.stop(1, 2, 3)
-		f.cluster, f.meta.recorded, f.static[1] = theirs, nil, lookup("log.retention.ms", "5")
-		f.meta.image = f.meta.image.WithFeatureLevel("level", command.Level8)
-		f.start(1, 2, 3)
-		f.pass(soon)
-		if written := f.checkpointsOf(func() { f.produce(100_000, 3*time.Minute, nil) }); written > 0 {
-			t.Errorf("traffic has caused %d checkpoints", written)
-		}
-		for _, key := range f.nodes[1].keys(theirs.Hex()) {
-			if trailer, err := segment.ParseTrailer(object(t, f.bucket, key)); err != nil || trailer.Version != 5 {
-				t.Errorf("%s has version %d: %v", key, trailer.Version, err)
-			}
-		}
-		if f.saved().Watermark.Known || f.read().Root.StaticConfigs != nil || len(f.nodes[2].writer.Outrun()) > 0 {
-			t.Errorf("%+v, %v, %v", f.saved(), f.read().Root.StaticConfigs, f.nodes[2].writer.Outrun())
-		}
-	})
 }
 
 func TestAnIdleClusterWritesNoCheckpoints(t *testing.T) {

@@ -174,7 +174,7 @@ func (w *Writer) Run(ctx context.Context, journals Journals) {
 // pause returns the time until the next scheduled round.
 func (w *Writer) pause() time.Duration {
 	wait := w.options.Interval
-	if until := w.untilOffsets(); until > 0 && w.level() > 0 {
+	if until := w.untilOffsets(); until > 0 {
 		wait = until
 	}
 	if until := time.Until(w.checkAt); until > 0 && w.loaded {
@@ -249,7 +249,7 @@ func (w *Writer) write(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	marks, due, err := w.takeWatermarks(img, next, offsets)
+	marks, due, err := w.takeWatermarks(img, offsets)
 	if due = due || changed; !due && err == nil {
 		due, err = w.isDue(next)
 	}
@@ -311,7 +311,7 @@ func (w *Writer) writeShards(ctx context.Context, img *image.Image, dirty map[sh
 		ClusterID: w.options.ClusterID, Index: max(img.Index, last.Index), WrittenAt: w.options.Now().UnixMilli(),
 		NextProducerID: w.options.Metadata.Image().NextProducerID, BrokerConfigs: img.BrokerConfig(""),
 		ID: nextID(last.ID, w.term, w.options.NewID()), SingleBrokerConfigs: singleBrokers(img), FeatureLevel: d.level,
-		StaticConfigs: w.staticConfigs(img, d.level), Addresses: w.addresses(img, d.level), shards: d.list(),
+		StaticConfigs: w.staticConfigs(img), Addresses: w.addresses(img), shards: d.list(),
 	}, d.changed, nil
 }
 
@@ -330,11 +330,8 @@ func (w *Writer) fillDraft(ctx context.Context, d *draft, img *image.Image, dirt
 	if err := w.writeInheritance(d); err != nil {
 		return err
 	}
-	switch err := w.writeAccess(d, img); {
-	case err != nil || w.journals == nil:
+	if err := w.writeAccess(d, img); err != nil || w.journals == nil {
 		return err
-	case d.level == 0:
-		return w.writeGroups(d)
 	}
 	return w.writeOffsets(ctx, d, offsets)
 }
@@ -358,7 +355,7 @@ func (w *Writer) writeTopics(d *draft, img *image.Image, dirty map[shardID]struc
 }
 
 // level returns the cluster's feature level.
-func (w *Writer) level() int16 { return w.options.Level(w.options.Metadata.Image()) }
+func (w *Writer) level() int16 { return w.options.Metadata.Image().FeatureLevel(command.Feature) }
 
 func putObject(ctx context.Context, bucket objectstore.Bucket, key string, object []byte) error {
 	return bucket.Put(ctx, key, bytes.NewReader(object), int64(len(object)),
@@ -411,7 +408,7 @@ func (w *Writer) writeRoot(ctx context.Context, root *Root) error {
 	if err != nil {
 		return err
 	}
-	object := seal(segment.KindCheckpoint, root.version(), root.append(nil))
+	object := seal(segment.KindCheckpoint, versionAt(root.FeatureLevel), root.append(nil))
 	if err := putObject(ctx, w.options.Bucket, root.Key(), object); err != nil {
 		return fmt.Errorf("write a checkpoint: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firnlog/firn/internal/kafka"
+	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
@@ -79,8 +80,7 @@ local map[remote.storage.enable:true]
 	})
 }
 
-// A topic may have fewer replicas than it ought to have, and a restore gives it one. What the first release reads cannot
-// tell.
+// A topic may have fewer replicas than it ought to have, and a restore gives it one.
 func TestACheckpointSaysHowManyReplicasTopicsOughtToHave(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		expect := func(level int16, want map[string]int16) {
@@ -105,18 +105,14 @@ func TestACheckpointSaysHowManyReplicasTopicsOughtToHave(t *testing.T) {
 		}
 		create(0x20, "alone", 0, 1)
 		w.begin()
-		expect(0, map[string]int16{"alone": 0})
-		w.change(func(img *image.Image) (*image.Image, image.Delta) {
-			return img.WithFeatureLevel("level", 1), image.Delta{FeaturesChanged: true}
-		})
-		expect(1, map[string]int16{"alone": 0}) // its shard has not changed
+		expect(command.Level11, map[string]int16{"alone": 1})
 		create(0x21, "three", 0, 1, 2, 3)
 		create(0x22, "few", 3, 2)
-		expect(1, map[string]int16{"alone": 0, "three": 3, "few": 3})
+		expect(command.Level11, map[string]int16{"alone": 1, "three": 3, "few": 3})
 		w.change(func(img *image.Image) (*image.Image, image.Delta) {
-			return img.WithFeatureLevel("level", 2), image.Delta{FeaturesChanged: true}
+			return img.WithFeatureLevel(command.Feature, command.Level12), image.Delta{FeaturesChanged: true}
 		})
-		expect(2, map[string]int16{"alone": 0, "three": 3, "few": 3})
+		expect(command.Level12, map[string]int16{"alone": 1, "three": 3, "few": 3})
 	})
 }
 
@@ -163,7 +159,7 @@ func TestOnlyWhatHasChangedIsWrittenAgain(t *testing.T) {
 		})
 		after("garbage that only one checkpoint is without", 0, 1, func() {})
 		after("garbage that two checkpoints are without", 0, 0, func() {})
-		after("a group that is gone", 0, 1, func() { w.meta.groups = w.meta.groups[:1] })
+		after("a group that is gone", 1, 1, func() { w.meta.groups = w.meta.groups[:1] })
 		after("groups that are being loaded", 0, 0, func() { w.meta.groups, w.meta.loading = nil, true })
 		if read := w.read(); len(read.Groups) != 1 || len(read.Topics) != 40 {
 			t.Errorf("%d groups, %d topics", len(read.Groups), len(read.Topics))
@@ -181,11 +177,13 @@ func TestOldCheckpointsGoWithWhatOnlyTheyName(t *testing.T) {
 			w.commit(topic, 0, entry(10*i, 10*i+10, 0))
 			w.pass(w.interval + time.Second)
 		}
+		w.pass(strayFor)
 		if roots := w.keys(rootPrefix(ours)); len(roots) != kept {
 			t.Errorf("%d checkpoints are left", len(roots))
 		}
 		// Topic and partition lie in two shards, of which the one of the partition is another one in each checkpoint.
-		if shards := w.keys(shardPrefix(ours)); len(shards) != kept+1+1 {
+		// The offsets and the group settings have a shard each, and the note stays.
+		if shards := w.keys(shardPrefix(ours)); len(shards) != kept+1+2+1 {
 			t.Errorf("left are %v", shards)
 		}
 		for _, root := range w.writer.roots {
@@ -241,6 +239,7 @@ func TestACrashAtEachStepLeavesACheckpoint(t *testing.T) {
 			if read := w.read(); read.Topics[0].Partitions[0].End != 10 {
 				t.Errorf("step %d: the next process has not gone on", step)
 			}
+			w.pass(strayFor + w.interval)
 			used := map[string]bool{}
 			for _, root := range w.writer.roots {
 				for _, ref := range root.shards {
@@ -326,11 +325,10 @@ func TestNoSegmentComesBeforeTheCheckpointOfItsTopic(t *testing.T) {
 func TestAFlushHasWhatCameBeforeIt(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.begin()
-		for level := range int64(2) {
-			w.commitOffsets(level, "g")
+		for offset := range int64(2) {
+			w.commitOffsets(offset, "g")
 			must(t, w.writer.Flush(t.Context()))
-			w.expectCommitted(fmt.Sprint("g=", level))
-			w.coordinate(1) // raises the level
+			w.expectCommitted(fmt.Sprint("g=", offset))
 		}
 	})
 }
@@ -361,6 +359,7 @@ func TestAClusterThatIsSupersededStops(t *testing.T) {
 func TestOnlyTheControllerWrites(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *world) {
 		w.meta.image = w.meta.image.With(func(img *image.Image) { img.Controller = 2 })
+		w.coordinate(2) // a coordinator writes its own offsets
 		w.createTopic(0x20, "events", 1)
 		w.begin()
 		w.pass(3 * w.interval)

@@ -84,8 +84,7 @@ func newPlanned(plan *restore.Plan) *planned {
 		}
 		m.items[c.Entry.Partition] = p.Items
 	}
-	m.image = image.Empty().With(func(next *image.Image) { next.ClusterID = plan.Cluster }).
-		WithFeatureLevel(command.Feature, plan.Checkpoint.FeatureLevel)
+	m.image = image.Empty().With(func(next *image.Image) { next.ClusterID = plan.Cluster })
 	for _, topic := range topics {
 		m.image = m.image.WithTopic(topic)
 	}

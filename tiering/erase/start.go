@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
@@ -140,9 +139,6 @@ func untilFinal() retry.Policy {
 // erasable finds a topic, and checks that its records can be erased.
 func (r *Eraser) erasable(ctx context.Context, name string) (*image.Image, *image.Topic, error) {
 	img, err := r.current(ctx)
-	if err == nil {
-		err = command.NeedLevel("erasure", feature.Erasure, img.FeatureLevel(command.Feature))
-	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -69,7 +69,7 @@ func TestCollectionTakesFewRoundTrips(t *testing.T) {
 	for _, kind := range kindsOfGarbage {
 		for topics, objects := range map[int]int{128: 5, 1: 2500} {
 			synctest.Test(t, func(t *testing.T) {
-				if took := collectAll(t, kind, topics, objects, objectstoretest.Delay(roundTrip)); took > 8*roundTrip {
+				if took := collectAll(t, kind, topics, objects, objectstoretest.Delay(roundTrip)); took > 9*roundTrip {
 					t.Errorf("%s of %d topics took %d round trips", kind, topics, took/roundTrip)
 				}
 			})
@@ -101,7 +101,7 @@ func TestPiecesOfOneSealedObjectAreListedAndDeletedOnce(t *testing.T) {
 	if left := len(stored(t, memory)); err != nil || left != 2 || node.collected.Load() != 4 {
 		t.Errorf("%d objects are left, and %d pieces were collected: %v", left, node.collected.Load(), err)
 	}
-	if requests.Load() != 2 || deleted.Load() != 4 {
-		t.Errorf("%d requests have deleted %d keys, want 2 and 4", requests.Load(), deleted.Load())
+	if requests.Load() != 3 || deleted.Load() != 4 { // one listing of segments, one of indexes, and the deletion
+		t.Errorf("%d requests have deleted %d keys, want 3 and 4", requests.Load(), deleted.Load())
 	}
 }

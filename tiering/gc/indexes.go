@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/firnlog/firn/internal/breakage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/image"
@@ -62,7 +61,7 @@ func (c *Collector) indexSearches(keys []string) (searches []*indexSearch) {
 		clear(c.unindexed)
 	}
 	img, byPrefix := c.options.Metadata.Image(), map[string]*indexSearch{}
-	if !img.Supports(feature.Index) || breakage.GCKeepsIndexes {
+	if breakage.GCKeepsIndexes {
 		return nil
 	}
 	for _, name := range keys {

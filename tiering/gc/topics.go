@@ -7,12 +7,10 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/segment"
 )
@@ -127,22 +125,8 @@ func (c *Collector) collectTopics(ctx context.Context, r rule) (nextMs int64, er
 	return nextMs, nil
 }
 
-// forgetTopic removes a deleted topic's entry from the metadata. Below feature.Inheritance, the entry stays while a
-// cluster from which the topic was restored still has backup objects, because predecessors are then known only through
-// the origins of topics.
+// forgetTopic removes a deleted topic's entry from the metadata.
 func (c *Collector) forgetTopic(ctx context.Context, topic command.DeletedTopic) error {
-	for _, cluster := range topic.Origins {
-		if cluster == c.options.ClusterID || c.options.Metadata.Image().Supports(feature.Inheritance) {
-			continue
-		}
-		found, err := backup.Location{Bucket: c.options.Bucket, Cluster: cluster}.HasObjects(ctx)
-		if err != nil {
-			return c.skip(ctx, err)
-		}
-		if found {
-			return nil // the next round checks again
-		}
-	}
 	if err := c.forget(ctx, command.TopicCollected{TopicID: topic.ID}); err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/watchdog"
@@ -19,7 +18,6 @@ import (
 
 // Metadata is the cluster metadata that a lease needs.
 type Metadata interface {
-	Image() *image.Image
 	Propose(ctx context.Context, cmd command.Command) (any, error)
 	ElapsedMs() int64
 }
@@ -70,7 +68,7 @@ func Keep(ctx context.Context, options Options) (context.Context, *Lease) {
 	upload, end := context.WithCancelCause(ctx)
 	renewing, stop := context.WithCancel(ctx)
 	l := &Lease{options: options, ctx: upload, stop: stop, done: make(chan struct{}), begun: time.Now()}
-	expiry := time.AfterFunc(options.Deadline, func() { end(l.expired()) })
+	expiry := time.AfterFunc(options.Deadline, func() { end(ErrExpired) })
 	go func() { // Release waits for this goroutine
 		defer close(l.done)
 		defer expiry.Stop()
@@ -100,27 +98,12 @@ func (l *Lease) Explain(err error) error {
 	return err
 }
 
-func (l *Lease) expired() error {
-	if err := l.checkLevel(); err != nil {
-		return fmt.Errorf("%w; %s", ErrExpired, err.Error())
-	}
-	return ErrExpired
-}
-
-func (l *Lease) checkLevel() error {
-	level := l.options.Metadata.Image().FeatureLevel(command.Feature)
-	return command.NeedLevel("a longer upload", feature.UploadRenewal, level)
-}
-
 // run renews the reservation periodically. It keeps renewing after the expiry timer has canceled the upload, because an
 // object that is already stored can still be committed.
 func (l *Lease) run(ctx context.Context, expiry *time.Timer) error {
 	deadline := l.options.Deadline
 	for wait := deadline / renewalsPerDeadline; retry.Sleep(ctx, wait) == nil; {
 		wait = deadline / retriesPerDeadline
-		if l.checkLevel() != nil {
-			continue
-		}
 		asked := time.Now()
 		tier, err := l.renew(ctx)
 		switch {

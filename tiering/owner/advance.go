@@ -4,15 +4,13 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 )
 
-// Advance implements checkpoint.Ownership. If an adoption is pending, it carries it out. Otherwise, from feature level
-// 9, it creates the next generation. It records the generation in the metadata first, so that no controller of this
-// cluster mistakes it for a clone's. It then writes it to the bucket, and fails if a clone has already used that
-// number.
+// Advance implements checkpoint.Ownership. If an adoption is pending, it carries it out. Otherwise it creates the
+// next generation. It records the generation in the metadata first, so that no controller of this cluster mistakes it
+// for a clone's. It then writes it to the bucket, and fails if a clone has already used that number.
 func (g *Guard) Advance(ctx context.Context) error {
 	g.mu.Lock()
 	v := g.decided.verdict
@@ -33,9 +31,6 @@ func (g *Guard) Advance(ctx context.Context) error {
 			}
 		}
 		return g.checker.giveUp(ctx, v, g.options.Now())
-	}
-	if !g.options.Metadata.Image().Supports(feature.OwnerGenerations) {
-		return nil
 	}
 	number, err := g.take(ctx, v)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/firnlog/firn/tiering/objectstore"
 )
 
-// generation is the content of the object <cluster id>/owner/<number>. From feature level 9, the controller creates the
-// next one before each checkpoint, so a generation that the metadata lacks reveals a clone writing to the same bucket.
-// It is stored as JSON so that operators can read it. Either Token or Adoption is set.
+// generation is the content of the object <cluster id>/owner/<number>. The controller creates the next one before each
+// checkpoint, so a generation that the metadata lacks reveals a clone writing to the same bucket. It is stored as JSON
+// so that operators can read it. Either Token or Adoption is set.
 type generation struct {
 	number uint64
 

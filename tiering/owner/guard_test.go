@@ -45,7 +45,7 @@ func newNode(t *testing.T, bucket objectstore.Bucket, cluster kafka.UUID, name s
 	t.Helper()
 	n := &node{t: t, notes: map[string][]byte{}, image: image.Empty().With(func(img *image.Image) {
 		img.ClusterID, img.Index = cluster, 10
-	}).WithFeatureLevel(command.Feature, command.Level9)}
+	})}
 	var err error
 	n.Guard, err = NewGuard(Options{
 		Logger: slog.New(slog.DiscardHandler), Writer: name, Metadata: n, Quorum: n, Notes: n, Now: time.Now,

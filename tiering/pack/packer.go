@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/limit"
@@ -102,8 +101,8 @@ func (p *Prepared) Release() {
 	}
 }
 
-// Prepare chooses an object's PutOptions, and tries to pack the object if the feature level and its topic's settings
-// allow that and hints.Behind is false.
+// Prepare chooses an object's PutOptions, and tries to pack the object if its topic's settings allow that and
+// hints.Behind is false.
 func (p *Packer) Prepare(ctx context.Context, object *segment.Object, hints Hints) *Prepared {
 	prepared := &Prepared{Object: object}
 	if p != nil {
@@ -133,7 +132,7 @@ func (p *Packer) apply(ctx context.Context, prepared *Prepared, hints Hints) {
 		prepared.Options.Lifetime = lifetime(&cfg, entry, p.options.Now().UnixMilli())
 	}
 	switch {
-	case !cfg.RemotePack || !img.Supports(feature.Packing):
+	case !cfg.RemotePack:
 	case hints.Behind:
 		p.skipped.WithLabelValues(reasonBehind).Inc()
 		prepared.Skipped = true

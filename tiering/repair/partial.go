@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/watchdog"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -28,10 +27,9 @@ var errPartial = errors.New("only some of the records were uploaded again")
 
 // keepsOriginal reports whether a partial repair of old leaves the damaged object in the bucket. An object with lost
 // offsets is excluded, because a repair from it would turn those into a gap that readers skip.
-func (p *pass) keepsOriginal(old command.Item) bool {
+func keepsOriginal(old command.Item) bool {
 	s := old.Summary()
-	return s.Level == 0 && s.Flags&command.HasLostOffsets == 0 &&
-		p.options.Metadata.Image().Supports(feature.PartialRepair)
+	return s.Level == 0 && s.Flags&command.HasLostOffsets == 0
 }
 
 // recoverableFrom returns the offset from which to upload an object's records again, normally base. A higher offset
@@ -49,7 +47,7 @@ func (p *pass) recoverableFrom(ctx context.Context, tree *manifest.Tree, object 
 		return base, nil
 	case p.silent != nil || start == summary.EndOffset:
 		return 0, cmp.Or(p.silent, errNoCopy)
-	case p.keepsOriginal(old) && time.Since(object.since) >= partialAfter:
+	case keepsOriginal(old) && time.Since(object.since) >= partialAfter:
 		return start, nil
 	}
 	ctx, cancel := watchdog.WithTimeout(ctx, requestTimeout)

@@ -201,7 +201,7 @@ func (p *pass) repair(ctx context.Context, object Object) (from string, err erro
 	}
 	base := max(object.Key.BaseOffset, tree.Start)
 	from, err = p.fromReplicas(ctx, tree, found[0], base)
-	if err == nil || errors.Is(err, errPartial) || !old.Summary().IsPlaceholder() || !p.keepsOriginal(old) {
+	if err == nil || errors.Is(err, errPartial) || !old.Summary().IsPlaceholder() || !keepsOriginal(old) {
 		return from, err
 	}
 	from = manifest.OriginalName(object.Key)
@@ -253,7 +253,7 @@ func (p *pass) upload(ctx context.Context, old command.Item, s *source, from int
 		return err
 	}
 	err = p.log.Reupload(ctx, rewrite.Repair{
-		Old: old, From: from, Keep: p.keepsOriginal(old), Replica: s, Aborted: state.Aborted,
+		Old: old, From: from, Keep: keepsOriginal(old), Replica: s, Aborted: state.Aborted,
 		Allow: func(size int64) error {
 			return cmp.Or(p.checkNotCleaning(), p.describe(old, from, size, state.Cleaned).check())
 		},

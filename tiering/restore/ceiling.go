@@ -42,7 +42,7 @@ func (p *Partition) Unrestored() []Range {
 }
 
 // SetCeilings sets the offset at which new records start in tiered partitions, so that they do not reuse the offsets of
-// lost records. It requires feature level 9.
+// lost records.
 func (p *Plan) SetCeilings() {
 	// A watermark's margin covers only the writes until the next checkpoint. It is no bound if a later checkpoint is
 	// unreadable, and older feature levels record no margin at all.

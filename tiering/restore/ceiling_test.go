@@ -24,12 +24,12 @@ func reported(offset, at int64) checkpoint.Watermark {
 	return checkpoint.Watermark{Known: true, Offset: offset, ReportedAt: at}
 }
 
-// planOf returns a plan at level 9 with the tiered topic events.
+// planOf returns a plan with the tiered topic events.
 func planOf(partitions ...Partition) *Plan {
 	for i := range partitions {
 		partitions[i].Tiered = true
 	}
-	return &Plan{Cluster: lostCluster, Checkpoint: checkpoint.Root{FeatureLevel: command.Level9}, Topics: []Topic{{
+	return &Plan{Cluster: lostCluster, Checkpoint: checkpoint.Root{FeatureLevel: command.Level11}, Topics: []Topic{{
 		ID: eventsID, Name: "events", Tiered: true, Configs: map[string]string{"remote.storage.enable": "true"},
 		Origins: []kafka.UUID{lostCluster}, Partitions: partitions,
 	}}}

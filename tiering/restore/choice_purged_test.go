@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/restore"
 )
@@ -28,7 +27,6 @@ func TestChoiceGoesBackInAPurgedPartition(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withHistory(t, func(t *testing.T, h *history) {
-				h.level = feature.Watermarks
 				for range 3 {
 					h.add()
 				}

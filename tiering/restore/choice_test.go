@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -33,7 +32,7 @@ type history struct {
 func withHistory(t *testing.T, body func(t *testing.T, h *history)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &history{cluster: newCluster(t), first: time.Now()}
-		h.level, h.events = feature.Backup, h.topic("events", 1, true)
+		h.events = h.topic("events", 1, true)
 		h.tp = kafka.TopicIDPartition{ID: h.events.ID}
 		for range 3 {
 			h.add()
@@ -180,7 +179,6 @@ func TestGoingBackSelectsOnlyRecordsAndCommittedOffsets(t *testing.T) {
 func TestOffsetsOfASegmentBeyondAGapAreNotReused(t *testing.T) {
 	withHistory(t, func(t *testing.T, h *history) {
 		const end = 5 * checkpoint.MinMargin
-		h.level = feature.Watermarks
 		h.checkpointAfter(time.Second)
 		h.upload(h.events, 0, end-10, end, nil)
 		plan := h.expect(restore.Options{}, "1s: [0, 30), unreadable [], passed 0")

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/backup"
@@ -21,7 +20,7 @@ import (
 func compactedBeyondPoint(t *testing.T) (c *cluster, firstLeaf string, compacted []string) {
 	const end = 640
 	c = newCluster(t)
-	c.level, c.highWatermark = feature.Backup, end+1
+	c.highWatermark = end + 1
 	topic := c.topic("t", 1, true)
 	topic.Configs["cleanup.policy"], topic.Partitions[0].Leader = "compact", 1
 	c.image = c.image.WithTopic(topic)

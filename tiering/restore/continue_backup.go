@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	"github.com/firnlog/firn/internal/epochs"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/backup"
 	"github.com/firnlog/firn/tiering/checkpoint"
@@ -16,16 +14,11 @@ import (
 
 // PlanConversions returns a plan for turning the newest restore point's records between the remote end and the last
 // stable offset into remote segments. It also raises c's leader epochs to the restore point's, and updates c.Outdated.
-// It returns nil if the feature level is below feature.Backup, another cluster has taken over, or no restore point is
-// readable.
+// It returns nil if another cluster has taken over, or no restore point is readable.
 func (c *Continued) PlanConversions(ctx context.Context, bucket objectstore.Bucket, survivor *image.Image,
 	lost []kafka.BrokerID,
 ) (*Plan, error) {
 	plan := &Plan{Cluster: survivor.ClusterID, Checkpoint: c.root}
-	plan.Checkpoint.FeatureLevel = max(c.root.FeatureLevel, survivor.FeatureLevel(command.Feature))
-	if plan.Checkpoint.FeatureLevel < feature.Backup {
-		return nil, nil
-	}
 	if claims, err := checkpoint.Claims(ctx, bucket, plan.Cluster); err != nil || len(claims) > 0 {
 		return nil, err // another cluster has taken over this cluster's objects
 	}

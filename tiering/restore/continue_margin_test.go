@@ -16,12 +16,12 @@ func TestARecoveryTakesTheLargestMarginWhereARestoreDoes(t *testing.T) {
 		corrupt bool
 		want    int64
 	}{
-		"an intact bucket":               {command.Level9, false, 10 + checkpoint.MinMargin},
-		"an unreadable upload":           {command.Level9, true, checkpoint.MaxMargin},
+		"an intact bucket":               {command.Level11, false, 10 + checkpoint.MinMargin},
+		"an unreadable upload":           {command.Level11, true, checkpoint.MaxMargin},
 		"a checkpoint of an older level": {command.Level8, false, 10 + checkpoint.MaxMargin},
 	} {
 		c := newCluster(t)
-		c.level = test.level
+		c.image = c.image.WithFeatureLevel(command.Feature, test.level)
 		topic := c.topic("events", 1, true)
 		c.checkpoint()
 		if _, key := c.upload(topic, 0, 0, 10, nil); test.corrupt {

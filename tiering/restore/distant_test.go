@@ -1,6 +1,7 @@
 package restore_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,13 +21,22 @@ func TestAPlanTakesTwoRequestsForEachPartitionAndFillsTheScheduler(t *testing.T)
 			c.fill(topic, i, 5)
 		}
 		c.checkpoint()
-		var requests atomic.Int64
-		bucket := objectstoretest.NewFaulty(c.bucket, func(objectstoretest.Call, objectstoretest.Fault) { requests.Add(1) },
+		var requests, shards atomic.Int64
+		count := func(call objectstoretest.Call, _ objectstoretest.Fault) {
+			if strings.HasSuffix(call.Key, ".shard") {
+				shards.Add(1)
+			} else {
+				requests.Add(1)
+			}
+		}
+		bucket := objectstoretest.NewFaulty(c.bucket, count,
 			objectstoretest.Rule{When: objectstoretest.Always(), Then: objectstoretest.Delay(roundTrip)})
 		began := time.Now()
 		_, err := restore.MakePlan(t.Context(), restore.Options{Bucket: bucket, Cluster: old})
-		if roundTrips := time.Since(began) / roundTrip; err != nil || roundTrips > 25 || requests.Load() > 2*partitions+70 {
-			t.Errorf("%d requests in %d round trips: %v", requests.Load(), roundTrips, err)
+		// The checkpoint has up to one shard for each partition, and one each for the topic, the offsets and the groups.
+		roundTrips := int64(time.Since(began)/roundTrip) - shards.Load()/objectstore.MaxRequests
+		if err != nil || roundTrips > 24 || requests.Load() > 2*partitions+6 || shards.Load() > partitions+3 {
+			t.Errorf("%d requests and %d shards in %d round trips: %v", requests.Load(), shards.Load(), roundTrips, err)
 		}
 	})
 }

@@ -46,7 +46,6 @@ type cluster struct {
 	image  *image.Image
 	items  map[kafka.TopicIDPartition][]command.Item
 	groups []checkpoint.Group // with their offsets; settings are in the image
-	level  int16              // at which the checkpoint is written
 
 	highWatermark int64 // of the partitions that broker 1 leads; 0 if the checkpoint has none
 }
@@ -57,7 +56,7 @@ func newCluster(t testing.TB) *cluster {
 		t: t, bucket: objectstore.NewMemory(), items: map[kafka.TopicIDPartition][]command.Item{},
 		image: image.Empty().With(func(next *image.Image) {
 			next.ClusterID, next.Controller, next.Index, next.NextProducerID = old, 1, 50, 3000
-		}).WithTopic(journal),
+		}).WithTopic(journal).WithFeatureLevel(command.Feature, command.Level11),
 	}
 }
 
@@ -155,8 +154,7 @@ func (c *cluster) checkpoint() {
 	c.t.Helper()
 	writer := checkpoint.NewWriter(checkpoint.Options{
 		Logger: slog.New(slog.DiscardHandler), BrokerID: 1, ClusterID: old, Bucket: c.bucket, Metadata: c, Quorum: c,
-		Interval: time.Hour, NewID: newID,
-		Level: func(*image.Image) int16 { return c.level }, Internal: kafka.IsInternalTopic,
+		Interval: time.Hour, NewID: newID, Internal: kafka.IsInternalTopic,
 	})
 	if c.highWatermark > 0 {
 		writer.SetLogs(func(kafka.TopicIDPartition, kafka.LeaderEpoch) (int64, int64, bool) {

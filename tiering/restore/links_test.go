@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/manifest"
@@ -15,7 +14,6 @@ import (
 func TestGroupsMoveBackInASealedTopicThatIsRestoredWritable(t *testing.T) {
 	for before, want := range map[image.LinkState]int64{image.LinkNone: 10, image.LinkOpen: 10, image.LinkCopying: 30} {
 		c := newCluster(t)
-		c.level = command.Level8
 		topic := c.topic("events", 1, true)
 		first, _ := c.upload(topic, 0, 0, 10, nil)
 		c.commit(topic, 0, first)

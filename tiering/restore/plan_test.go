@@ -53,14 +53,7 @@ func TestAPlanGoesUpToWhatWasUploadedLast(t *testing.T) {
 }
 
 func TestOffsetsPastTheEndAreMovedBack(t *testing.T) {
-	for level := range int16(2) {
-		t.Run(fmt.Sprint("feature level ", level), func(t *testing.T) { testOffsetsPastTheEnd(t, level) })
-	}
-}
-
-func testOffsetsPastTheEnd(t *testing.T, level int16) {
 	c := newCluster(t)
-	c.level = level
 	topic, local := c.topic("events", 1, true), c.topic("local", 1, false)
 	first, _ := c.upload(topic, 0, 0, 10, nil)
 	c.commit(topic, 0, first)

@@ -18,9 +18,9 @@ import (
 // maxRecordBytes bounds the allocation for a Record. It is enough for a million partitions.
 const maxRecordBytes = 256 << 20
 
-// Record is what a restore stores below the new cluster's prefix, from feature level 11: its choice after the claim,
-// and also its result before the first checkpoint. It is JSON so that operators can read it. Times are Unix
-// milliseconds, and ids are hexadecimal.
+// Record is what a restore stores below the new cluster's prefix: its choice after the claim, and also its result
+// before the first checkpoint. It is JSON so that operators can read it. Times are Unix milliseconds, and ids are
+// hexadecimal.
 type Record struct {
 	Cluster    string         `json:"cluster"` // the cluster that was restored
 	Successor  string         `json:"successor"`
@@ -104,7 +104,7 @@ func (r *Record) Write(ctx context.Context, bucket objectstore.Bucket) error {
 }
 
 // ReadRecord returns the record of the restore of cluster into successor. It returns nil if that is missing, corrupt or
-// archived. Callers then infer what they need, as below feature level 11, so the record never blocks a restore.
+// archived. Callers then infer what they need, so the record never blocks a restore.
 func ReadRecord(ctx context.Context, bucket objectstore.Bucket, cluster, successor kafka.UUID) (*Record, error) {
 	key := recordKey(cluster.Hex(), successor.Hex())
 	var data []byte

@@ -7,14 +7,12 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/sharestate"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/restore"
 )
 
 func TestShareStateIsCutAtTheRestoredEnd(t *testing.T) {
 	c := newCluster(t)
-	c.level = command.Level7
 	tiered, local := c.topic("events", 1, true), c.topic("local", 1, false)
 	first, _ := c.upload(tiered, 0, 0, 10, nil)
 	c.commit(tiered, 0, first)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
@@ -27,10 +26,6 @@ func CleanedToMetadata(cleaned storage.Cleaned) command.Cleaned {
 		Offset: cleaned.Offset, FirstDue: cleaned.Left.FirstDue, LastDue: cleaned.Left.LastDue, Held: cleaned.Left.Held,
 	}
 }
-
-// KeepsCleaned reports whether the metadata can store compaction progress. It cannot at feature level 0, which must
-// stay readable by the first release.
-func KeepsCleaned(img *image.Image) bool { return img.Supports(feature.Cluster) }
 
 // SetCleaned records the compaction progress in the metadata, for the partition's next leader.
 func (l *Log) SetCleaned(cleaned storage.Cleaned) error {

@@ -26,6 +26,18 @@ type Replica interface {
 }
 
 // Repair describes the replacement of a damaged segment or manifest object with a replica's records.
+//
+// The new items cover the same offsets as Old, except those below the log start offset, because a manifest has no gaps.
+// Offsets that the replica lacks get a placeholder: an entry without an object, whose reads fail as those of Old did.
+// For example, Old has the offsets [0, 1000), and the replica only [600, 1000). From is then 600, and Old is replaced
+// with a placeholder for [0, 600) and a new segment for [600, 1000). With Keep, the damaged object stays in the bucket,
+// and the placeholder's upload id is the complement of its id, by which it is found again.
+//
+// A later repair (see Recover) has the placeholder as Old, and reads from the kept object. If that is intact only in
+// [0, 400), to is 400: a segment replaces those offsets, and the placeholder shrinks to [400, 600).
+//
+// If Old is a manifest object, the segments below it are unknown. Its records are uploaded as segments of about
+// repairBytes and sealed in new leaves, and the objects that a listing finds in its range become garbage.
 type Repair struct {
 	Old command.Item
 	// From is the first offset to upload. Any of Old's offsets between the log start offset and From stay missing.

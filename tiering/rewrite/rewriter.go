@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
@@ -249,10 +248,8 @@ func (l *Log) Replace(firstBase, endBase int64) (*Sink, error) {
 		return nil, err
 	}
 	s.compacts = true
-	if l.options.Metadata.Image().Supports(feature.RemoteCompactedEnd) {
-		// A copy of the bucket may get the new object before the segments whose records have replaced some of its own.
-		s.compactedEnd = segments[len(segments)-1].EndOffset
-	}
+	// A copy of the bucket may get the new object before the segments whose records have replaced some of its own.
+	s.compactedEnd = segments[len(segments)-1].EndOffset
 	return s, nil
 }
 

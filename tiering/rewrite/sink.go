@@ -9,7 +9,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/internal/watchdog"
@@ -185,8 +184,7 @@ func (s *Sink) put(ctx context.Context, id kafka.UUID, last *segment.Tail) (comm
 		OffsetIndex: s.index.Offsets, TimeIndex: s.index.Times, AbortedTransactions: s.aborted,
 		LeaderEpochs: last.LeaderEpochs, ProducerSnapshot: last.ProducerSnapshot,
 	}
-	tail.DataBytes, tail.TimeBounds.Min = s.size, s.knownMinimum()
-	tail.WantsTimeBounds = l.options.Metadata.Image().Supports(feature.TimeBounds)
+	tail.DataBytes, tail.TimeBounds.Min, tail.WantsTimeBounds = s.size, s.knownMinimum(), true
 	if end := max(last.CompactedEnd, s.log.compactedEnd, s.compactedEnd); end > s.endBase {
 		tail.CompactedEnd = end
 	}

@@ -53,9 +53,7 @@ func (l *Log) swap(ctx context.Context, planned plan) error {
 		if s.wanted != nil && !s.wanted(tier.Start) {
 			return storage.ErrSegmentsChanged
 		}
-		if err := s.guardHold(ctx, &cmd); err != nil {
-			return err
-		}
+		cmd.Compacted = s.compacts // the state machine rejects it if a legal hold began during the upload
 		cmd.Version = tier.Version
 		proposal := command.Command(cmd)
 		if s.command != nil {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/segment"
@@ -140,7 +139,7 @@ func (t *Task) tail(log *storage.Log, job Job, id kafka.UUID) (segment.Tail, err
 		LastAppendedAt:  job.Appended.Last,
 
 		ProducerSnapshot: snapshot,
-		WantsTimeBounds:  t.options.Metadata.Image().Supports(feature.TimeBounds),
+		WantsTimeBounds:  true,
 	}
 	for _, transaction := range aborted { // in the order of their markers, as in Kafka's file
 		tail.AbortedTransactions = append(tail.AbortedTransactions, segment.AbortedTransaction(transaction))

@@ -9,11 +9,11 @@ import (
 	"github.com/firnlog/firn/tiering/rewrite"
 )
 
-// handOver moves the compaction progress of the remote segments from the local log, where a single node keeps it, to
-// the metadata, where the next leader can find it.
+// handOver moves the compaction progress of the remote segments from the local log, where a node at feature level 0
+// stored it, to the metadata, where the next leader can find it.
 func (t *Task) handOver(ctx context.Context, log *storage.Log, tier image.TierState) (image.TierState, error) {
 	noted := log.Cleaned(storage.RemoteCopy)
-	if noted.Offset <= log.LogStartOffset() || !rewrite.KeepsCleaned(t.options.Metadata.Image()) {
+	if noted.Offset <= log.LogStartOffset() {
 		return tier, nil
 	}
 	if _, known := rewrite.CleanedIn(&tier); !known {

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/manifest"
 	"github.com/firnlog/firn/tiering/segment"
@@ -50,7 +48,7 @@ func (t *Task) maySalvage() error {
 	if copies > 1 {
 		return errOtherReplicas
 	}
-	return command.NeedLevel("the upload of its intact batches", feature.PartialUploads, img.FeatureLevel(command.Feature))
+	return nil
 }
 
 var errOtherReplicas = errors.New("another replica may have an intact copy; if none has, reassign the partition to " +

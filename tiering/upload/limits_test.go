@@ -95,15 +95,13 @@ func TestSmallUploadsDoNotOvertakeALargeOneThatWaitsForRoom(t *testing.T) {
 
 func TestHowManySegmentsMayBeAhead(t *testing.T) {
 	for _, test := range []struct {
-		bytes  int64
-		renews bool
-		want   int
+		bytes int64
+		want  int
 	}{
-		{1 << 30, true, 4}, {64 << 20, true, 8}, {16 << 20, true, 8}, {256 << 10, true, 32}, {15_000, true, 256},
-		{16 << 20, false, 4}, {15_000, false, 256},
+		{1 << 30, 4}, {64 << 20, 8}, {16 << 20, 8}, {256 << 10, 32}, {15_000, 256},
 	} {
 		got := 0
-		for fitsAhead(got+1, int64(got+1)*test.bytes, test.renews) {
+		for fitsAhead(got+1, int64(got+1)*test.bytes) {
 			got++
 		}
 		if got != test.want {

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/lease"
 )
@@ -26,12 +25,10 @@ const (
 	smallAheadBytes = 8 << 20
 )
 
-// fitsAhead reports whether a partition may have the given number and total size of uncommitted uploads. mediumAhead
-// applies only if renews is true, meaning that upload id reservations can be renewed. Otherwise each upload must finish
-// within one deadline, which more uploads sharing a slow network could miss.
-func fitsAhead(segments int, bytes int64, renews bool) bool {
+// fitsAhead reports whether a partition may have the given number and total size of uncommitted uploads.
+func fitsAhead(segments int, bytes int64) bool {
 	return segments <= minAhead ||
-		segments <= mediumAhead && bytes <= mediumAheadBytes && renews ||
+		segments <= mediumAhead && bytes <= mediumAheadBytes ||
 		segments <= smallAhead && bytes <= smallAheadBytes
 }
 
@@ -86,8 +83,7 @@ func (p *pipeline) awaitRoom(job Job) bool {
 	if len(p.flights) < minAhead {
 		return true
 	}
-	renews := p.task.options.Metadata.Image().Supports(feature.UploadRenewal)
-	if !fitsAhead(len(p.flights)+1, p.bytes+job.Bytes, renews) {
+	if !fitsAhead(len(p.flights)+1, p.bytes+job.Bytes) {
 		return false
 	}
 	for _, f := range p.flights {

@@ -50,7 +50,7 @@ type Options struct {
 	Manifests  *manifest.Manifests
 	Store      Store
 	Tracker    Tracker // may be nil
-	// Compare, if set, compares the metadata of the nodes. It returns nil on a single node and below feature level 9.
+	// Compare, if set, compares the metadata of the nodes. It returns nil on a single node.
 	Compare func(context.Context) (*command.Comparison, error)
 	Heavy   *heavy.Budget // paces decompression; it may be nil
 	// Checkpoint, if set, reads the newest checkpoint recorded in the metadata, and returns the error for each unreadable

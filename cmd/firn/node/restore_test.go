@@ -94,7 +94,6 @@ func TestARestoreReportSaysWhatToDo(t *testing.T) {
 		"wide   all 600    6000 in all  1000010 to 1000609": {Topics: []firn.RestoredTopic{wide}},
 		"wide   599        10–609        599    1000609":    {Topics: []firn.RestoredTopic{wide}},
 		"add --rewind-groups complete.":                     {Topics: []firn.RestoredTopic{wide}, Offsets: 1, DryRun: true, LostOffsets: 599},
-		"WARNING: below feature level 9, new records get":   {Topics: []firn.RestoredTopic{wide}, OffsetsReused: "feature_level"},
 		"There is no time up to which every partition":      {State: "whole"},
 		"a-0: 90 more":                                          {Topics: []firn.RestoredTopic{{Name: "a", Partitions: []firn.RestoredPartition{{Damaged: make([]string, 100)}}}}},
 		"WARNING: groups may be ahead":                          {Offsets: 1},

@@ -85,13 +85,9 @@ func (r *restoreResult) writeLoss(w io.Writer) error {
 		fmt.Fprintf(w, "The loss is unknown in %s: the checkpoint does not say how far those logs had come. "+
 			"That needs\nfeature level 9, and a report of their leaders.\n", human.Count(loss.unreported, "partition"))
 	}
-	const skips = "A reader that stores its own offsets skips new\n" +
-		"records, unless you move it back to the restored end."
-	switch r.OffsetsReused {
-	case restore.ReuseRequested:
-		fmt.Fprintln(w, "As requested, new records get the offsets of lost ones. "+skips)
-	case restore.ReuseBelowLevel:
-		fmt.Fprintln(w, "WARNING: below feature level 9, new records get the offsets of lost ones. "+skips)
+	if r.OffsetsReused == restore.ReuseRequested {
+		fmt.Fprintln(w, "As requested, new records get the offsets of lost ones. A reader that stores its own offsets "+
+			"skips new\nrecords, unless you move it back to the restored end.")
 	}
 	return nil
 }

@@ -31,8 +31,4 @@ func (r *restoreResult) writePaused(w io.Writer) {
 	fmt.Fprintf(w, "Paused tables, with their erasures: %s.\n"+
 		"Resume them only if this cluster replaces the old one, or has its own warehouse and catalog:\n  %s\n",
 		tables, settings.ResumeExports)
-	if paused.OlderReleasesExport && len(paused.Tables) > 0 {
-		writeWarning(w, "Release 0.6 and older ignore this pause, and the cluster's feature level admits them. "+
-			"Run no such release on any node of the restored cluster.")
-	}
 }
