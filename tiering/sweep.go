@@ -79,7 +79,7 @@ func (m *Manager) lists(ctx context.Context, object cache.Object) (bool, error) 
 
 // PurgeCaches deletes the given topics' cached chunks whose objects are no longer in a manifest. It returns an error
 // whenever it finds such chunks, so nil means that none is left, not even in use or being downloaded. It also deletes
-// chunks that an earlier release cached, because their topic is unknown.
+// chunks that have no cache.Origin, because their topic is unknown.
 func (m *Manager) PurgeCaches(ctx context.Context, topics []kafka.TopicID) error {
 	ctx, cancel := context.WithTimeout(ctx, sweepInterval)
 	defer cancel()

@@ -15,8 +15,7 @@ type Origin struct {
 	EndOffset int64
 }
 
-// originKey is the key prefix of Origin records. They are stored apart from the entries so that earlier releases can
-// still decode the entries.
+// originKey is the key prefix of Origin records. They are stored apart from the entries, whose format lacks them.
 const originKey = "p"
 
 const originBytes = 16 + 4 + 8
@@ -29,8 +28,8 @@ func (o Origin) encode() []byte {
 	return binary.BigEndian.AppendUint64(value, uint64(o.EndOffset))
 }
 
-// loadOrigins reads each entry's Origin from the Store, and deletes Origin records that have no entry. An entry written
-// by an earlier release keeps the zero Origin, which matches no manifest.
+// loadOrigins reads each entry's Origin from the Store, and deletes Origin records that have no entry. An entry without
+// such a record keeps the zero Origin, which matches no manifest.
 func (c *Cache) loadOrigins(entries []*entry) error {
 	byKey := make(map[string]*entry, len(entries))
 	for _, e := range entries {

@@ -46,8 +46,7 @@ func (p *shardPuts) start(id shardID, version int, contents []byte, digest [dige
 	w, object := p.writer, seal(segment.KindShard, version, contents)
 	ref := shardRef{
 		shardID: id, id: timedID(w.options.NewID(), w.options.Now()), bytes: int64(len(object)),
-		checksum: crc32.Checksum(object, castagnoli),
-		digest: digest,
+		checksum: crc32.Checksum(object, castagnoli), digest: digest,
 	}
 	if err := p.room.Acquire(p.ctx, min(ref.bytes, putBytes)); err != nil {
 		return ref, err

@@ -54,8 +54,8 @@ type chunkID struct {
 	index  int64
 }
 
-// cached returns the chunk's id in the disk cache. The kind goes into the index's top byte, so that older releases,
-// which have no small chunks, never mistake one for a large chunk.
+// cached returns the chunk's id in the disk cache. The kind goes into the index's top byte, so that a small chunk
+// never has the id of a large one.
 func (id chunkID) cached() cache.ID {
 	return cache.ID{Upload: id.upload, Index: int64(id.kind)<<56 | id.index}
 }

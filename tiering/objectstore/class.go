@@ -13,7 +13,7 @@ const ClassParameter = "storage_class"
 const Forever time.Duration = math.MaxInt64
 
 // SplitClass returns a store's URL without the storage class parameter, and the class. Readers do not need the
-// parameter, and older releases reject it.
+// parameter.
 func SplitClass(text string) (rest, class string) {
 	location, err := url.Parse(text)
 	if err != nil || !location.Query().Has(ClassParameter) {
