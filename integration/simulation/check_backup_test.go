@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -88,9 +87,7 @@ func pointsCatchUp(a *actor) {
 	a.on(checking, func(a *actor) { a.within(exactAfter, "a restore point has everything", a.pointIsCurrent) })
 }
 
-func (s *simulation) hasBackup() bool {
-	return s.backupInterval > 0 && s.hasLevel(command.Level10)
-}
+func (s *simulation) hasBackup() bool { return s.backupInterval > 0 }
 
 // pointIsCurrent returns an error unless the newest restore point is complete, and ends at the high watermarks.
 func (a *actor) pointIsCurrent() error {

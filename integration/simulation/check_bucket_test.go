@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -151,13 +150,13 @@ func (a *actor) noteLeftovers(untraced func(kafka.TopicID) bool) {
 }
 
 // untracedBy returns the topics whose objects a cluster that continues from a checkpoint does not know of: those whose
-// first upload came later, according to the metadata since, and below level 11 also those that it does not list.
+// first upload came later, according to the metadata since.
 func untracedBy(saved *checkpoint.Checkpoint, since []*image.Image) func(kafka.TopicID) bool {
 	return func(id kafka.TopicID) bool {
 		if topic, found := saved.WithDeleted().Image().TopicByID(id); found {
 			return !slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Tier != nil })
 		}
-		return saved.Root.FeatureLevel < feature.Inheritance || slices.ContainsFunc(since, func(img *image.Image) bool {
+		return slices.ContainsFunc(since, func(img *image.Image) bool {
 			_, found := img.TopicInfoByID(id)
 			return found
 		})

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/metastore/command"
 )
 
@@ -32,7 +31,7 @@ func partialRepair(a *actor) {
 func (a *actor) halfLocalObject(p *partition) (string, command.SegmentEntry) {
 	all := a.awaitWhole().partitions
 	at := slices.IndexFunc(all, func(seen sampled) bool { return seen.id == p.id })
-	if img := a.newestImage(); at < 0 || !img.Supports(feature.PartialRepair) || len(img.Erasures) > 0 {
+	if at < 0 || len(a.newestImage().Erasures) > 0 {
 		return "", command.SegmentEntry{}
 	}
 	now, local := all[at], all[at].replicas[0].LocalStart

@@ -110,8 +110,7 @@ func (a *actor) compareCopies(p sampled) error {
 	}
 	replaced := func(batch record.Batch, marker int64) bool {
 		return a.excuse("lost-marker", a.hadLoss(p.id, func(l *loss) bool {
-			// Below feature level 2, the model does not know how much the bucket had.
-			return !l.fromBucket && l.covers(marker) && (batch.LastOffset() < l.from || a.model.hadLowerLevel)
+			return !l.fromBucket && l.covers(marker) && batch.LastOffset() < l.from
 		}))
 	}
 	remote.aborted = remote.abortedWithin

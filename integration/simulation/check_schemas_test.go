@@ -10,16 +10,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // schemasAgree checks that the registry accepts writes again, and that every broker has what was acknowledged.
 func schemasAgree(a *actor) {
 	a.on(settling, func(a *actor) {
-		if !a.hasLevel(command.Level5) {
-			return
-		}
 		a.within(retryTimeout, "the schema registry accepts a write", func() error {
 			_, err := a.register("last", "last")
 			return err

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 )
@@ -158,10 +157,6 @@ func (s *simulation) newestImage() *image.Image {
 		}
 	}
 	return h.image
-}
-
-func (s *simulation) hasLevel(level int16) bool {
-	return s.newestImage().FeatureLevel(command.Feature) >= level
 }
 
 // placement is a partition as the metadata has it.

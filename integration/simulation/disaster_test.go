@@ -12,7 +12,6 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 )
@@ -134,8 +133,7 @@ func (e *episode) setBack(to setback) {
 func promisesNewOffsets(saved *checkpoint.Checkpoint, id kafka.TopicIDPartition) bool {
 	topic, _ := saved.Image().TopicInfoByID(id.ID)
 	p, found := saved.Image().PartitionByID(id)
-	return found && p.Tier != nil && settings.IsTiered(topic.Configs) && topic.Name != settings.RegistryTopic &&
-		saved.Root.FeatureLevel >= command.Level9
+	return found && p.Tier != nil && settings.IsTiered(topic.Configs) && topic.Name != settings.RegistryTopic
 }
 
 // rebind gives the ledgers of a topic to its successor, so that clients continue with that. It needs the model's mutex.

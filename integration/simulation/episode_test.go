@@ -8,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // episode is one occurrence of a fault.
@@ -149,14 +148,10 @@ func (e *episode) stay(n *node) {
 	<-e.faults.healed
 }
 
-// lastSick is last for a node that runs and cannot serve. Below feature level 2 such a node keeps its partitions.
+// lastSick is last for a node that runs and cannot serve.
 func (e *episode) lastSick(n *node) {
 	if e.random.IntN(2) == 0 {
 		time.Sleep(2 * e.session) // long enough for a handover
-	}
-	if !e.hasLevel(command.Level2) {
-		e.pause()
-		return
 	}
 	e.last(n)
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/tiering/checkpoint"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -25,10 +24,6 @@ const (
 )
 
 func namesAdoption(err error) bool { return strings.Contains(err.Error(), "firn tier adopt") }
-
-func hasGenerations(img *image.Image) bool {
-	return img.FeatureLevel(command.Feature) >= command.Level9
-}
 
 // hasLastingSegments reports whether a topic has remote segments that a copy cannot remove before its first check.
 func hasLastingSegments(img *image.Image) bool {
@@ -56,7 +51,7 @@ func wrongStore(a *actor) {
 // oldSnapshot starts a second cluster from disks that have missed checkpoints, on the bucket of the real one.
 func oldSnapshot(a *actor) {
 	a.work(func(a *actor) {
-		s := a.snapshotDisks(hasGenerations)
+		s := a.snapshotDisks(func(*image.Image) bool { return true })
 		if s == nil {
 			return
 		}
@@ -99,7 +94,7 @@ func (a *actor) expectStopped(c *clusterCopy, check string) {
 // clones starts two clusters from the same disks on one bucket. One must stop, and the other must continue.
 func clones(a *actor) {
 	a.work(func(a *actor) {
-		s := a.snapshotDisks(hasGenerations)
+		s := a.snapshotDisks(func(*image.Image) bool { return true })
 		if s == nil {
 			return
 		}

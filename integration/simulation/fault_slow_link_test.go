@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/firnlog/firn"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/objectstore"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -67,8 +66,8 @@ func (b *timedUploads) Put(ctx context.Context, key string, body io.ReaderAt, si
 	if err == nil && took > config.Tier.UploadDeadline {
 		b.a.reach(uploadOutlasted, 1)
 	}
-	promised := img != nil && img.FeatureLevel(command.Feature) >= command.Level9 &&
-		img.Controller == b.a.newestImage().Controller && b.a.onlySlowSince(begun.Add(-5*b.a.session))
+	promised := img != nil && img.Controller == b.a.newestImage().Controller &&
+		b.a.onlySlowSince(begun.Add(-5*b.a.session))
 	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
 		!b.a.excuse("upload-during-fault", !promised) {
 		b.a.failf("the upload of %s by %v has timed out after %v on a working link: %v", key, b.n, took,

@@ -8,7 +8,6 @@ import (
 
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -29,7 +28,7 @@ func timedLoss(e *episode) {
 	timeout, path := deadTimeout, deadReplacedInTime
 	if e.has("long-session") && e.random.IntN(3) > 0 {
 		timeout, path = silentTimeout, silentReplacedInTime
-		promised = promised && before.FeatureLevel(command.Feature) >= command.Level2 && hasReporter(before, n.brokerID())
+		promised = promised && hasReporter(before, n.brokerID())
 		e.cutPower(n)
 	} else {
 		promised = promised && !e.wasDownLately(n)

@@ -17,7 +17,7 @@ func unawareLeader(e *episode) {
 	for _, q := range e.queues {
 		img := e.newestImage()
 		spec, found := img.PartitionByID(q.partition.id)
-		if found && e.hasShareGroups() && min(spec.Leader, img.Controller) >= 0 && spec.Leader != img.Controller && e.claim(q) {
+		if found && min(spec.Leader, img.Controller) >= 0 && spec.Leader != img.Controller && e.claim(q) {
 			e.fetchFromBothLeaders(q, spec.Leader, img.Controller)
 			time.Sleep(2 * e.session)
 		}

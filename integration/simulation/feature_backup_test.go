@@ -8,7 +8,7 @@ import (
 	continuous "github.com/firnlog/firn/tiering/backup"
 )
 
-// continuousBackup enables the backup. It starts once the cluster has feature level 10.
+// continuousBackup enables the backup.
 func continuousBackup(a *actor) {
 	a.backupInterval = oneOf(a.random, time.Second, time.Second, 2*time.Second, 5*time.Second)
 	if a.defaultTimers || a.has("distant-broker") { // a long pause is followed by a long rest

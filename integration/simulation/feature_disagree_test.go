@@ -7,8 +7,6 @@ package simulation
 func filesDisagree(a *actor) {
 	odd := oneOf(a.random, a.brokers()...)
 	odd.settings = append(odd.settings, "min.insync.replicas=2", "num.partitions=2", "offsets.topic.num.partitions=1")
-	if !a.has("old-level") || a.has("level-2") { // below level 2 the controller follows its own file
-		a.set("unclean.leader.election.enable=false")
-		odd.settings = append(odd.settings, "unclean.leader.election.enable=true")
-	}
+	a.set("unclean.leader.election.enable=false")
+	odd.settings = append(odd.settings, "unclean.leader.election.enable=true")
 }

@@ -21,9 +21,6 @@ const indexesSearched = "every index in the bucket had its segment"
 
 // indexing gives topics firn.index, and changes or removes it during the storm.
 func indexing(a *actor) {
-	if a.has("old-level") {
-		return
-	}
 	a.equip = append(a.equip, func(_ *node, d *firn.Dependencies) { d.Thresholds.IndexBlockBytes = 300 })
 	draw := func(random *rand.Rand) []string {
 		return []string{setting(settings.Index, oneOf(random, "key", "key", "header:trace", ""))}

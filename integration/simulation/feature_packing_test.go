@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/tiering/segment"
 )
 
@@ -24,11 +23,9 @@ const (
 	packedByChecker  = "packing left a partition's batches unchanged"
 )
 
-// packing turns packing off and on for topics, so that plain and packed objects mix. So does a rolling upgrade.
+// packing turns packing off and on for topics, so that plain and packed objects mix.
 func packing(a *actor) {
-	if !a.has("old-level") {
-		a.vary(func(random *rand.Rand) []string { return []string{setting(settings.RemotePack, random.IntN(2) == 0)} })
-	}
+	a.vary(func(random *rand.Rand) []string { return []string{setting(settings.RemotePack, random.IntN(2) == 0)} })
 }
 
 // packObjects starts and stops `firn tier pack` beside merges, compaction, retention and faults.
@@ -67,20 +64,11 @@ func packBriefly(a *actor, topic string) {
 }
 
 // packedObjects packs each tiered topic at the end. That must leave no object that compresses well, and must change
-// neither batches nor aborted transactions. Below level 3, no object may be packed.
+// neither batches nor aborted transactions.
 func packedObjects(a *actor) {
 	a.on(probing, func(a *actor) {
 		s := a.awaitWhole()
-		level := s.image.FeatureLevel(command.Feature)
-		for _, p := range s.partitions {
-			leader, _ := p.leader()
-			tree, err := a.manifestOf(leader.process, p.id)
-			a.must(fmt.Sprint("read the manifest of ", p.placed), err)
-			if tree != nil && level < command.Level3 && command.HasPacked(tree.Items()) {
-				a.failf("%v has packed objects at level %d", p.placed, level)
-			}
-		}
-		if level < command.Level3 || a.excuse("needs-login", a.has("access-rules")) {
+		if a.excuse("needs-login", a.has("access-rules")) {
 			return
 		}
 		before := map[int]logCopy{}

@@ -37,7 +37,6 @@ func features() []part {
 		{name: "files-disagree", chance: 0.2, begin: filesDisagree},
 		{name: "two-directories", chance: 0.4, begin: twoDirectories},
 		{name: "old-level", chance: 0.2, begin: oldLevel},
-		{name: "level-2", chance: 0.5, needs: []string{"old-level"}, begin: func(*actor) {}}, // see levelOfOldRelease
 		{name: "packing", chance: 0.6, needs: []string{"tiered-storage"}, begin: packing},
 		{name: "indexing", chance: 0.5, needs: []string{"tiered-storage"}, begin: indexing},
 		{name: "backup", chance: 0.5, needs: []string{"tiered-storage"}, begin: continuousBackup},

@@ -36,8 +36,7 @@ type lossHistory struct {
 	gaps       []gap
 	comeback   *comeback // nil unless the only replica has lost its disk
 
-	fencedEligible map[kafka.BrokerID]time.Time // until when each was fenced; zero while it is
-	undeletedUntil time.Time                    // DeleteRecords requests before this time may have been undone
+	undeletedUntil time.Time // DeleteRecords requests before this time may have been undone
 }
 
 // unflushedCommits follows the records that were committed without waiting for the leader's disk. A leader whose ISR
@@ -204,11 +203,10 @@ func (h *history) followRemoval(before *image.Partition) {
 	}
 }
 
-// permitLoss never permits the loss of uploaded records, if the metadata lets a leader compare its log with them.
+// permitLoss never permits the loss of uploaded records.
 func (h *history) permitLoss(exemption string, from int64, epoch kafka.LeaderEpoch) {
 	h.model.excuse(exemption, true)
-	if tier := h.spec.Tier; tier != nil && from < tier.End &&
-		!h.model.excuse("uploads-below-level-2", tier.EndEpoch <= 0 && h.model.hadLowerLevel) {
+	if tier := h.spec.Tier; tier != nil && from < tier.End {
 		from = tier.End
 	}
 	h.addLoss(&loss{from: from, epoch: epoch})
@@ -249,7 +247,6 @@ func (s *simulation) allowUnclean(topic string, partition int32, within time.Dur
 // followLeadership notices unclean elections, and damaged replicas that have recovered.
 func (h *history) followLeadership(before *image.Partition) {
 	m, spec := h.model, h.spec
-	m.hadLowerLevel = m.hadLowerLevel || m.newest.FeatureLevel(command.Feature) < command.Level2
 	maps.DeleteFunc(h.intact, func(id kafka.BrokerID, _ int64) bool { return !h.keepsLog(id) })
 	if leader := spec.Leader; leader != kafka.NoBroker && spec.Epoch > before.Epoch && len(before.Replicas) > 0 {
 		clean := before.CountsOn(leader) && !slices.Contains(before.Restarted, leader) && h.damaged[leader] == nil &&
@@ -271,30 +268,6 @@ func (h *history) followLeadership(before *image.Partition) {
 		repaired := d.left && d.kind == lostDisk || ok && registered.Epoch != d.brokerEpoch
 		if inSync && spec.Leader != kafka.NoBroker && repaired {
 			delete(h.damaged, id)
-		}
-	}
-}
-
-// followEligible notices the election of an eligible replica that was fenced, and so may have missed DeleteRecords.
-// From feature level 9, that excuses nothing.
-func (h *history) followEligible() {
-	const propagation = time.Second // until the leader knows that the broker is back
-	for id, until := range h.fencedEligible {
-		if _, alive := h.model.newest.Alive(id); alive && until.IsZero() {
-			until = time.Now().Add(propagation)
-			h.fencedEligible[id] = until
-		}
-		if id == h.spec.Leader && until.After(h.undeletedUntil) {
-			h.undeletedUntil = until
-		}
-		if h.spec.Leader != kafka.NoBroker && slices.Contains(h.spec.ISR, id) {
-			delete(h.fencedEligible, id)
-		}
-	}
-	for _, id := range h.spec.Eligible {
-		_, alive := h.model.newest.Alive(id)
-		if !alive && h.model.newest.FeatureLevel(command.Feature) < command.Level9 {
-			h.fencedEligible[id] = time.Time{}
 		}
 	}
 }

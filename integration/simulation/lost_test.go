@@ -141,7 +141,7 @@ func (h *history) addLoss(l *loss) {
 // cut is how a partition continues after a restore or a quorum recovery.
 type cut struct {
 	end          int64 // every record from this offset on is gone
-	skipsOffsets bool  // as in loss: the topic is tiered and not linked, at feature level 9, without --reuse-offsets
+	skipsOffsets bool  // as in loss: the topic is tiered and not linked, without --reuse-offsets
 	fromBucket   bool  // as in loss: no log has survived
 	atPoint      bool  // as in loss
 }

@@ -34,7 +34,6 @@ type model struct {
 	histories     []*history
 	historyByID   map[kafka.TopicIDPartition]*history
 	ahead, behind time.Duration // the largest errors of any clock so far
-	hadLowerLevel bool          // below feature level 2 the metadata does not know that the bucket ends in epoch 0
 	doubts        []doubt
 	erasures      []*erasure
 }
@@ -82,7 +81,6 @@ func (m *model) newHistory(topic string, id kafka.TopicIDPartition) *history {
 		lossHistory: lossHistory{
 			damaged: map[kafka.BrokerID]*damage{}, flushed: map[kafka.BrokerID]int64{},
 			corrupt: map[kafka.BrokerID]bool{}, intact: map[kafka.BrokerID]int64{},
-			fencedEligible: map[kafka.BrokerID]time.Time{},
 		},
 	}
 }
@@ -152,7 +150,6 @@ func (m *model) apply(n *node, seen *observedNode, img *image.Image) {
 			h.followUndo(before)
 			h.followLeadership(before)
 			h.followComeback()
-			h.followEligible()
 		}
 	}
 	select {

@@ -12,7 +12,6 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 )
@@ -46,7 +45,7 @@ type change struct {
 	// The fields below are those of the same image.
 	elapsedMs   int64
 	held        bool
-	alwaysHides bool // the topic has always been tiered at feature level 3, with the default limit for undo
+	alwaysHides bool // the topic has always been tiered, with the default limit for undo
 	loaded      bool // the image may be later than the command that changed the partition
 }
 
@@ -143,7 +142,7 @@ func (o *observer) note(n *node, img *image.Image, delta image.Delta) {
 				o.compacted[topic.ID] = true
 			}
 			if _, own := topic.Configs[settings.UndoMs]; own || !settings.IsTiered(topic.Configs) ||
-				img.FeatureLevel(command.Feature) < command.Level3 || strings.HasSuffix(topic.Name, "-repartition") {
+				strings.HasSuffix(topic.Name, "-repartition") {
 				o.unusual[topic.ID] = true
 			}
 		}

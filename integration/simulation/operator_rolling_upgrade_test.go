@@ -13,6 +13,15 @@ import (
 	"github.com/firnlog/firn/metastore/command"
 )
 
+// oldLevel starts the cluster with nodes that know only the lowest feature level. A rolling upgrade raises it.
+func oldLevel(a *actor) {
+	a.on(configuring, func(a *actor) {
+		for _, n := range a.nodes() {
+			n.oldRelease.Store(true)
+		}
+	})
+}
+
 // rollingUpgrade restarts each node with the new release, takes one back for a while, and then raises the feature
 // level. That must be rejected while one node has the old release.
 func rollingUpgrade(e *episode) {

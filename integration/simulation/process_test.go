@@ -16,6 +16,7 @@ import (
 	"github.com/firnlog/firn"
 	"github.com/firnlog/firn/cluster/registration"
 	"github.com/firnlog/firn/integration/machine"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/tiering/objectstore/objectstoretest"
 )
@@ -83,7 +84,7 @@ func (p *process) dependencies(equipment []func(*node, *firn.Dependencies)) firn
 		},
 	}
 	if n.oldRelease.Load() {
-		dependencies.Features = registration.FeaturesUpTo(n.s.levelOfOldRelease())
+		dependencies.Features = registration.FeaturesUpTo(feature.Lowest)
 	}
 	for _, equip := range equipment {
 		equip(n, &dependencies)

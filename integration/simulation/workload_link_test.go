@@ -16,7 +16,6 @@ import (
 	"github.com/firnlog/firn/cluster/link"
 	"github.com/firnlog/firn/integration/machine"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 )
@@ -60,9 +59,6 @@ type migration struct {
 
 // clusterLink is the workload. check_link_test.go has its checks.
 func clusterLink(a *actor) {
-	if a.has("old-level") && !a.has("rolling-upgrade") {
-		return
-	}
 	m := &migration{
 		model: &a.model, keep: a.has("link-keep"), lossy: a.has("link-loss") && !a.has("link-keep"),
 		disks: machine.NewDisks(), tuned: map[kafka.TopicID]bool{},
@@ -122,7 +118,7 @@ func (m *migration) run(a *actor) {
 	endFaults := m.startFaults(a)
 	m.startClients(a)
 	time.Sleep(upTo(a.random, 5*a.session))
-	exists := m.create(a)
+	m.create(a)
 	close(m.created)
 	for until := time.Now().Add(upTo(a.random, 30*a.session)); !a.over() && (m.standby || time.Now().Before(until)); {
 		m.meddle(a)
@@ -138,18 +134,16 @@ func (m *migration) run(a *actor) {
 	if m.clients.Wait(); !m.forced {
 		time.AfterFunc(upTo(a.random, 5*time.Second), heal)
 	}
-	if exists && !m.standby {
+	if !m.standby {
 		if a.random.IntN(2) == 0 {
 			m.promoteWhilePaused(a)
 		}
 		m.promote(a)
 	}
 	heal()
-	switch endFaults(); {
-	case !exists:
-	case m.standby:
+	if endFaults(); m.standby {
 		m.awaitCaughtUp(a)
-	default:
+	} else {
 		m.continueHere(a)
 	}
 }
@@ -170,13 +164,7 @@ func (m *migration) startFaults(a *actor) (end func()) {
 	return func() { close(ending); <-ended }
 }
 
-// create reports false if the cluster has stayed below the feature level of links.
-func (m *migration) create(a *actor) bool {
-	for m.image().FeatureLevel(command.Feature) < command.Level8 {
-		if time.Sleep(a.session); a.over() {
-			return false
-		}
-	}
+func (m *migration) create(a *actor) {
 	wanted := image.Link{
 		Name: linkName, Bootstrap: []string{sourceAddress}, Keep: m.keep, Rate: oneOf[int64](a.random, 0, 0, 20_000),
 	}
@@ -189,7 +177,6 @@ func (m *migration) create(a *actor) bool {
 		}
 		return nil
 	})
-	return true
 }
 
 // meddle is one step of the operator before the cut-over.

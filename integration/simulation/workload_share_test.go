@@ -13,7 +13,6 @@ import (
 
 	"github.com/firnlog/firn/broker/share/window"
 	"github.com/firnlog/firn/integration/machine"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const shareGroupName, deadLetterTopic = "queue", "dlq.queue"
@@ -40,9 +39,8 @@ func shareGroup(a *actor) {
 				member := a.child()
 				members.Go(func() { q.consume(member, pause) })
 			}
-			if members.Wait(); a.hasShareGroups() {
-				q.drain(a)
-			}
+			members.Wait()
+			q.drain(a)
 		})
 	}
 }
@@ -52,8 +50,6 @@ func (s *simulation) queuePartitions() []*partition {
 	topics := s.sharedTopics()
 	return []*partition{topics[0].partitions[0], topics[len(topics)-1].partitions[0]}
 }
-
-func (s *simulation) hasShareGroups() bool { return s.hasLevel(command.Level7) }
 
 func configureShareGroup(a *actor, committedOnly bool) {
 	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: shareGroupName}
@@ -80,9 +76,6 @@ func configureShareGroup(a *actor, committedOnly bool) {
 
 func (q *queueLedger) consume(a *actor, pause time.Duration) {
 	for ; !a.over(); time.Sleep(pause) {
-		if !a.hasShareGroups() {
-			continue
-		}
 		m := q.newMember(a)
 		m.subscribe()
 		for leave := time.Now().Add(upTo(a.random, 40*time.Second)); time.Now().Before(leave) && !a.over(); {

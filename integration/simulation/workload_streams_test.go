@@ -15,7 +15,6 @@ import (
 
 	"github.com/firnlog/firn/broker/api/apitest"
 	"github.com/firnlog/firn/internal/streamsinfo"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 const (
@@ -61,13 +60,10 @@ func streamsGroup(a *actor) {
 		a.work(func(a *actor) {
 			life := 0
 			for ; !a.over(); life++ {
-				if time.Sleep(upTo(a.random, 3*time.Second)); a.hasLevel(command.Level7) {
-					g.newMember(a, thread, life).runForAWhile()
-				}
+				time.Sleep(upTo(a.random, 3*time.Second))
+				g.newMember(a, thread, life).runForAWhile()
 			}
-			if a.hasLevel(command.Level7) {
-				g.newMember(a, thread, life).converge()
-			}
+			g.newMember(a, thread, life).converge()
 		})
 	}
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	product "github.com/firnlog/firn/node"
 	"github.com/firnlog/firn/tiering/objectstore"
@@ -230,9 +229,8 @@ func (u *undoer) noteListing(listed *view.DeletedPartition) {
 	u.model.mu.Lock()
 	leader := p.spec.Leader
 	if u.excuse("incomplete-undo", listed.State != view.UndoComplete) {
-		skips := u.model.newest.FeatureLevel(command.Feature) >= command.Level9
-		p.addLoss(&loss{from: listed.End, epoch: p.spec.Epoch, skipsOffsets: skips})
-		p.mayHaveGap = true // the level may be raised before the undo
+		p.addLoss(&loss{from: listed.End, epoch: p.spec.Epoch, skipsOffsets: true})
+		p.mayHaveGap = true
 	}
 	u.model.mu.Unlock()
 	if u.excuse("capped-offset", u.acknowledged > listed.End) {

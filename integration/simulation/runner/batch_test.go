@@ -208,10 +208,10 @@ func TestABreakageDrawsItsPartsInTheIntactRunToo(t *testing.T) {
 		}
 		return outcome{}
 	})
-	if want := "link-now,link kill,old-level,link-standby,disasters"; !slices.Equal(jobs, []string{want, want}) {
+	if want := "link-now,link kill,link-standby,disasters"; !slices.Equal(jobs, []string{want, want}) {
 		t.Errorf("the runs have the parts %q, want %q twice", jobs, want)
 	}
-	expect(t, output, "WITH=link-now,link WITHOUT=kill,old-level,link-standby,disasters BREAK=link-promotes-early")
+	expect(t, output, "WITH=link-now,link WITHOUT=kill,link-standby,disasters BREAK=link-promotes-early")
 }
 
 func TestEachBreakageNamesACheckThatExists(t *testing.T) {
