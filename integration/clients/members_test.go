@@ -202,9 +202,6 @@ func (c *franzCrew) read(member string, client *kgo.Client) {
 			if group := (*kgo.ErrGroupSession)(nil); !errors.As(err, &group) {
 				c.t.Errorf("%s: %v", member, err)
 			}
-			// If its coordinator dies before the first OffsetFetch, a KIP-848 member of franz-go 1.22.3 keeps dialing it
-			// until the next metadata refresh, which may take five minutes.
-			client.ForceMetadataRefresh()
 		})
 		for _, r := range fetches.Records() {
 			select {
