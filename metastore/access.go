@@ -18,9 +18,8 @@ const (
 	maxQuotas      = 200_000
 )
 
-// accessGuard is a key that prevents a downgrade to the first release while any ACL, credential or quota exists. That
-// release ignores unknown keys, and would serve the data without access control. It parses this key as broker settings
-// of an unsupported version, and so fails to start.
+// accessGuard is a key that exists while any ACL, credential or quota does. It parses as broker settings of an
+// unsupported version, which stops a program that would ignore access control. Nodes compare digests that include it.
 const accessGuard = string(keyBrokerConfig) + "\x00access"
 
 func aclKey(acl access.ACL) []byte { return command.AppendACL([]byte{keyACL}, acl) }

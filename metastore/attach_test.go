@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/firnlog/firn/internal/epochs"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -20,7 +21,8 @@ func TestAttachedTopicsNeverBecomeGarbageAndSurviveAReload(t *testing.T) {
 	db := openState(t, vfs.NewMem())
 	defer closeState(t, db)
 	m, source, tp := newMachine(t, db), kafka.UUID{2}, kafka.TopicIDPartition{ID: kafka.TopicID{3}}
-	for _, cmd := range append(FirstCommands(kafka.UUID{1}, command.Level6), command.RegisterBroker{ID: 1}, command.Attach{Cluster: source}) {
+	for _, cmd := range append(FirstCommands(kafka.UUID{1}, feature.Lowest), command.RegisterBroker{ID: 1},
+		command.Attach{Cluster: source}) {
 		mustApply(t, m, cmd)
 	}
 	whole := command.FollowSource{

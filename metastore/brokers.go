@@ -161,8 +161,7 @@ func (t *transition) setFeatureLevel(cmd command.SetFeatureLevel) error {
 		return fmt.Errorf("feature %q has no level %d: %w", cmd.Name, cmd.Level, kafka.InvalidRequest)
 	}
 	if current := t.image.FeatureLevel(cmd.Name); current >= feature.NoDowngrade && cmd.Level < current {
-		// Ignore a stale command that would lower the feature level. Releases without this check never run at NoDowngrade or
-		// above, so all nodes agree.
+		// Ignore a stale command that would lower the feature level. Below NoDowngrade, old Raft entries replay as they ran.
 		return nil
 	}
 	stored := t.image.Supports(feature.Inheritance)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -43,7 +44,7 @@ func expectCeilings(t *testing.T, m *machine, want ...int64) {
 }
 
 func TestACeilingStaysUntilTheRemoteEndReachesIt(t *testing.T) {
-	m, topic := withCeilings(t, command.Level9)
+	m, topic := withCeilings(t, feature.Lowest)
 	tp := kafka.TopicIDPartition{ID: topic.ID}
 	for _, cmd := range []command.Command{
 		command.OpenTier{Partition: tp}, command.AdvanceStart{Partition: tp, Start: 5},
@@ -73,7 +74,7 @@ func TestAnUndoRaisesCeilingsOnlyWhereRecordsMayBeMissing(t *testing.T) {
 		"an upload past the ceiling": {1001, false, nil, []int64{0, 1000}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, topic := withCeilings(t, command.Level9)
+			m, topic := withCeilings(t, feature.Lowest)
 			mustApply(t, m, command.DeleteTopic{ID: topic.ID, DeletedAt: deletedAt, MinWaitMs: 100, MaxWaitMs: 5000})
 			upload := lastUpload(t, m, 0, 0, c.uploaded, 0)
 			upload.Unsure = c.unsure

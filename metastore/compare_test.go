@@ -8,26 +8,28 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 )
 
-// comparing is a node that supports level 9 and takes snapshots often.
+// comparing is a node that supports the lowest feature level and takes snapshots often.
 func comparing(o *Options) {
 	o.tuning = often()
-	o.Cluster.Features = []command.FeatureRange{{Name: command.Feature, Max: command.Level9}}
+	o.Cluster.Features = []command.FeatureRange{{Name: command.Feature, Max: feature.Lowest}}
 }
 
-// startAtLevel starts three voters and an observer.
-func (c *cluster) startAtLevel(level int16) {
+// startComparing starts three voters and an observer.
+func (c *cluster) startComparing() {
 	for id := range kafka.BrokerID(4) {
 		c.start(id+1, comparing)
 	}
 	leader := c.ready().store
 	c.voting(1, 2, 3)
-	if _, err := leader.Propose(c.t.Context(), command.SetFeatureLevel{Name: command.Feature, Level: level}); err != nil {
+	level := command.SetFeatureLevel{Name: command.Feature, Level: feature.Lowest}
+	if _, err := leader.Propose(c.t.Context(), level); err != nil {
 		c.t.Fatal(err)
 	}
 	c.create(1, "first")
@@ -48,7 +50,7 @@ func (c *cluster) expectComparison(id kafka.BrokerID, want string) {
 
 func TestAComparisonFindsANodeWithOtherMetadata(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		c.startAtLevel(command.Level9)
+		c.startComparing()
 		c.expectComparison(4, "[1 2 3 4] [] [] []")
 		topic, _ := c.nodes[2].store.Image().Topic("first")
 		changed := *topic
@@ -66,7 +68,7 @@ func TestAComparisonFindsANodeWithOtherMetadata(t *testing.T) {
 // Metadata comparison and snapshot, quorum recovery, restore: it finds only real differences.
 func TestAComparisonFindsNothingAfterSnapshotsAndAmongOtherCommands(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		c.startAtLevel(command.Level9)
+		c.startComparing()
 		c.stop(4)
 		c.wipe(4)
 		for i, first := 0, uint64(1); first <= 1; i++ {
@@ -102,21 +104,17 @@ func TestAComparisonFindsNothingAfterSnapshotsAndAmongOtherCommands(t *testing.T
 	})
 }
 
-func TestNothingIsComparedOnASingleNodeOrBelowLevel9(t *testing.T) {
+func TestNothingIsComparedOnASingleNode(t *testing.T) {
 	expectNone := func(t *testing.T, s *Store) {
 		before := s.Latest().Index
 		if result, err := s.Compare(t.Context()); result != nil || err != nil || s.Latest().Index != before {
 			t.Errorf("the comparison returns %+v, %v, and has written %d entries", result, err, s.Latest().Index-before)
 		}
 	}
-	inCluster(t, 3, func(t *testing.T, c *cluster) {
-		c.startAtLevel(command.Level8)
-		expectNone(t, c.leader().store)
-	})
 	inCluster(t, 1, func(t *testing.T, c *cluster) {
 		c.start(1, comparing)
 		single := c.ready().store
-		level := command.SetFeatureLevel{Name: command.Feature, Level: command.Level9}
+		level := command.SetFeatureLevel{Name: command.Feature, Level: feature.Lowest}
 		if _, err := single.Propose(t.Context(), level); err != nil {
 			t.Fatal(err)
 		}

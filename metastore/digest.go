@@ -54,7 +54,7 @@ func canonical(kind string, value []byte) []byte {
 	if err != nil {
 		return value
 	}
-	tier.EndsInEpochZero = false // release 0.3 does not distinguish leader epoch 0 from an unknown epoch
+	tier.EndsInEpochZero = false // old tier states do not distinguish leader epoch 0 from an unknown epoch
 	return encodeTier(tier)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -27,7 +28,7 @@ func TestErasuresAreBoundedAndOnlyFinishedOnesAreForgotten(t *testing.T) {
 	defer closeState(t, db)
 	m, topic := newMachine(t, db), newTopic("t", 1)
 	topic.Configs = map[string]string{"remote.storage.enable": "true"}
-	for _, cmd := range append(FirstCommands(kafka.UUID{1}, command.Level6), registration(1)) {
+	for _, cmd := range append(FirstCommands(kafka.UUID{1}, feature.Lowest), registration(1)) {
 		mustApply(t, m, cmd)
 	}
 	mustApply(t, m, command.CreateTopics{Topics: []command.NewTopic{topic}})
@@ -59,7 +60,7 @@ func TestTheErasureOfAnAttachedTopicIsRejected(t *testing.T) {
 	db := openState(t, vfs.NewMem())
 	defer closeState(t, db)
 	m, source := newMachine(t, db), kafka.UUID{2}
-	for _, cmd := range append(FirstCommands(kafka.UUID{1}, command.Level6), registration(1)) {
+	for _, cmd := range append(FirstCommands(kafka.UUID{1}, feature.Lowest), registration(1)) {
 		mustApply(t, m, cmd)
 	}
 	mustApply(t, m, command.Attach{Cluster: source})

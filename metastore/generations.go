@@ -6,7 +6,6 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
-	"github.com/firnlog/firn/metastore/image"
 	"github.com/firnlog/firn/metastore/state"
 )
 
@@ -53,22 +52,22 @@ func (t *transition) takeGeneration(cmd command.TakeGeneration) error {
 // BucketRecord returns the checkpoints, generations and predecessor clusters that the metadata records. They are
 // compared with the bucket's contents to check that this cluster still owns the bucket.
 func (s *Store) BucketRecord() (command.BucketRecord, error) {
-	return tierScan(s.scanTier).bucketRecord(s.Image())
+	return tierScan(s.scanTier).bucketRecord()
 }
 
 // BucketRecord is like Store.BucketRecord, for the metadata that is being recovered.
 func (r *Recovery) BucketRecord() (command.BucketRecord, error) {
-	return scanOf(r.batch).bucketRecord(r.image)
+	return scanOf(r.batch).bucketRecord()
 }
 
-func (scan tierScan) bucketRecord(img *image.Image) (record command.BucketRecord, err error) {
+func (scan tierScan) bucketRecord() (record command.BucketRecord, err error) {
 	if record.Checkpoints, err = scan.checkpoints(); err != nil {
 		return record, err
 	}
 	if record.Generations, err = scan.generations(); err != nil {
 		return record, err
 	}
-	record.Predecessors, err = scan.predecessors(img)
+	record.Predecessors, err = scan.predecessors()
 	return record, err
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/retry"
 	"github.com/firnlog/firn/internal/stall"
 	"github.com/firnlog/firn/metastore/peer"
@@ -102,10 +101,9 @@ func (s *Store) fellowVoters(running *raft.Raft) []quorum.Server {
 // yield runs until the store stops, and transfers the quorum leadership away whenever this node is unhealthy or
 // unreachable.
 //
-// The metadata does not record the health of dedicated controllers, or of any node below feature level 2. The
-// leadership therefore goes to the voter with the next id, which passes it on if it is unhealthy too. If it returns
-// within transferPause, all voters are presumed unhealthy, and this node keeps it until the metadata shows a healthy
-// voter.
+// The metadata does not record the health of dedicated controllers. The leadership therefore goes to the voter with the
+// next id, which passes it on if it is unhealthy too. If it returns within transferPause, all voters are presumed
+// unhealthy, and this node keeps it until the metadata shows a healthy voter.
 func (s *Store) yield(running *raft.Raft) {
 	if s.options.Cluster == nil {
 		return
@@ -145,11 +143,10 @@ func (s *Store) yield(running *raft.Raft) {
 }
 
 // mayBeUnhealthy reports whether a voter is unhealthy or its health is unknown. The metadata records health only for
-// live brokers, and only at a feature level with feature.BrokerStatus.
+// live brokers.
 func (s *Store) mayBeUnhealthy(voter quorum.Server) bool {
-	img := s.Latest()
-	broker, alive := img.Alive(voter.ID)
-	return !alive || broker.Unhealthy() || !img.Supports(feature.BrokerStatus)
+	broker, alive := s.Latest().Alive(voter.ID)
+	return !alive || broker.Unhealthy()
 }
 
 // successors returns the voters to which this node should transfer the quorum leadership, and the reason. It returns

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -13,12 +12,8 @@ import (
 
 func predecessorKey(cluster kafka.UUID) []byte { return append([]byte{keyPredecessor}, cluster[:]...) }
 
-// predecessors returns the clusters whose objects this one has taken over. Below feature.Inheritance they are not
-// stored, so only those are known that the metadata still refers to.
-func (scan tierScan) predecessors(img *image.Image) (all []kafka.UUID, err error) {
-	if !img.Supports(feature.Inheritance) {
-		return scan.origins(img)
-	}
+// predecessors returns the clusters whose objects this one has taken over.
+func (scan tierScan) predecessors() (all []kafka.UUID, err error) {
 	err = scan([]byte{keyPredecessor}, func(key, _ []byte) error {
 		if len(key) != 1+len(kafka.UUID{}) {
 			return fmt.Errorf("the record %x is corrupt", key)
@@ -69,10 +64,7 @@ func (s *Store) UnusedPredecessors() ([]kafka.UUID, error) {
 }
 
 func (scan tierScan) unusedPredecessors(img *image.Image) ([]kafka.UUID, error) {
-	if !img.Supports(feature.Inheritance) {
-		return nil, nil
-	}
-	all, err := scan.predecessors(img)
+	all, err := scan.predecessors()
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
@@ -86,10 +78,10 @@ func (scan tierScan) unusedPredecessors(img *image.Image) ([]kafka.UUID, error) 
 // Inheritance returns the predecessors and the final deletions, which a cluster that is restored from this one takes
 // over. Both are sorted by id.
 func (s *Store) Inheritance() (command.Inherit, error) {
-	return tierScan(s.scanTier).inheritance(s.Image())
+	return tierScan(s.scanTier).inheritance()
 }
 
-func (scan tierScan) inheritance(img *image.Image) (all command.Inherit, err error) {
+func (scan tierScan) inheritance() (all command.Inherit, err error) {
 	markers, err := scan.deletedTopics()
 	if err != nil {
 		return all, err
@@ -101,7 +93,7 @@ func (scan tierScan) inheritance(img *image.Image) (all command.Inherit, err err
 			})
 		}
 	}
-	all.Predecessors, err = scan.predecessors(img)
+	all.Predecessors, err = scan.predecessors()
 	return all, err
 }
 

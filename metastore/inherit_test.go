@@ -16,7 +16,7 @@ func TestAnInheritedDeletionSparesTopicsThatExistOrCanComeBack(t *testing.T) {
 	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
 	gone := command.FinalDeletion{ID: id("gone"), Name: "gone", Partitions: 2, Origins: []kafka.UUID{id("old")}}
 	mustApply(t, m, command.Inherit{Deletions: []command.FinalDeletion{{ID: undoable.ID}, {ID: live.ID}, gone}})
-	got, err := scan.inheritance(m.image)
+	got, err := scan.inheritance()
 	want := command.Inherit{Predecessors: gone.Origins, Deletions: []command.FinalDeletion{gone}}
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("the inheritance is %v, want %v: %v", got, want, err)
@@ -50,12 +50,12 @@ func TestAnInheritedDeletionReleasesTheObjectsThatARecoveryHasKept(t *testing.T)
 	expect(false)
 }
 
-func TestPredecessorsAreStoredFromLevel11(t *testing.T) {
+func TestPredecessorsAreStoredByTheRaiseToLevel11(t *testing.T) {
 	m, db, _ := deletedMachine(t)
 	scan, topic := tierScan(db.Space(state.SpaceTier).Scan), newTopic("restored", 1)
 	expect := func(when, want string) {
 		t.Helper()
-		all, err := scan.predecessors(m.image)
+		all, err := scan.predecessors()
 		unused, _ := scan.unusedPredecessors(m.image)
 		if got := fmt.Sprint(len(all), len(unused)); err != nil || got != want {
 			t.Errorf("%s, the numbers of all and of unused predecessors are %s, want %s: %v", when, got, want, err)
@@ -67,7 +67,6 @@ func TestPredecessorsAreStoredFromLevel11(t *testing.T) {
 			Replicas: topic.Partitions[0].Replicas, Directories: topic.Partitions[0].Directories,
 		}},
 	}}})
-	expect("below level 11", "1 0")
 	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level11})
 	expect("at level 11", "1 0")
 	mustApply(t, m, command.DeleteTopic{ID: topic.ID})

@@ -3,6 +3,7 @@ package metastore
 import (
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/metastore/command"
@@ -15,7 +16,7 @@ func undoneMachine(t *testing.T) (*machine, command.NewTopic, command.SegmentEnt
 	upload := lastUpload(t, m, 0, 0, 10, 0)
 	mustApply(t, m, upload)
 	mustApply(t, m, command.UndoDeletion{ID: topic.ID, Name: "t", AcceptLoss: true, Partitions: topic.Partitions})
-	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: command.Level9})
+	mustApply(t, m, command.SetFeatureLevel{Name: command.Feature, Level: feature.Lowest})
 	return m, topic, upload.Entries[0]
 }
 

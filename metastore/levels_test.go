@@ -17,18 +17,18 @@ func TestACommandAboveTheLevelIsRejectedWithTheCommandThatRaisesIt(t *testing.T)
 				t.Fatal(err)
 			}
 		}
-		setLevel(command.Level1)
-		before := n.store.Image().Index
-		_, err := n.store.Propose(t.Context(), command.SetSickness{ID: 9})
-		if !errors.Is(err, kafka.UnsupportedVersion) || !strings.Contains(err.Error(), "--raise 2") ||
+		setLevel(command.Level11)
+		before, cmd := n.store.Image().Index, command.RaiseCeiling{Ceiling: 1}
+		_, err := n.store.Propose(t.Context(), cmd)
+		if !errors.Is(err, kafka.UnsupportedVersion) || !strings.Contains(err.Error(), "--raise 12") ||
 			n.store.Image().Index != before {
-			t.Errorf("at level 1: %v; the log went from index %d to %d", err, before, n.store.Image().Index)
+			t.Errorf("at level 11: %v; the log went from index %d to %d", err, before, n.store.Image().Index)
 		}
 
-		setLevel(command.Level2)
-		setLevel(command.Level1) // as the controller of a growing node may have decided a moment earlier
-		if _, err := n.store.Propose(t.Context(), command.SetSickness{ID: 9}); !errors.Is(err, kafka.StaleBrokerEpoch) {
-			t.Errorf("at level 2 the command does not reach the state machine: %v", err)
+		setLevel(command.Level12)
+		setLevel(command.Level11) // a stale command, which is ignored
+		if _, err := n.store.Propose(t.Context(), cmd); !errors.Is(err, kafka.UnknownTopicID) {
+			t.Errorf("at level 12 the command does not reach the state machine: %v", err)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -18,7 +19,7 @@ func TestLinkChangesAreAllOrNoneAndSurviveAReload(t *testing.T) {
 	db := openState(t, vfs.NewMem())
 	defer closeState(t, db)
 	m, a, b := newMachine(t, db), kafka.TopicID{2}, kafka.TopicID{3}
-	for _, cmd := range append(FirstCommands(kafka.UUID{1}, command.Level8), command.RegisterBroker{ID: 1},
+	for _, cmd := range append(FirstCommands(kafka.UUID{1}, feature.Lowest), command.RegisterBroker{ID: 1},
 		command.ChangeLink{Link: &image.Link{Name: "old"}}) {
 		mustApply(t, m, cmd)
 	}

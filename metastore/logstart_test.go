@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -17,7 +18,7 @@ func TestARecordedLogStartIsFencedNeverFallsInItsEpochAndSurvivesAReload(t *test
 	defer closeState(t, db)
 	m, tp := newMachine(t, db), kafka.TopicIDPartition{ID: kafka.TopicID{2}}
 	one := []command.NewPartition{{Replicas: []kafka.BrokerID{1}, Directories: make([]kafka.UUID, 1)}}
-	for _, cmd := range append(FirstCommands(kafka.UUID{1}, command.Level9), command.RegisterBroker{ID: 1},
+	for _, cmd := range append(FirstCommands(kafka.UUID{1}, feature.Lowest), command.RegisterBroker{ID: 1},
 		command.CreateTopics{Topics: []command.NewTopic{{ID: tp.ID, Name: "a", Partitions: one}}},
 		command.RecordLogStart{Partition: tp, Start: 50}, command.RecordLogStart{Partition: tp, Start: 40},
 		command.BumpLeaderEpochs{Broker: 1}) {

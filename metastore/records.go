@@ -55,7 +55,7 @@ func parseNumber(what string, value []byte) (int64, error) {
 	return 0, fmt.Errorf("%s in the state database has %d bytes, expected 8", what, len(value))
 }
 
-// encodeBroker encodes a broker in the oldest record version that can represent it, so that older releases can read it.
+// encodeBroker encodes a broker in the oldest record version that can represent it, because nodes compare these bytes.
 func encodeBroker(broker *image.Broker) []byte {
 	version := byte(recordVersion)
 	switch {
@@ -141,7 +141,7 @@ func imageEndpoints(endpoints []command.Endpoint) []image.Endpoint {
 	return listeners
 }
 
-// encodeTopic encodes a topic in the oldest record version that can represent it, so that older releases can read it.
+// encodeTopic encodes a topic in the oldest record version that can represent it, because nodes compare these bytes.
 // It never writes version 1.
 func encodeTopic(topic *image.Topic) []byte {
 	version := byte(recordVersion2)
@@ -200,8 +200,8 @@ func parseTopic(id kafka.TopicID, value []byte) (*image.Topic, error) {
 	})
 }
 
-// encodePartition encodes a partition in the oldest record version that can represent it, so that older releases can
-// read it.
+// encodePartition encodes a partition in the oldest record version that can represent it, because nodes compare
+// these bytes.
 func encodePartition(partition *image.Partition) []byte {
 	version := byte(recordVersion)
 	if partition.MinISR != 0 || partition.Unheard != 0 ||
@@ -274,8 +274,8 @@ func parseConfigs(value []byte) (map[string]string, error) {
 	return parseRecord("settings", value, (*command.Cursor).Configs)
 }
 
-// encodeTier encodes a tier state in the oldest record version that can represent it, so that older releases can read
-// it.
+// encodeTier encodes a tier state in the oldest record version that can represent it, because nodes compare these
+// bytes.
 func encodeTier(tier *image.TierState) []byte {
 	version := byte(recordVersion)
 	switch {

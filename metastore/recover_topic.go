@@ -141,7 +141,7 @@ func (r *Recovery) SetHistory(tp kafka.TopicIDPartition, found command.RestoredP
 }
 
 // SetCeiling raises a partition's ceiling, the lowest offset for a new record. It does nothing unless ceiling is above
-// both the current ceiling and the remote end. It requires feature level 9.
+// both the current ceiling and the remote end.
 func (r *Recovery) SetCeiling(tp kafka.TopicIDPartition, ceiling int64) error {
 	return r.changePartition(tp, func(t *transition, p *image.Partition) error {
 		t.setCeiling(tp, p, ceiling)
@@ -149,8 +149,7 @@ func (r *Recovery) SetCeiling(tp kafka.TopicIDPartition, ceiling int64) error {
 	})
 }
 
-// CapOffsets caps a topic's committed offsets at ends[partition], as an undo does. Commits after atMs are exempt. It
-// requires feature level 3.
+// CapOffsets caps a topic's committed offsets at ends[partition], as an undo does. Commits after atMs are exempt.
 func (r *Recovery) CapOffsets(id kafka.TopicID, atMs int64, ends []int64) error {
 	return r.change(func(t *transition) error {
 		t.batch.Set(state.SpaceTier, topicKey(keyUndoEnds, id), encodeUndoEnds(undoEnds{atMs: atMs, offsets: ends}))
@@ -161,7 +160,7 @@ func (r *Recovery) CapOffsets(id kafka.TopicID, atMs int64, ends []int64) error 
 
 // AddOffsets saves group offsets for a topic. As after an undo, the coordinators commit them for groups that have no
 // committed offsets. They are not capped by an earlier CapOffsets. If newer is set, they replace offsets that are
-// already saved. It requires feature level 3.
+// already saved.
 func (r *Recovery) AddOffsets(id kafka.TopicID, groups []command.SavedGroup, newer bool) error {
 	return r.change(func(t *transition) error {
 		saved := map[string][]command.SavedOffset{}

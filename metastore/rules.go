@@ -55,9 +55,8 @@ func (t *transition) checkState(cmd command.Command) error {
 	return nil
 }
 
-// enforced returns the topic states whose rules the state machine enforces: those that every release at the cluster's
-// feature level knows. Other states can occur if a restore brings their settings into a cluster at a lower feature
-// level.
+// enforced returns the topic states whose rules the state machine enforces. An old Raft entry replays without the rules
+// that its feature level lacked.
 func (t *transition) enforced() image.States {
 	level := t.image.FeatureLevel(command.Feature)
 	return image.AllStates &^ image.Held.If(level < feature.LegalHold) &^ image.Registry.If(level < feature.SchemaRegistry)
@@ -80,8 +79,8 @@ func (t *transition) checkSettings(cmd command.AlterConfigs) error {
 	}
 	after := alter(topic.Configs, cmd.Ops)
 	if cmd.Resource != command.ResourceTopic {
-		// Earlier releases apply this topic rule to any resource that shares a topic's name. Replaying the log must give the
-		// same result as it does in those releases.
+		// Stored Raft entries were applied with this topic rule for any resource that shares a topic's name. Replaying them
+		// must give the same result.
 		if settings.DecodesOtherKeys(topic.Configs, after) {
 			return t.image.Check(topic, image.DecodeKeys)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -270,6 +271,7 @@ func TestPredecessorsAreAlsoThoseOfDeletedTopics(t *testing.T) {
 			}
 		}
 		n.propose(command.DeleteTopic{ID: id("deleted"), ElapsedMs: 1})
+		n.propose(command.SetFeatureLevel{Name: command.Feature, Level: feature.Lowest}) // which stores them
 		record, err := n.store.BucketRecord()
 		clusters := record.Predecessors
 		if want := []kafka.UUID{id("first"), id("second")}; !slices.Equal(clusters, want) || err != nil {

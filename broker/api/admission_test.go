@@ -15,7 +15,6 @@ import (
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestALargeRequestHoldsItsReservationUntilItsResponse(t *testing.T) {
@@ -113,7 +112,6 @@ func TestDeadLettersAreShortAndCountAgainstTheMembersQuota(t *testing.T) {
 func TestDescriptionsAreEncodedBeforeTheyAreQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, committed, resumed := newTestNode(t, nil), coordinator.NewPromise[kmsg.Response](), 0
-		n.raiseLevel(command.Level7)
 		n.conn.Suspend = func() func() { return func() { resumed++ } }
 		time.AfterFunc(time.Second, func() { committed.Resolve(new(kmsg.DescribeGroupsResponse)) })
 		reply := awaitDescribed(&wire.Request{Conn: n.conn}, []*promise{committed},

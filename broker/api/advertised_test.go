@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,46 +9,27 @@ import (
 	"github.com/firnlog/firn/broker/api/apitest"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// Streams groups and older nodes: they are rejected below feature level 7, so no older broker coordinates one.
-func TestTheAPIsOfKafka44ComeWithLevel7(t *testing.T) {
+func TestTheAPIsOfKafka44AreAdvertised(t *testing.T) {
 	n := newTestNode(t, nil)
-	expect := func(want ...int16) {
-		t.Helper()
-		response := n.expect(apitest.Names{}.Request(wire.KeyApiVersions)).(*kmsg.ApiVersionsResponse)
-		versions, features := map[int16]int16{}, map[string]int16{}
-		for _, api := range response.ApiKeys {
-			versions[api.ApiKey] = api.MaxVersion
-		}
-		for _, feature := range response.FinalizedFeatures {
-			features[feature.Name] = feature.MaxVersionLevel
-		}
-		got := []int16{
-			versions[18], versions[28], versions[35], versions[42], versions[76], versions[88],
-			features["metadata.version"], features["share.version"], features["streams.version"],
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
-		}
+	response := n.expect(apitest.Names{}.Request(wire.KeyApiVersions)).(*kmsg.ApiVersionsResponse)
+	versions, features := map[int16]int16{}, map[string]int16{}
+	for _, api := range response.ApiKeys {
+		versions[api.ApiKey] = api.MaxVersion
 	}
-	n.raiseLevel(command.Level6)
-	expect(4, 5, 4, 2, 0, 0, 29, 0, 0)
-	join := apitest.StreamsJoin("g", "m", apitest.Aggregation("g", "not a name")...)
-	for _, message := range []*string{
-		n.expect(join, kafka.UnsupportedVersion).(*kmsg.StreamsGroupHeartbeatResponse).ErrorMessage,
-		n.expect(apitest.Names{}.Request(wire.KeyStreamsGroupDescribe), kafka.UnsupportedVersion).(*kmsg.StreamsGroupDescribeResponse).Groups[0].ErrorMessage,
-		n.updateFeatures(2, false, featureUpdate("streams.version", 1, featureUpgrade)).ErrorMessage,
-	} {
-		if !strings.Contains(*message, command.RaiseCommand(command.Level7)) {
-			t.Error(*message)
-		}
+	for _, feature := range response.FinalizedFeatures {
+		features[feature.Name] = feature.MaxVersionLevel
 	}
-	n.raiseLevel(command.Level7)
-	expect(5, 6, 5, 3, 1, 1, 33, 2, 1)
-	n.expect(join, kafka.StreamsInvalidTopology)
+	got := []int16{
+		versions[18], versions[28], versions[35], versions[42], versions[76], versions[88],
+		features["metadata.version"], features["share.version"], features["streams.version"],
+	}
+	if want := []int16{5, 6, 5, 3, 1, 1, 33, 2, 1}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	n.expect(apitest.StreamsJoin("g", "m", apitest.Aggregation("g", "not a name")...), kafka.StreamsInvalidTopology)
 }
 
 func TestAClientThatReachesTheWrongNodeMustBootstrapAgain(t *testing.T) {
@@ -58,10 +38,6 @@ func TestAClientThatReachesTheWrongNodeMustBootstrapAgain(t *testing.T) {
 	to := func(cluster *string, node int32) kmsg.Request {
 		return &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", ClusterID: cluster, NodeID: node}
 	}
-	n.raiseLevel(command.Level6) // clients send version 5 before they know that it is not advertised
-	n.expect(to(own, node+1))
-	n.expect(to(new("other"), node))
-	n.raiseLevel(command.Level7)
 	n.expect(to(nil, -1))
 	n.expect(to(own, node))
 	n.expect(to(own, node+1), kafka.RebootstrapRequired)
@@ -72,7 +48,6 @@ func TestAClientThatReachesTheWrongNodeMustBootstrapAgain(t *testing.T) {
 
 func TestOnlyAFormerVoterCanBeUnregistered(t *testing.T) {
 	n := newTestNode(t, nil)
-	n.raiseLevel(command.Level7)
 	n.handlers.options.Quorum = &fakeQuorum{state: image.Quorum{Leader: 50, Nodes: []image.QuorumNode{{ID: 51, Wanted: true}, {ID: 52}}}}
 	n.expect(&kmsg.UnregisterControllerRequest{ControllerID: 51}, kafka.InvalidRequest)
 	n.expect(&kmsg.UnregisterControllerRequest{ControllerID: 52})

@@ -7,9 +7,7 @@ import (
 
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/brokerinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // apiVersions serves ApiVersions v0–v5. A request with a higher version gets a v0 response with UNSUPPORTED_VERSION and
@@ -38,7 +36,11 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 		req.Conn.Librdkafka.Store(true)
 	}
 	h.tellFeatures(resp, req.Version)
-	resp.ApiKeys = advertised(h.level())
+	for _, served := range wire.APIs() {
+		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{
+			ApiKey: served.Key, MinVersion: served.Min, MaxVersion: served.Max,
+		})
+	}
 	if probe, asked := brokerinfo.ProbeAsked(request); asked && request.ClusterID != nil && h.options.FindProbe != nil {
 		return later(req, func(ctx context.Context) kmsg.Response {
 			brokerinfo.TellSighting(resp, h.options.FindProbe(ctx, probe))
@@ -48,12 +50,9 @@ func (h *Handlers) apiVersions(_ context.Context, req *wire.Request) wire.Reply 
 	return now(req, resp)
 }
 
-// checkDestination returns REBOOTSTRAP_REQUIRED if the client meant to reach another node or cluster (KIP-1242). It
-// checks nothing below feature.Kafka44APIs, where v5 is not advertised but can still arrive, because clients send
-// ApiVersions before they know the supported versions.
+// checkDestination returns REBOOTSTRAP_REQUIRED if the client meant to reach another node or cluster (KIP-1242).
 func (h *Handlers) checkDestination(request *kmsg.ApiVersionsRequest) kafka.Errno {
 	switch named := request.ClusterID != nil; {
-	case h.level() < feature.Kafka44APIs:
 	case named != (request.NodeID != -1):
 		return kafka.InvalidRequest
 	case named && (kafka.BrokerID(request.NodeID) != h.options.BrokerID || h.checkCluster(request.ClusterID) != nil):
@@ -68,24 +67,17 @@ type kafkaFeature struct {
 	min, max int16
 }
 
-// kafkaFeatures returns the Kafka features to advertise at a level of firn.version. metadata.version matches the
-// advertised API versions. Clients use the other features to choose their group and transaction protocols.
-// kraft.version does not apply.
-func kafkaFeatures(level int16) []kafkaFeature {
-	features := []kafkaFeature{
-		{"metadata.version", 29, 29}, // Kafka 4.2
+// kafkaFeatures returns the Kafka features to advertise. metadata.version matches the advertised API versions. Clients
+// use the other features to choose their group and transaction protocols. kraft.version does not apply.
+func kafkaFeatures() []kafkaFeature {
+	return []kafkaFeature{
+		{"metadata.version", 33, 33}, // Kafka 4.4
 		{"group.version", 0, 1},      // 1: groups of the consumer protocol (KIP-848)
 		// 2: the producer epoch is bumped for each transaction, and partitions are added implicitly (KIP-890).
 		{"transaction.version", 0, 2},
+		{"share.version", 0, 2},   // 1: share groups (KIP-932); 2: dead letters (KIP-1191)
+		{"streams.version", 0, 1}, // 1: streams groups (KIP-1071)
 	}
-	if level < feature.Kafka44APIs {
-		return features
-	}
-	features[0].min, features[0].max = 33, 33 // Kafka 4.4
-	return append(features,
-		kafkaFeature{"share.version", 0, 2},   // 1: share groups (KIP-932); 2: dead letters (KIP-1191)
-		kafkaFeature{"streams.version", 0, 1}, // 1: streams groups (KIP-1071)
-	)
 }
 
 // tellFeatures adds the supported and finalized features, Kafka's and firn's. Below v4, the supported features must
@@ -104,17 +96,13 @@ func (h *Handlers) tellFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 		}
 	}
 	img := h.options.Metadata.Image()
-	for _, f := range kafkaFeatures(img.FeatureLevel(command.Feature)) {
+	for _, f := range kafkaFeatures() {
 		add(f.name, f.min, f.max, f.max)
 	}
 	for _, own := range h.options.Features {
 		add(own.Name, own.Min, own.Max, img.FeatureLevel(own.Name))
 	}
-	// A constant epoch suffices until a firn feature is finalized, because Kafka's features change only with firn's.
-	resp.FinalizedFeaturesEpoch = 0
-	if len(img.Features()) > 0 {
-		resp.FinalizedFeaturesEpoch = int64(img.Index) // clients take the response with the highest epoch
-	}
+	resp.FinalizedFeaturesEpoch = int64(img.Index) // clients take the response with the highest epoch
 }
 
 // isSoftwareName reports whether a client software name or version is valid (KIP-511): ASCII letters and digits, and

@@ -160,7 +160,7 @@ func (h *Handlers) dropTopic(ctx context.Context, who audit.Who, img *image.Imag
 	if err != nil {
 		return err
 	}
-	if cmd.Fence, err = undoFence(ctx, img, topic); err != nil {
+	if cmd.Fence, err = undoFence(ctx, topic); err != nil {
 		return err
 	}
 	if err := mutate(ctx, len(topic.Partitions)); err != nil {
@@ -192,7 +192,7 @@ func (h *Handlers) deleteTopic(ctx context.Context, who audit.Who, img *image.Im
 		result.Topic, result.TopicID = &topic.Name, topic.ID
 		err = checkNotInternal(topic.Name, "deleted")
 	}
-	// Check for a legal hold here: below feature level 3, the metadata state machine ignores a restored legal hold.
+	// The state machine also checks for a legal hold, but only after the request was charged to the mutation quota.
 	if err == nil {
 		err = img.CheckOnly(image.Held, topic.TopicInfo(), image.DeleteTopic)
 	}

@@ -13,9 +13,7 @@ import (
 	"github.com/firnlog/firn/broker/coordinator"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/access"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
@@ -30,7 +28,7 @@ const (
 // key hashes to. The request waits until that topic is created and, for up to loadingTimeout, until the coordinator has
 // loaded, because clients use it at once. From v4, a request can contain several keys.
 func (h *Handlers) findCoordinator(req *wire.Request, request *kmsg.FindCoordinatorRequest) wire.Reply {
-	topicName, err := topicOfCoordinator(request, h.level())
+	topicName, err := topicOfCoordinator(request)
 	if err != nil {
 		return now(req, h.coordinators(req.Conn, request, nil, func(string) error { return err }))
 	}
@@ -114,14 +112,14 @@ func keysOf(request *kmsg.FindCoordinatorRequest) []string {
 }
 
 // topicOfCoordinator returns the internal topic for the requested coordinator type.
-func topicOfCoordinator(request *kmsg.FindCoordinatorRequest, level int16) (string, error) {
+func topicOfCoordinator(request *kmsg.FindCoordinatorRequest) (string, error) {
 	switch kind := request.CoordinatorType; {
 	case kind == groupCoordinator:
 		return kafka.GroupMetadataTopic, nil
 	case kind == transactionCoordinator:
 		return kafka.TransactionStateTopic, nil
 	case kind == shareCoordinator && request.Version >= 6:
-		return kafka.GroupMetadataTopic, command.NeedLevel("a share group", feature.ShareGroups, level)
+		return kafka.GroupMetadataTopic, nil
 	default:
 		return "", fmt.Errorf("unknown coordinator type %d: %w", kind, kafka.InvalidRequest)
 	}

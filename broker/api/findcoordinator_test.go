@@ -58,10 +58,7 @@ func TestACoordinatorIsFoundInEveryVersion(t *testing.T) {
 			}
 			resp := ask[*kmsg.FindCoordinatorResponse](n, coordinatorOf(kind, "a", "b"), version)
 			want := kafka.None
-			switch {
-			case kind == 2 && version == 6:
-				want = kafka.UnsupportedVersion
-			case kind > 1:
+			if kind > 1 { // v6 knows share coordinators, but not these keys
 				want = kafka.InvalidRequest
 			}
 			got := []int16{resp.ErrorCode}

@@ -185,8 +185,8 @@ func complete(ctx context.Context, reply wire.Reply) (*wire.Response, error) {
 
 // The format versions of a forwarded request, stored in its first byte. The API key, API version, correlation id,
 // client id, listener and body follow, in the encoding of package command. Version 2 appends the client's principal and
-// address, and a byte with the broker's authorization policy. Version 1, which every release reads, is used for
-// anonymous clients when authorization is off.
+// address, and a byte with the broker's authorization policy. Version 1 is used for anonymous clients when
+// authorization is off.
 const (
 	forwardedAnonymous  = 1
 	forwardedWithCaller = 2

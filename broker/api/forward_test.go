@@ -123,9 +123,14 @@ func TestWithoutAControllerClientsHearThatNothingWasChanged(t *testing.T) {
 	expectErrorForEachControllerAPI(t, broker, kafka.NotController)
 }
 
+// joinCluster registers a second broker, so that the node is no longer standalone.
+func (n *testNode) joinCluster() {
+	must(n.meta.Propose(n.conn.Context, command.AdmitBroker{ID: testBroker + 1, Fenced: true, Replaces: -1}))
+}
+
 func TestAFormerControllerDoesNotSayThatATopicIsUnknown(t *testing.T) {
 	former := newTestNode(t, nil)
-	former.raiseLevel(command.Level1)
+	former.joinCluster()
 	former.handlers.options.Forwarder = &toController{away: true}
 	if img := former.meta.Image(); img.Controller != testBroker || img.Alone() {
 		t.Fatalf("the image names controller %d; it is alone: %t", img.Controller, img.Alone())
@@ -144,7 +149,6 @@ func TestAForwardedRequestWithoutAResponseTimesOut(t *testing.T) {
 }
 
 func expectErrorForEachControllerAPI(t *testing.T, broker *testNode, want kafka.Errno) {
-	broker.raiseLevel(command.Level7)
 	broker.handlers.options.Authorizer = acl.NewAuthorizer(acl.Policy{Enabled: true}, broker.meta.Image, nil)
 	name := "unknown"
 	requests := map[int16]kmsg.Request{

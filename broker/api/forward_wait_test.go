@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestEarlierResponsesDoNotWaitUntilTheControllerIsConfirmed(t *testing.T) {
 	n, sent := newTestNode(t, nil), false
-	n.raiseLevel(command.Level1)
+	n.joinCluster()
 	n.handlers.options.Forwarder = &toController{away: true}
 	n.conn.SendHeld = func() { sent = true }
 	if n.send(kmsg.NewPtrDeleteTopicsRequest(), 5); !sent {

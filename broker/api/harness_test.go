@@ -19,6 +19,7 @@ import (
 	"github.com/firnlog/firn/broker/storage"
 	"github.com/firnlog/firn/broker/txn"
 	"github.com/firnlog/firn/broker/wire"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/vfs"
 	"github.com/firnlog/firn/metastore"
@@ -66,6 +67,7 @@ func newTestNodeOn(t *testing.T, files vfs.FS, static map[string]string, policy 
 	b := must(base.Open(ctx, parts, base.Options{
 		Config: testConfig(static, policy), Logger: logger, Registerer: n.registry,
 		FS: files, PebbleFS: pebblevfs.NewMem(), NewCluster: kafka.UUID{1},
+		Features: []command.FeatureRange{{Name: command.Feature, Max: feature.Lowest}},
 	}))
 	n.meta, n.logs = b.Meta, b.Logs
 	parts.Run("logs", n.logs.Run)
@@ -104,7 +106,7 @@ func newTestNodeOn(t *testing.T, files vfs.FS, static map[string]string, policy 
 			dir := n.logs.Directories()[0]
 			return []LogDirectory{{ID: dir.ID, Path: dir.Path, TotalBytes: 456, UsableBytes: 123}}
 		},
-		Quorum: n.meta, Features: []command.FeatureRange{{Name: "firn.version", Max: 1}},
+		Quorum: n.meta, Features: []command.FeatureRange{{Name: "firn.version", Max: command.Level12}},
 		DeleteTopicEnable: true, FetchMaxBytes: 50 << 20, FetchSessionSlots: 3, RemoteListOffsetsTimeout: aSecond,
 		VerifyTransactions: func() bool { return true },
 	})

@@ -7,12 +7,10 @@ import (
 
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 func TestWeakeningUndoOrAHoldRequiresAlterOnTheCluster(t *testing.T) {
 	n := newTestNode(t, nil)
-	n.raiseLevel(command.Level3)
 	n.createTopic("t", 1, "remote.storage.enable", "true")
 	n.secure("ALLOW alice ALL TOPIC t", "ALLOW alice ALTER_CONFIGS CLUSTER")
 	alice, remove := n.as("alice"), kmsg.IncrementalAlterConfigOpDelete
@@ -48,7 +46,6 @@ func TestWeakeningUndoOrAHoldRequiresAlterOnTheCluster(t *testing.T) {
 
 func TestAHoldOutlastsAlterConfigsThatOmitsItAndStopsDeletions(t *testing.T) {
 	n := newTestNode(t, nil)
-	n.raiseLevel(command.Level3)
 	n.createTopic("t", 1, settings.Hold, "true", settings.UndoMs, "999999999", "retention.ms", "5")
 	n.produce("t", 0, "a", "b")
 	request := kmsg.NewPtrAlterConfigsRequest()

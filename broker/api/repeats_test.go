@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // repeated returns the first entry more often than maxRepeats, followed by the others.
@@ -16,7 +14,6 @@ func repeated[E any](first E, others ...E) []E {
 
 func TestRepeatedNamesAreDescribedUpToALimit(t *testing.T) {
 	n := newTestNode(t, nil)
-	n.raiseLevel(command.Level7)
 	names := repeated("a", "b")
 	// An entry that selects topics or settings is no repetition.
 	offsets := &kmsg.OffsetFetchRequest{Groups: repeated(kmsg.OffsetFetchRequestGroup{Group: "a"},

@@ -96,7 +96,6 @@ func neededRights(key, version int16) (rights []string, known bool) {
 func TestEveryRouteNeedsItsRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, nil)
-		n.raiseLevel(command.Level7)
 		n.secure()
 		codes := map[string]kafka.Errno{"TOPIC": 29, "GROUP": 30, "CLUSTER": 31, "TRANSACTIONAL_ID": 53}
 		for _, key := range slices.Sorted(maps.Keys(n.handlers.routes)) {

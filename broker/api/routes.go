@@ -10,7 +10,7 @@ func (h *Handlers) table() map[int16]route {
 	for key, handle := range h.guarded(h.controllerRoutes()) {
 		routes[key] = h.atController(handle)
 	}
-	return h.gated(routes)
+	return routes
 }
 
 // controllerRoutes returns the handlers of the APIs that change the cluster's metadata on the active controller. Other

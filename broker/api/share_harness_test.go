@@ -20,7 +20,6 @@ import (
 	"github.com/firnlog/firn/internal/rpc"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/sharestate"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // shareCluster is the rest of a cluster as the leader of share partitions sees it, with one group.
@@ -137,7 +136,6 @@ func withQueue(t *testing.T, body func(t *testing.T, q *queue), configs ...strin
 }
 
 func newQueue(n *testNode, id kafka.TopicID) *queue {
-	n.raiseLevel(command.Level7)
 	q := &queue{n, &shareCluster{
 		rules:  settings.Delivery{LockDuration: 30 * time.Second, CountLimit: 5, MaxLocks: 2000},
 		states: map[kafka.TopicIDPartition]sharestate.State{},

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,17 +8,10 @@ import (
 	"github.com/firnlog/firn/broker/api/apitest"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/metastore/command"
 )
 
-func TestShareGroupAPIsNeedLevel7(t *testing.T) {
+func TestShareStateAPIsAndCoordinatorKeysAreChecked(t *testing.T) {
 	n := newTestNode(t, nil)
-	for _, api := range wire.APIs() {
-		if strings.Contains(api.Name, "ShareGroup") {
-			n.expect(apitest.Names{Topic: "t", Group: "g"}.Request(api.Key), kafka.UnsupportedVersion)
-		}
-	}
-	n.raiseLevel(command.Level7)
 	for _, key := range []int16{wire.KeyInitializeShareGroupState, wire.KeyDeleteShareGroupState, wire.KeyReadShareGroupStateSummary} {
 		n.expect(apitest.Names{Group: "g"}.Request(key), kafka.InvalidRequest)
 	}

@@ -28,7 +28,6 @@ func TestRoutesAreExactlyTheAdvertisedAPIs(t *testing.T) {
 
 func TestApiVersions(t *testing.T) {
 	n := newTestNode(t, nil)
-	n.raiseLevel(command.Level7)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "apache-kafka-java", "4.4.0"
 	for version := int16(0); version <= 4; version++ {
@@ -391,7 +390,7 @@ func TestCreatePartitions(t *testing.T) {
 func TestATopicMayBeDeletedWithoutItsObjects(t *testing.T) {
 	n := newTestNode(t, nil)
 	for _, topic := range []string{"gone", "kept"} {
-		id := n.createTopic(topic, 1, "remote.storage.enable", "true")
+		id := n.createTopic(topic, 1, "remote.storage.enable", "true", "firn.undo.ms", "0")
 		must(n.meta.Propose(n.conn.Context, command.OpenTier{Partition: kafka.TopicIDPartition{ID: id}}))
 	}
 	if code, message := n.alterOne(ofTopic, "kept", set, "firn.remote.delete", "false"); code != 0 {

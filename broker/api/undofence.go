@@ -8,15 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/broker/wire"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
 // Undoing a deletion restores the topic with its old name and id, so a DeleteTopics request that was delayed on its way
-// to the controller could delete it again. To prevent that, from feature level 9 the forwarded request and its command
-// carry the topic's FirstEpoch, which identifies the topic's latest undo.
+// to the controller could delete it again. To prevent that, the forwarded request and its command carry the
+// topic's FirstEpoch, which identifies the topic's latest undo.
 
 // knownUndos maps the topics of a forwarded DeleteTopics request to their FirstEpoch, which identifies the latest undo
 // that the forwarding broker has seen. A topic has no entry if that broker has seen no undo of it.
@@ -25,9 +24,9 @@ type knownUndos map[kafka.TopicID]kafka.LeaderEpoch
 type knownUndosKey struct{}
 
 // withUndoFence wraps an encoded DeleteTopics request with its knownUndos, so that the controller can reject a request
-// that predates an undo. It returns encoded unchanged for other APIs, and below feature level feature.UndoFence.
+// that predates an undo. It returns encoded unchanged for other APIs.
 func withUndoFence(img *image.Image, req *wire.Request, encoded []byte) []byte {
-	if req.Key != wire.KeyDeleteTopics || !img.Supports(feature.UndoFence) {
+	if req.Key != wire.KeyDeleteTopics {
 		return encoded
 	}
 	var undone []*image.Topic
@@ -65,14 +64,11 @@ func readUndoFence(ctx context.Context, data []byte) (context.Context, []byte, e
 }
 
 // undoFence returns the value for command.DeleteTopic.Fence, which keeps a delayed command from deleting a topic that
-// an undo has since restored. The value is 0 below feature level feature.UndoFence. It returns an error if the broker
-// that forwarded the request had not seen the topic's latest undo.
-func undoFence(ctx context.Context, img *image.Image, topic *image.Topic) (kafka.LeaderEpoch, error) {
+// an undo has since restored. It returns an error if the broker that forwarded the request had not seen the
+// topic's latest undo.
+func undoFence(ctx context.Context, topic *image.Topic) (kafka.LeaderEpoch, error) {
 	if known, forwarded := ctx.Value(knownUndosKey{}).(knownUndos); forwarded && known[topic.ID] < topic.FirstEpoch {
 		return 0, command.UndoneError(topic.Name)
-	}
-	if !img.Supports(feature.UndoFence) {
-		return 0, nil
 	}
 	return topic.FirstEpoch + 1, nil
 }

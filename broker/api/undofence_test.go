@@ -21,11 +21,10 @@ func (f *delayingForwarder) Forward(_ context.Context, request []byte) ([]byte, 
 
 func (*delayingForwarder) ConfirmController(context.Context) error { return kafka.NotController }
 
-// Undo of a topic and delayed DeleteTopics: from feature level 9, a request that a broker received before the undo does
-// not delete the topic again.
+// Undo of a topic and delayed DeleteTopics: a request that a broker received before the undo does not delete the
+// topic again.
 func TestADelayedDeletionDoesNotDeleteATopicThatWasBroughtBack(t *testing.T) {
 	controller := newTestNode(t, nil)
-	controller.raiseLevel(command.Level9)
 	controller.createTopic("flights", 1)
 	topic, _ := controller.meta.Image().Topic("flights")
 	propose := func(cmd command.Command) {

@@ -10,7 +10,6 @@ import (
 	"github.com/firnlog/firn/broker/auth/audit"
 	"github.com/firnlog/firn/broker/wire"
 	"github.com/firnlog/firn/internal/buildinfo"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -83,7 +82,7 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 	if update.UpgradeType < featureUpgrade || update.UpgradeType > featureUnsafeDowngrade {
 		return invalid("unknown upgrade type %d", update.UpgradeType)
 	}
-	for _, fixed := range kafkaFeatures(img.FeatureLevel(command.Feature)) {
+	for _, fixed := range kafkaFeatures() {
 		switch {
 		case fixed.name != name:
 		case level != fixed.max:
@@ -91,10 +90,6 @@ func (h *Handlers) checkFeature(img *image.Image, update kmsg.UpdateFeaturesRequ
 		default:
 			return level, nil
 		}
-	}
-	if slices.ContainsFunc(kafkaFeatures(feature.Kafka44APIs), func(f kafkaFeature) bool { return f.name == name }) {
-		return invalid("it comes with level %d of %s: upgrade all nodes, then run `%s`",
-			feature.Kafka44APIs, command.Feature, command.RaiseCommand(feature.Kafka44APIs))
 	}
 	if err := h.knownByAll(img, name, level); err != nil {
 		return 0, err

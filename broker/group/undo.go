@@ -91,7 +91,7 @@ func (e Ends) caps(key records.Key, value *kmsg.OffsetCommitValue) bool {
 }
 
 // storeCaps rewrites a journal's offsets that an undo or a quorum recovery has capped. A restore from the backup reads
-// the journal, and knows the caps only from feature level 11.
+// the journal, and not every restore point has the caps.
 func (c *Coordinator) storeCaps(shard *coordinator.Shard) error {
 	if c.options.Undo == nil || len(c.options.Undo.Returned().Ends) == 0 {
 		return nil

@@ -89,8 +89,8 @@ func javaSorted(texts []string) []string {
 	return slices.Compact(texts)
 }
 
-// guids returns all GUIDs by which produced records may refer to a version: v.guid, the GUID that firn 0.4 derived from
-// the digest sum and, if the version has metadata or rules, the GUID that Confluent's registry derives.
+// guids returns all GUIDs by which produced records may refer to a version: v.guid, the legacy GUID that is derived
+// from the digest sum and, if the version has metadata or rules, the GUID that Confluent's registry derives.
 func (v *Version) guids(sum digest) []string {
 	guids := []string{v.guid, sum.guid()}
 	if v.Metadata != nil || v.RuleSet != nil {

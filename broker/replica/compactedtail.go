@@ -11,8 +11,8 @@ import (
 
 // Compaction may remove the first batches of a leader epoch. A follower that derived the epochs from the batches alone
 // would place the end of the previous epoch too late. As leader, it would then miss that a former leader's uncommitted
-// records diverge. So a leader sends the epochs' start offsets with the records. Replicas that copied a log under an
-// earlier release lack these offsets, so a follower also fetches its uncommitted records again. Offset gaps remain when
+// records diverge. So a leader sends the epochs' start offsets with the records. Logs that were once copied without
+// them lack these offsets, so a follower also fetches its uncommitted records again. Offset gaps remain when
 // cleanup.policy changes to delete, so the current policy does not rule them out.
 
 // maxEpochsAhead limits the leader epoch start offsets sent to a follower for one partition. The newest are kept,

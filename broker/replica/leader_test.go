@@ -17,6 +17,7 @@ import (
 
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/broker/storage"
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/settings"
 	"github.com/firnlog/firn/internal/vfs"
@@ -81,10 +82,14 @@ func newBrokerPlay(t *testing.T, id kafka.BrokerID, disk *vfs.Mem) *leaderPlay {
 	}
 	p.manager = NewManager(Options{
 		BrokerID: id, Logs: p.logs, Logger: logger, FlushByFailureDomain: true,
-		Registered: func(img *image.Image) bool { return img.FeatureLevel(command.Feature) > 0 },
+		Registered: func(img *image.Image) bool { return !img.Alone() },
 		Registerer: p.registry, MaxPartitionSeries: 1,
 		Layers:    func(*image.Image) settings.BrokerLayers { return settings.BrokerLayers{} },
 		ChangeISR: p.changeISR, ReplicaLagTimeMax: func() time.Duration { return 30 * time.Second },
+		Propose: func(_ context.Context, cmd command.Command) (any, error) {
+			p.say("the metadata records the log start offset %d", cmd.(command.RecordLogStart).Start)
+			return nil, nil
+		},
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -249,7 +254,8 @@ func (p *leaderPlay) apply(spec image.Partition) {
 		delta.BrokersChanged = append(delta.BrokersChanged, id)
 	}
 	if p.registered {
-		p.image = p.image.WithFeatureLevel(command.Feature, 1) // which stands for it
+		p.image = p.image.WithFeatureLevel(command.Feature, feature.Lowest).
+			With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 1}} }) // which stands for it
 	}
 	if created {
 		delta = image.Delta{TopicsCreated: []*image.Topic{&topic}}

@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -25,7 +26,8 @@ func TestALogOfAnAddedReplicaStaysUntilTheBrokerIsRegistered(t *testing.T) {
 			options.Registered = func(img *image.Image) bool { return len(img.Brokers) > 0 }
 			m := NewManager(options)
 
-			img := replicated(2, 2, 1).WithFeatureLevel(command.Feature, 1)
+			img := replicated(2, 2, 1).WithFeatureLevel(command.Feature, feature.Lowest).
+				With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 1}} })
 			topic, _ := img.Topic("t")
 			topic.Configs = map[string]string{"cleanup.policy": "compact"}
 			topic.Partitions[0].Adding = []kafka.BrokerID{1}

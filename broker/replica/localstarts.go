@@ -76,8 +76,8 @@ func (m *Manager) survey(id kafka.TopicIDPartition) (survey, bool) {
 }
 
 // RepairLocalStarts takes one step to repair a replica whose local log starts above the remote end, leaving a gap. Such
-// a gap arises if a leader applies retention just before its successor begins the uploads. Earlier releases also left
-// gaps when tiered storage was disabled.
+// a gap arises if a leader applies retention just before its successor begins the uploads. Old logs can also have
+// gaps from when tiered storage was disabled.
 func (m *Manager) RepairLocalStarts(ctx context.Context, id kafka.TopicIDPartition) {
 	s, known := m.survey(id)
 	if !known || len(s.starts) == 1 || !s.Config().RemoteStorageEnable {

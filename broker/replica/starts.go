@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -26,8 +25,8 @@ func (f *followers) noteStart(follower kafka.BrokerID, start int64) bool {
 
 // AwaitDeletion makes a DeleteRecords up to offset survive a change of leader. It waits for the in-sync replicas, and
 // the eligible ones on unfenced brokers, to delete the records. If another replica still has them, it commits the
-// offset to the metadata, unless the partition is linked or the feature level is too low. It returns at once for a
-// single replica, and for a tiered log, whose start offset is already in the metadata.
+// offset to the metadata, unless the partition is linked. It returns at once for a single replica, and for a
+// tiered log, whose start offset is already in the metadata.
 func (p *Partition) AwaitDeletion(ctx context.Context, offset int64, timeout time.Duration) error {
 	if state := p.state.Load(); state.replicas == 1 || state.tier != nil {
 		return nil
@@ -52,8 +51,7 @@ func (p *Partition) recordDeletion(ctx context.Context, offset int64) error {
 	log, state, err := p.leading(kafka.NoLeaderEpoch)
 	img := p.manager.newest()
 	spec, found := img.PartitionByID(p.id)
-	if err != nil || !found || state.followers == nil || state.linked() ||
-		!img.Supports(feature.StoredLogStart) {
+	if err != nil || !found || state.followers == nil || state.linked() {
 		return err
 	}
 	offset = min(offset, log.LogStartOffset())

@@ -13,8 +13,7 @@ import (
 // checkState holds a segment's checksums, as saved in the state database. Kafka's index files have no checksum, and a
 // wrong entry would skip records in a search by time, or serve aborted records as committed ones.
 //
-// Earlier releases do not update it, so it may be outdated after a downgrade. That costs at most a rebuild of the
-// indexes.
+// An outdated checkState costs at most a rebuild of the indexes.
 type checkState struct {
 	Size, EndOffset int64 // the segment's size and end offset when the checksums were computed
 	// When the checksums were last computed or verified, in Unix ms; foundCorrupt for a corrupt segment.

@@ -100,8 +100,8 @@ func (l *Log) saveCleaned(all *[copies]Cleaned) error {
 	return nil
 }
 
-// loadCleaned restores the log cleaner's progress. Older releases save one offset under a separate key, which refers
-// to the remote copy if the log is tiered. If that key exists, an older release was the last to compact the log.
+// loadCleaned restores the log cleaner's progress. The former format is one offset under a separate key, which refers
+// to the remote copy if the log is tiered. If that key exists, it is the newer one, because saveCleaned deletes it.
 func (l *Log) loadCleaned(saved *savedLog) {
 	all := saved.cleaned
 	if saved.oldCleaned > 0 {

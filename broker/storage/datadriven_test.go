@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -103,6 +104,7 @@ func (s *scenario) open(d *datadriven.TestData) (string, error) {
 	disk := &disk{fs: s.mem, store: s.store}
 	var result LoadResult
 	s.manager, result = disk.start(s.t, s.config, func(o *ManagerOptions) {
+		o.Now = func() time.Time { return time.UnixMilli(scenarioNow) }
 		o.Policy, o.ReserveBytes, o.Events = policy, s.reserve, s.watch()
 		o.Remote = func(kafka.TopicIDPartition) (RemoteRange, bool) {
 			if s.remote == nil {
@@ -324,9 +326,12 @@ func (s *scenario) segments(*datadriven.TestData) (string, error) {
 	return out, nil
 }
 
-// clock prints a broker time, of which scenarios use small ones: what recovery had to guess is the present.
+// scenarioNow is the present: later than the appends of the scenarios, but too early for their producers to expire.
+const scenarioNow = 3_600_000
+
+// clock prints a broker time. What recovery had to guess is the present.
 func clock(ms int64) string {
-	if ms > 1e12 {
+	if ms == scenarioNow {
 		return "now"
 	}
 	return fmt.Sprint(ms)

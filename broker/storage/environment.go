@@ -24,8 +24,6 @@ type environment struct {
 	trustWindow    time.Duration
 	countMarkers   bool // ManagerOptions.LookupsCountMarkers
 
-	savesProducerTimes func() bool // ManagerOptions.SavesProducerTimes; may be nil
-
 	damaged chan struct{} // signals that a segment was found corrupt or missing
 	// The times of the last warnings, in Unix nanoseconds; 0 means never.
 	shortageTold     atomic.Int64

@@ -285,7 +285,7 @@ func (m *Manager) discard(f *future) {
 	if f.partitionDir == nil {
 		return
 	}
-	// Give the directory the suffix of a deleted log, so that older releases also remove it at startup.
+	// Give the directory the suffix of a deleted log, so that a restart also removes it.
 	if m.moveToDeleted(f.dir.path, f.partitionDir, f.log.topicPartition, 0) != nil {
 		m.removeLater(f.partitionDir.path(), 0)
 	}

@@ -50,8 +50,8 @@ type ManagerOptions struct {
 	// exists in two log directories, because it was recreated while the first was offline. Nil, or a zero id, means
 	// unknown.
 	Assigned func(id kafka.TopicIDPartition) kafka.UUID
-	// Expected returns the id of the log directory that the metadata lists for a partition, at any feature level. If Load
-	// finds the log only in a different log directory, it is served from there. Nil means unknown.
+	// Expected returns the id of the log directory that the metadata lists for a partition. If Load finds the log only in
+	// a different log directory, it is served from there. Nil means unknown.
 	Expected func(id kafka.TopicIDPartition) kafka.UUID
 	// Deleted reports whether a replica that is unknown to Load was deleted or reassigned. Its log is then deleted instead
 	// of kept as a stray. Nil means unknown.
@@ -63,9 +63,6 @@ type ManagerOptions struct {
 	// appends until it has read the leader epochs and producer state from the bucket. Otherwise it starts without that
 	// state.
 	Recalls bool
-	// SavesProducerTimes reports whether the feature level allows producer checkpoints with append times. Without them,
-	// a restart resets the expiration of producers. It must not block. Nil means false.
-	SavesProducerTimes func() bool
 	// TrustWindow is how long segment data is served without a check for corruption after it was written or last checked.
 	// Zero means ten minutes.
 	TrustWindow time.Duration
@@ -229,7 +226,6 @@ func newEnvironment(opts ManagerOptions) (*environment, error) {
 	}
 	env.countMarkers = opts.LookupsCountMarkers
 	env.started, env.trustWindow = time.Now(), cmp.Or(opts.TrustWindow, thresholds.DefaultTrustWindow)
-	env.savesProducerTimes = opts.SavesProducerTimes
 	env.fs = vfs.NewRetrying(opts.FS, env.relieve)
 	env.fewDescriptors = func() error { return vfs.LeaveDescriptors(vfs.ShareOfFlushes) }
 	env.expireMs.Store(cmp.Or(opts.ProducerExpiration, defaultProducerExpiration).Milliseconds())

@@ -16,18 +16,15 @@ func (l *Log) pendingStateOf(s *segment, state *producerState, endOffset int64) 
 	if l.announcedEpochs != nil { // an epoch may start in an offset gap at the end of the segment
 		epochs.entries = l.announcedEpochs
 	}
-	pending := pendingState{
+	return pendingState{
 		segment: s,
 		producers: producerCheckpoint{
-			Offset:   endOffset,
-			Epoch:    epochs.entries.At(endOffset - 1),
-			Snapshot: AppendProducerSnapshot(nil, state.snapshot()),
+			Offset:     endOffset,
+			Epoch:      epochs.entries.At(endOffset - 1),
+			Snapshot:   AppendProducerSnapshot(nil, state.snapshot()),
+			AppendedAt: state.appendTimes(),
 		},
 	}
-	if l.env.savesProducerTimes != nil && l.env.savesProducerTimes() {
-		pending.producers.AppendedAt = state.appendTimes()
-	}
-	return pending
 }
 
 // ProducerSnapshotAt returns the state of all producers at an offset, in the format of Kafka's .snapshot files. The

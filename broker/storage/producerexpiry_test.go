@@ -11,18 +11,15 @@ import (
 // A new producer writes every ten hours, and the broker restarts each time. Only the active segment stays on disk.
 func TestRestartsDoNotResetTheExpirationOfProducers(t *testing.T) {
 	for name, test := range map[string]struct {
-		savesTimes, writesLast bool
-		want                   []int64
+		writesLast bool
+		want       []int64
 	}{
-		"times from a roll":      {savesTimes: true, want: []int64{3, 4, 5}},
-		"times from a shutdown":  {savesTimes: true, writesLast: true, want: []int64{3, 4, 5}},
-		"below feature level 10": {want: []int64{0, 1, 2, 3, 4, 5}},
+		"times from a roll":     {want: []int64{3, 4, 5}},
+		"times from a shutdown": {writesLast: true, want: []int64{3, 4, 5}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, now := newDisk(), time.UnixMilli(1<<40)
-			options := func(o *ManagerOptions) {
-				o.Now, o.SavesProducerTimes = func() time.Time { return now }, func() bool { return test.savesTimes }
-			}
+			options := func(o *ManagerOptions) { o.Now = func() time.Time { return now } }
 			for id := range int64(6) {
 				now = now.Add(10 * time.Hour)
 				m, l := d.open(t, Config{}, options)

@@ -98,8 +98,8 @@ func (v *segmentView) checkOnDisk(from, to int64, mode checkMode) (end int64, er
 	return end, err
 }
 
-// firstScrub accumulates the headerSums of a segment during its first scrub. It is used for segments written by an
-// earlier release, which saved no checkState.
+// firstScrub accumulates the headerSums of a segment during its first scrub. It is used for segments that have
+// no checkState.
 type firstScrub struct {
 	headers     headerSums
 	endOffset   int64
@@ -115,7 +115,7 @@ func (f *firstScrub) add(v *segmentView, batch noted, position int64) {
 	}
 }
 
-// adopt records the first checkState of a segment from an earlier release. It returns errIndexMismatch if the indexes
+// adopt records the first checkState of a segment that has none. It returns errIndexMismatch if the indexes
 // do not match the batches.
 func (v *segmentView) adopt(found *firstScrub) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))

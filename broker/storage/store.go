@@ -18,7 +18,7 @@ import (
 //	'p' + offset producer state at a segment's base offset, or at the log end after a clean shutdown
 //	'e'          the leader epochs at a clean shutdown, if the epoch file was stale; ignored after a crash
 //	'k'          the progress of compaction in the local and the remote segments
-//	'd'          the first dirty offset, as older releases store it
+//	'd'          the first dirty offset, the former format of 'k'; only read
 //	'h'          the id of the log directory to which the log belongs
 //	'f'          the id of the log directory to which the log is to move
 //	'm'          the log's actual log directory, while the metadata may name a different one
@@ -187,8 +187,8 @@ type producerCheckpoint struct {
 	Offset   int64
 	Epoch    kafka.LeaderEpoch
 	Snapshot []byte // Kafka's .snapshot format
-	// AppendedAt holds the broker time of each producer's last write, in producer id order. It is nil below feature level
-	// 10.
+	// AppendedAt holds the broker time of each producer's last write, in producer id order. It is nil in a version 1
+	// checkpoint, which is also written for producers that were read from the bucket.
 	AppendedAt []int64
 }
 

@@ -10,8 +10,7 @@ import (
 )
 
 // epochStartsTag is a firn-specific tagged field in a Fetch response, with which the leader of a compacted partition
-// tells a follower where leader epochs start. It holds pairs of epoch (int32) and start offset (int64). Earlier
-// releases ignore it.
+// tells a follower where leader epochs start. It holds pairs of epoch (int32) and start offset (int64).
 const (
 	epochStartsTag = 10_001
 	epochStartSize = 4 + 8

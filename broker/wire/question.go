@@ -13,8 +13,7 @@ import (
 )
 
 // A question is a call of package rpc between brokers. It is sent as a DescribeTransactions request with no
-// transactional ids and a firn-specific tagged field. A release that does not know the field does nothing, and
-// responds without it. docs/internals/format.md has the layout.
+// transactional ids and a firn-specific tagged field. docs/internals/format.md has the layout.
 const (
 	questionHeaderSize = 9 // kind, sender id, timeout in milliseconds
 	resultHeaderSize   = 2 // error code
@@ -51,8 +50,7 @@ func QuestionIn(request *kmsg.DescribeTransactionsRequest) (q Question, found bo
 	}, true
 }
 
-// NewQuestionResponse encodes the result or error of a Question. For rpc.ErrUnsupported it omits the tagged field, as a
-// release without that RPC would.
+// NewQuestionResponse encodes the result or error of a Question. For rpc.ErrUnsupported it omits the tagged field.
 func NewQuestionResponse(result []byte, err error) *kmsg.DescribeTransactionsResponse {
 	response := kmsg.NewPtrDescribeTransactionsResponse()
 	if errors.Is(err, rpc.ErrUnsupported) {

@@ -7,7 +7,7 @@ type API struct {
 	Key int16
 	// Name is the API's name as it appears in Kafka's metrics.
 	Name string
-	// Min and Max are the advertised range at the latest feature level. Max is also the highest version served.
+	// Min and Max are the advertised range. Max is also the highest version served.
 	Min, Max int16
 	// ServedFrom is the lowest version that is served. It differs from Min only for Produce, which is served from version
 	// 3 on, as in Kafka 4.x, but advertised from 0: librdkafka looks at the low end of the advertised range to decide
@@ -203,8 +203,7 @@ var served = [...]API{
 	{KeyUnregisterController, "UnregisterController", 0, 0, 0, 0, maxSmallRequest},
 }
 
-// APIs returns the served APIs, sorted by key. At an older feature level, ApiVersions may advertise fewer APIs and
-// versions.
+// APIs returns the served APIs, sorted by key.
 func APIs() []API { return append([]API(nil), served[:]...) }
 
 // LookupAPI finds a served API by its key.

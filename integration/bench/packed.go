@@ -11,13 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/firnlog/firn/admin/view"
 	"github.com/firnlog/firn/broker/record"
 	"github.com/firnlog/firn/integration/bench/replay"
 	"github.com/firnlog/firn/integration/bench/report"
-	"github.com/firnlog/firn/metastore/command"
 )
 
 // packedRows compare topics with and without firn.remote.pack. Their rates count plain bytes.
@@ -25,7 +23,7 @@ func packedRows() []entry {
 	type sideOf func(b *bench, ctx context.Context, t *tier, pack bool) (side, error)
 	row := func(r report.Row, store storeIs, of sideOf) entry {
 		r.Section, r.Class, r.Subject, r.Base = "Tiered storage", "A", "packed", "plain"
-		r.ByName = true // they need feature level 3
+		r.ByName = true
 		return entry{Row: r, run: func(ctx context.Context, b *bench) (report.Result, error) {
 			return b.onTier(ctx, store, func(t *tier) (report.Result, error) {
 				plain, err := of(b, ctx, t, false)
@@ -68,29 +66,12 @@ func packedRows() []entry {
 	}
 }
 
-// packedTopic creates a topic with a value of firn.remote.pack. A node below feature level 3 has only plain topics.
+// packedTopic creates a topic with a value of firn.remote.pack.
 func (b *bench) packedTopic(ctx context.Context, t *tier, partitions int, pack bool, settings map[string]string) (
 	string, error,
 ) {
-	versions, err := t.admin.ApiVersions(ctx)
-	if err != nil {
-		return "", err
-	}
-	var features []kmsg.ApiVersionsResponseFinalizedFeature
-	for _, broker := range versions {
-		if broker.Err != nil {
-			return "", broker.Err
-		}
-		features = broker.Raw().FinalizedFeatures
-	}
-	supported := false
-	for _, feature := range features {
-		supported = supported || feature.Name == command.Feature && feature.MaxVersionLevel >= command.Level3
-	}
-	if pack || supported {
-		settings["firn.remote.pack"] = strconv.FormatBool(pack)
-		settings["firn.undo.ms"] = "0" // or deleting the topic would first upload its backlog
-	}
+	settings["firn.remote.pack"] = strconv.FormatBool(pack)
+	settings["firn.undo.ms"] = "0" // or deleting the topic would first upload its backlog
 	return b.topic(ctx, t.running, partitions, settings)
 }
 

@@ -35,15 +35,12 @@ type Metadata interface {
 // Broker is the id of one of the brokers, which are counted in a circle.
 func Broker(number int) kafka.BrokerID { return kafka.BrokerID(firstBroker + number%Brokers) }
 
-// Register raises the cluster to the first level of several nodes, and registers the brokers.
+// Register registers the brokers.
 func Register(ctx context.Context, meta Metadata) error {
-	if _, err := meta.Propose(ctx, command.SetFeatureLevel{Name: command.Feature, Level: 1}); err != nil {
-		return fmt.Errorf("raise the level: %w", err)
-	}
 	for number := range Brokers {
 		_, err := meta.Propose(ctx, command.AdmitBroker{
 			ID: Broker(number), Replaces: -1, Directories: []kafka.UUID{directory(number, 0), directory(number, 1)},
-			Features: []command.FeatureRange{{Name: command.Feature, Max: 1}},
+			Features: []command.FeatureRange{{Name: command.Feature, Max: command.Level12}},
 		})
 		if err != nil {
 			return fmt.Errorf("register broker %d: %w", Broker(number), err)

@@ -40,7 +40,7 @@ const (
 
 func (r Registration) truncated() bool { return r.LeftIn == Truncated || r.LeftIn == Torn }
 
-// Alone converts r to the command with which a standalone node registers. Every release can read that command.
+// Alone converts r to the command with which a standalone node registers.
 func (r Registration) Alone() command.RegisterBroker {
 	return command.RegisterBroker{
 		ID: r.ID, Incarnation: r.Incarnation, Rack: r.Rack, Listeners: r.Listeners, Directories: r.Directories,

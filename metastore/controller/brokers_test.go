@@ -150,7 +150,10 @@ func (p *play) step() {
 				func(topic image.TopicInfo) bool { return topic.Name == p.text("topic") }),
 		})
 	case "feature":
-		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0)))
+		p.img = p.img.WithFeatureLevel("firn.version", int16(p.number("level", 0))).
+			With(func(next *image.Image) { next.Voters = []image.Voter{{ID: controllerID}} })
+	case "standalone":
+		p.img = p.img.With(func(next *image.Image) { next.Voters, next.Brokers = nil, []*image.Broker{{ID: 1}} })
 	default:
 		p.d.Fatalf(p.t, "unknown directive %q", p.d.Cmd)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -33,9 +32,6 @@ func eligible(p *image.Partition, isr []kafka.BrokerID) []kafka.BrokerID {
 func Minimums(
 	img *image.Image, resolve func(image.TopicInfo) int32, only ...kafka.TopicIDPartition,
 ) []command.PartitionChange {
-	if !img.Supports(feature.Cluster) {
-		return nil
-	}
 	var changes []command.PartitionChange
 	resolve = onceForEach(resolve)
 	for topic, p := range among(img, only) {

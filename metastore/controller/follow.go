@@ -90,7 +90,7 @@ func (s *situation) elect(p *image.Partition) command.PartitionChange {
 	change := command.PartitionChange{PartitionEpoch: p.PartitionEpoch, Leader: kafka.NoBroker, LeaderEpoch: p.Epoch}
 	change.ISR = p.ISR
 	if len(p.ISR) == 0 && len(p.Replicas) == 1 {
-		change.ISR = p.Replicas // earlier releases removed a sole replica from the ISR when its directory failed
+		change.ISR = p.Replicas // old metadata has an empty ISR if a sole replica's directory failed
 	}
 	trusted, isr := p, change.ISR
 	for _, id := range p.Restarted {

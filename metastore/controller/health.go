@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -141,9 +140,6 @@ type heardStatus struct {
 
 // Take records a status. It returns the command that updates the broker's health, or nil if that is unchanged.
 func (s Statuses) Take(img *image.Image, sessions *Sessions, now int64, status *Status) (command.Command, error) {
-	if err := command.NeedLevel("a broker status", feature.BrokerStatus, img.FeatureLevel(command.Feature)); err != nil {
-		return nil, err
-	}
 	broker, known := img.Broker(status.ID)
 	switch {
 	case !known || broker.Epoch != status.Epoch:

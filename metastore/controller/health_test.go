@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
 )
 
-// withSickBrokers returns brokers 1 to 3 at level 2, and one partition on them that broker 1 leads.
+// withSickBrokers returns brokers 1 to 3, and one partition on them that broker 1 leads.
 func withSickBrokers(isr []kafka.BrokerID, minimum int32, sick ...kafka.BrokerID) *image.Image {
-	img := image.Empty().WithFeatureLevel(command.Feature, command.Level2)
+	img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest)
 	for id := kafka.BrokerID(1); id <= 3; id++ {
 		img = img.WithBroker(&image.Broker{ID: id, Epoch: 7})
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -87,10 +86,6 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 	case move.SameCount && len(target) != len(move.Replicas):
 		return nil, fmt.Errorf("%s would have %d replicas instead of %d, which the request does not allow: %w",
 			move.Partition, len(move.Replicas), len(target), kafka.InvalidReplicationFactor)
-	case !m.Supports(feature.Cluster):
-		return nil, fmt.Errorf("%s cannot be reassigned until the cluster is at level 1 of %s, which happens when a second "+
-			"node joins, or with `%s`: %w", move.Partition, command.Feature, command.RaiseCommand(feature.Cluster),
-			kafka.InvalidReplicaAssignment)
 	}
 	next := m.towards(p, move.Replicas)
 	if end, can := m.stateAfterMove(next); can && !m.narrows(next, end) {
@@ -107,7 +102,7 @@ func (m *mover) aim(p *image.Partition, move *command.Move) (*image.Partition, e
 func (m *mover) towards(p *image.Partition, target []kafka.BrokerID) *image.Partition {
 	next := *p
 	if len(p.Replicas) == 1 {
-		next.ISR = p.Replicas // earlier releases emptied the ISR when a sole replica's directory failed
+		next.ISR = p.Replicas // old metadata has an empty ISR if a sole replica's directory failed
 	}
 	next.Removing = slices.DeleteFunc(union(p.Replicas), func(id kafka.BrokerID) bool {
 		return slices.Contains(target, id) || slices.Contains(p.Adding, id) && !p.Needs(id)

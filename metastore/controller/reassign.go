@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -16,9 +15,6 @@ import (
 // Reassign returns changes that complete the reassignments that are ready. The changes also add replicas to partitions
 // below their topic's replication factor, once there are enough brokers.
 func Reassign(img *image.Image, sessions *Sessions, only ...kafka.TopicIDPartition) []command.PartitionChange {
-	if !img.Supports(feature.Cluster) {
-		return nil
-	}
 	s := situation{Image: img, sessions: sessions, doubtful: kafka.NoBroker}
 	var changes []command.PartitionChange
 	directories, leaders := newDirectories(img), preferredLeaders{}

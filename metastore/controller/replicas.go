@@ -18,8 +18,8 @@ const minInsyncReplicas = "min.insync.replicas"
 
 // RecallReplicas returns commands that give internal topics their configured replication factor and
 // min.insync.replicas, once a standalone node has become part of a cluster. A standalone node creates these topics with
-// 1 for both, and the first release's format cannot store the intended factor. Other topics already have the replicas
-// that were requested.
+// 1 for both, and does not store the intended factor. Other topics already have the replicas that were
+// requested.
 func RecallReplicas(img *image.Image, topics []InternalTopic) []command.Command {
 	if img.Alone() {
 		return nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/metastore/command"
 	"github.com/firnlog/firn/metastore/image"
@@ -31,28 +32,31 @@ func TestCoordinatorsTopicsOfASingleNodeLearnWhatTheyOughtToHave(t *testing.T) {
 	}
 	wantTransactions := command.WantReplicas{TopicID: kafka.UUID{'t'}, ReplicationFactor: 3}
 	for name, test := range map[string]struct {
-		level  int16
+		joined bool
 		topics []*image.Topic
 		want   []command.Command
 	}{
-		"there are none yet": {level: 1},
+		"there are none yet": {joined: true},
 		"a node alone": {
 			topics: []*image.Topic{topic(offsets, "", 0), topic(transactions, "1", 0)},
 		},
 		"both": {
-			level:  1,
+			joined: true,
 			topics: []*image.Topic{topic(offsets, "", 0), topic(transactions, "1", 0)},
 			want:   []command.Command{command.WantReplicas{TopicID: kafka.UUID{'c'}, ReplicationFactor: 3}, raise, wantTransactions},
 		},
 		"both know": {
-			level: 1, topics: []*image.Topic{topic(offsets, "", 1), topic(transactions, "1", 3)},
+			joined: true, topics: []*image.Topic{topic(offsets, "", 1), topic(transactions, "1", 3)},
 		},
 		"a minimum that was not lowered stays": {
-			level: 1, topics: []*image.Topic{topic(transactions, "3", 0)}, want: []command.Command{wantTransactions},
+			joined: true, topics: []*image.Topic{topic(transactions, "3", 0)}, want: []command.Command{wantTransactions},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			img := image.Empty().WithFeatureLevel(command.Feature, test.level)
+			img := image.Empty().WithFeatureLevel(command.Feature, feature.Lowest)
+			if test.joined {
+				img = img.With(func(next *image.Image) { next.Voters = []image.Voter{{ID: 1}} })
+			}
 			for _, topic := range test.topics {
 				img = img.WithTopic(topic)
 			}

@@ -25,7 +25,7 @@ func (Placement) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition)
 // otherwise uncleanly. It skips partitions without any candidate, and does nothing on a standalone node.
 func (o OfflineLogs) ElectUnclean(img *image.Image, wanted []kafka.TopicIDPartition) []command.PartitionChange {
 	if img.Alone() {
-		return nil // the election would empty a single node's only log, and feature level 0 cannot store it
+		return nil // the election would empty a single node's only log
 	}
 	return o.ElectBackedUp(img, wanted)
 }

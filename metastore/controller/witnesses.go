@@ -47,8 +47,8 @@ func evidenceOf(before *image.Broker, r *Registration) evidence {
 	return incomplete
 }
 
-// withoutStaleMarks returns p with its ISR members removed from Restarted, if it has a leader. A controller of release
-// 0.3 leaves a replica in Restarted when it elects it. That entry is stale, because the other replicas have since
+// withoutStaleMarks returns p with its ISR members removed from Restarted, if it has a leader. Old metadata can still
+// list an elected replica in Restarted. That entry is stale, because the other replicas have since
 // followed its log.
 func withoutStaleMarks(p *image.Partition) *image.Partition {
 	if p.Leader == kafka.NoBroker || len(common(p.Restarted, p.ISR)) == 0 {

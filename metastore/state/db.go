@@ -22,7 +22,7 @@ const (
 	maxOpenTables    = 128
 )
 
-// format is the Pebble format of the first release, so that downgrades stay possible. Pebble upgrades a directory to
+// format is the Pebble format of every firn database. It is fixed to allow downgrades: Pebble upgrades a directory to
 // this format and never downgrades it. Raising it requires a design decision, a note in the upgrade guide and a
 // downgrade path.
 const format = pebble.FormatValueSeparation

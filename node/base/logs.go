@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/firnlog/firn/broker/storage"
-	"github.com/firnlog/firn/internal/feature"
 	"github.com/firnlog/firn/internal/heavy"
 	"github.com/firnlog/firn/internal/kafka"
 	"github.com/firnlog/firn/internal/memory"
@@ -74,7 +73,6 @@ func (b *Base) openLogs(ctx context.Context, parts *lifecycle.Parts) error {
 		Policy: m.FlushPolicy(), ReserveBytes: m.Config.Log.ReserveBytes,
 		MetadataDir: m.Config.MetadataDir, MetadataFull: m.full, LookupsCountMarkers: m.Config.Log.LookupsCountMarkers,
 		ProducerExpiration: m.Live().Log.ProducerIDExpiration,
-		SavesProducerTimes: func() bool { return m.Meta.Image().Supports(feature.ProducerTimes) },
 		MaxOpenFiles:       openSegments(vfs.MaxDescriptors()),
 		MaxOpenIndexes:     maxOpenSegments,
 		Remote:             m.remoteRange,

@@ -9,9 +9,9 @@ import (
 )
 
 // The location of the cluster secret, which seeds the fake SCRAM salts sent for unknown users and signs catalog tokens.
-// It is stored as a setting of a broker resource that no request can name, because all releases preserve broker
-// settings in the metadata and in checkpoints. It must not be derived from a credential, or anybody could guess that
-// password offline.
+// It is stored as a setting of a broker resource that no request can name, because the metadata and its
+// checkpoints preserve broker settings. It must not be derived from a credential, or anybody could guess that password
+// offline.
 const (
 	SecretResource = "+0"
 	secretKey      = "scram.salt.secret" //nolint:gosec // a name

@@ -29,8 +29,8 @@ func newUsers(first []access.Credential) *users {
 func (u *users) apply(img *image.Image, delta image.Delta) (revoked []*Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	// An unknown user's fake salt must be the same on every node and across restarts. Fall back to the cluster id, which
-	// older releases use as the seed, although all authenticated users know it.
+	// An unknown user's fake salt must be the same on every node and across restarts. Until the secret is stored, fall
+	// back to the cluster id, although all authenticated users know it.
 	if stored := img.BrokerConfig(SecretResource)[secretKey]; stored != "" {
 		u.secret = stored
 	} else if !img.ClusterID.IsZero() {

@@ -12,7 +12,6 @@ import (
 	"github.com/firnlog/firn/broker/group/machine"
 	"github.com/firnlog/firn/broker/group/membership"
 	"github.com/firnlog/firn/internal/kafka"
-	"github.com/firnlog/firn/internal/pattern"
 )
 
 // consumerProtocolType is the protocol type of every KIP-848 consumer group.
@@ -161,9 +160,7 @@ func (m *member) subscribe(h Heartbeat) {
 	s.InstanceID = otherwise(request.InstanceID, s.InstanceID)
 	s.RackID = otherwise(request.RackID, s.RackID)
 	s.ServerAssignor = otherwise(request.ServerAssignor, s.ServerAssignor)
-	if regex := request.SubscribedTopicRegex; regex != nil {
-		s.Regex = new(pattern.CloseQuote(*regex)) // earlier releases cannot load a pattern that ends inside \Q
-	}
+	s.Regex = otherwise(request.SubscribedTopicRegex, s.Regex)
 	if request.RebalanceTimeoutMillis != -1 {
 		s.RebalanceTimeoutMs = request.RebalanceTimeoutMillis
 	}
