@@ -200,7 +200,6 @@ func eachOffset(shard view, prefix []byte,
 
 func parseOffset(key records.Key, entry coordinator.Entry) (*kmsg.OffsetCommitValue, error) {
 	value := kmsg.NewOffsetCommitValue()
-	value.LeaderEpoch, value.ExpireTimestamp = -1, -1 // defaults for record versions that lack these fields
 	if err := value.ReadFrom(entry.Value); err != nil {
 		return nil, fmt.Errorf("read the offset of group %q in %s-%d: %w", key.Group, key.Topic, key.Partition, err)
 	}

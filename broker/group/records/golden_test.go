@@ -49,16 +49,16 @@ var goldens = map[string]struct {
 	empty func() value
 }{
 	"offset": {offsetKey, kmsgValue{&kmsg.OffsetCommitValue{
-		Version: 4, Offset: 42, LeaderEpoch: 7, Metadata: "meta", CommitTimestamp: at, TopicID: firstTopic,
+		Version: 4, Offset: 42, LeaderEpoch: 7, Metadata: "meta", CommitTimestamp: at, ExpireTimestamp: -1, TopicID: firstTopic,
 	}}, newOffset},
 	"offset-without-topic-id": {offsetKey, kmsgValue{&kmsg.OffsetCommitValue{
-		Version: 4, Offset: 42, LeaderEpoch: -1, CommitTimestamp: at,
+		Version: 4, Offset: 42, LeaderEpoch: -1, CommitTimestamp: at, ExpireTimestamp: -1,
 	}}, newOffset},
 	"offset-v3": {offsetKey, kmsgValue{&kmsg.OffsetCommitValue{
-		Version: 3, Offset: 42, LeaderEpoch: 7, Metadata: "meta", CommitTimestamp: at,
+		Version: 3, Offset: 42, LeaderEpoch: 7, Metadata: "meta", CommitTimestamp: at, ExpireTimestamp: -1,
 	}}, newOffset},
 	"offset-v1": {offsetKey, kmsgValue{&kmsg.OffsetCommitValue{
-		Version: 1, Offset: 42, Metadata: "meta", CommitTimestamp: at, ExpireTimestamp: at + 60_000,
+		Version: 1, Offset: 42, LeaderEpoch: -1, Metadata: "meta", CommitTimestamp: at, ExpireTimestamp: at + 60_000,
 	}}, newOffset},
 	"group": {Key{Kind: GroupMetadata, Group: "group"}, kmsgValue{&kmsg.GroupMetadataValue{
 		Version: 3, ProtocolType: "consumer", Generation: 5, Protocol: text("range"), Leader: text("member"),
